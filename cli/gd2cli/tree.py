@@ -307,6 +307,7 @@ TREE = {
             "user": Leaf("share_commands:user", "Manage the users of shares."),
             "add": Leaf("share_commands:add", "Share a directory of a volume."),
             "set": Leaf("share_commands:set", "Change the settings of a share."),
+            "group": Leaf("share_commands:group", "Manage the groups of share users."),
             "list": Leaf("share_commands:list", "List the shares."),
             "status": Leaf("share_commands:status", "Show addresses, peers and clients."),
             "remove": Leaf("share_commands:remove", "Stop sharing a directory."),

@@ -255,4 +255,20 @@ smb:
     ]
     with pytest.raises(Problem, match="cannot be changed"):
         planner.apply(smb.replace("/office", "/other"))
+    groups = """
+smb:
+  groups: {staff: {members: [ann]}}
+  shares: {forms: {volume: data, readers: ["@staff"], writers: [ann], streams: false}}
+"""
+    assert planner.apply(groups) == [
+        "share group add staff ann",
+        "share add forms data / readers @staff writers ann streams off",
+    ]
+    assert "@staff" in planner.spec() and planner.apply(planner.spec()) == []
+    assert planner.apply(groups.replace("[ann]", "[]")) == [
+        "share group set staff none",
+        "share set forms readers @staff writers none streams off",
+    ]
+    absent = "smb: {groups: {staff: {state: absent}}, shares: {forms: {state: absent}}}"
+    assert planner.apply(absent) == ["! share remove forms", "! share group remove staff"]
     assert planner.apply("smb: {state: absent}") == ["! share remove office", "! share teardown"]

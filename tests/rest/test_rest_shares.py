@@ -11,7 +11,7 @@ from gd2raft.features.share.commands.nt_hash import nt_hash
 
 pytestmark = pytest.mark.fast
 
-USERS, SHARES = "/v1/smb/users", "/v1/smb/shares"
+USERS, GROUPS, SHARES = "/v1/smb/users", "/v1/smb/groups", "/v1/smb/shares"
 
 
 def test_shares_and_users_are_listed_without_a_password(rest: Rest) -> None:
@@ -28,6 +28,9 @@ def test_shares_and_users_are_listed_without_a_password(rest: Rest) -> None:
     made = good(rest, "POST", SHARES, SHARES, share)
     changed = good(rest, "POST", f"{SHARES}/b%C3%BCro%201", f"{SHARES}/{{name}}", {"users": []})
     assert good(rest, "GET", SHARES, SHARES) == [changed] == [made | {"users": []}]
+    good(rest, "POST", GROUPS, GROUPS, {"name": "staff"})
+    staff = good(rest, "POST", f"{GROUPS}/staff", f"{GROUPS}/{{name}}", {"members": ["ann"]})
+    assert good(rest, "GET", GROUPS, GROUPS) == [staff] and staff["members"] == ["ann"]
     shown = str([ann, rest.get("/v1/events").json, rest.log.lines])
     assert "hush" not in shown and nt_hash("hush") not in shown
 
@@ -40,4 +43,4 @@ def test_only_an_unrestricted_administrator_manages_shares(
     ask = added(rest, "ann", role, volume)
     routes = [each for each in rest.server.endpoints if each.name.startswith("share-")]
     allowed = {r.name for r in routes if ask(r.method, r.path.format(name="a")).status != 403}
-    assert len(routes) == 11 and allowed == (set() if volume else {"share-list", "share-status"})
+    assert len(routes) == 15 and allowed == (set() if volume else {"share-list", "share-status"})

@@ -172,6 +172,7 @@ STARTED = ("volume-start", {"volume": "v1"})
 SMB, SHARE = {"addresses": ["192.0.2.50/24"]}, {"name": "s", "volume": "v1"}
 ANN = {"name": "ann", "password": "hush"}
 SERVING = (all_features, ("share-setup", SMB))
+STAFF = {"name": "staff", "members": []}
 SHARING = (*SERVING, CREATED, STARTED, ("share-add", SHARE))
 SPREAD = (
     "volume-create",
@@ -340,6 +341,9 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "share-user-add": (Example(ANN, SERVING),),
     "share-user-password": (Example(ANN, (*SERVING, ("share-user-add", ANN))),),
     "share-user-remove": (Example({"name": "ann"}, (*SERVING, ("share-user-add", ANN))),),
+    "share-group-add": (Example(STAFF, SERVING),),
+    "share-group-set": (Example(STAFF, (*SERVING, ("share-group-add", STAFF))),),
+    "share-group-remove": (Example({"name": "staff"}, (*SERVING, ("share-group-add", STAFF))),),
     "share-add": (Example(SHARE, (*SERVING, CREATED, STARTED)),),
     "share-set": (Example({"name": "s", "previous-versions": True}, SHARING),),
     "share-remove": (Example({"name": "s"}, SHARING),),

@@ -21,7 +21,10 @@ SWITCHES = {
     "previous-versions": "Show the volume's activated snapshots in Windows.",
 }
 LIMITS = (
-    Word("users", "text", help="Admit only these share users, or `all`."),
+    Word("users", "text", help="Admit these share users and @groups, or `all`."),
+    Word("readers", "text", help="Admit these users and @groups only to read, or `none`."),
+    Word("writers", "text", help="Admit these to write, even if they are readers, or `none`."),
+    Word("streams", "text", help="Store the streams of Windows and macOS. The default is `on`."),
     Word("networks", "text", help="Admit only clients in these networks, or `all`."),
     Word("comment", "text", help="Describe the share to clients, or `none`."),
 )
@@ -61,7 +64,10 @@ def change(session: Session, words: Parsed) -> None:
 
 
 def remove(session: Session, words: Parsed) -> None:
-    session.confirm(f"The clients of share {words.name(0)} will be disconnected. Its files stay.")
+    session.confirm(
+        f"The clients of share {words.name(0)} will be disconnected, and its lists of users and "
+        "networks will be forgotten. Its files stay."
+    )
     answer = session.write("DELETE", "smb", "shares", words.name(0))
     session.show(answer, lambda _: f"share remove: success: {words.name(0)}")
 
@@ -86,6 +92,28 @@ def user(session: Session, words: Parsed) -> None:
     return session.show(answer, lambda _: f"share user {action}: success: {name}")
 
 
+def group(session: Session, words: Parsed) -> None:
+    action = one_of(words.name(0), ("add", "set", "remove", "list"), "action")
+    name, members, gid = words.name(1), words.name(2), words.text("gid")
+    if bool(name) == (action == "list"):
+        raise WordError(f"unexpected word {name!r}" if name else "NAME is missing")
+    if action == ("remove" if members else "set"):
+        raise WordError(f"unexpected word {members!r}" if members else "USERS is missing")
+    if gid and action != "add":
+        raise WordError("only `share group add` takes a gid")
+    if action == "list":
+        return session.report("smb", "groups", text=_groups)
+    body = {"members": [] if members in ("", "none") else _items(members)}
+    if action == "add":
+        identity = {"name": name, "gid": number(gid or "0", "a Unix id")}
+        answer = session.write("POST", "smb", "groups", body=identity | body)
+    elif action == "set":
+        answer = session.write("POST", "smb", "groups", name, body=body)
+    else:
+        answer = session.write("DELETE", "smb", "groups", name)
+    return session.show(answer, lambda _: f"share group {action}: success: {name}")
+
+
 def list_all(session: Session, words: Parsed) -> None:
     session.report("smb", "shares", text=_shares)
 
@@ -103,6 +131,11 @@ def _items(text: str) -> list[str]:
 def _limits(words: Parsed) -> dict[str, Any]:
     lists = {name: words.text(name) for name in ("users", "networks") if words.text(name)}
     found: dict[str, Any] = {name: [] if t == "all" else _items(t) for name, t in lists.items()}
+    for name in ("readers", "writers"):
+        if text := words.text(name):
+            found[name] = [] if text == "none" else _items("@all" if text == "all" else text)
+    if streams := words.text("streams"):
+        found["streams"] = one_of(streams, ("on", "off"), "streams") == "on"
     if comment := words.text("comment"):
         found["comment"] = "" if comment == "none" else comment
     return found
@@ -126,12 +159,25 @@ def _users(found: Any, paint: Paint) -> str:
     return table(["Name", "Unix id", "Password"], rows, paint) if rows else empty
 
 
+def _groups(found: Any, paint: Paint) -> str:
+    rows = [[g["name"], g["unix-name"], str(g["gid"]), ",".join(g["members"])] for g in found]
+    empty = "No share groups. Add one: gd2 share group add NAME USER,USER"
+    return table(["Name", "Name in ACLs", "Unix id", "Members"], rows, paint) if rows else empty
+
+
+def _admitted(share: Any) -> str:
+    labels = {"users": "", "readers": "readers ", "writers": "writers "}
+    lists = (label + ",".join(share[key]) for key, label in labels.items() if share.get(key))
+    return "; ".join(lists) or "all"
+
+
 def _shares(found: Any, paint: Paint) -> str:
     rows = [
         [
             *(share["name"], share["volume"], share["path"]),
-            *(",".join(share[key]) or "all" for key in ("users", "networks")),
-            ", ".join(name for name in SWITCHES if share[name]),
+            _admitted(share),
+            ",".join(share["networks"]) or "all",
+            ", ".join(name for name in (*SWITCHES, "streams") if share.get(name)),
             share["comment"],
         ]
         for share in found
@@ -198,23 +244,41 @@ COMMANDS = {
         user,
         examples=("gd2 share user add ann < password.txt", "gd2 share user list"),
     ),
+    "group": Spec(
+        Grammar(
+            "add NAME [USERS] [gid N] | set NAME USERS | remove NAME | list",
+            names=("ACTION",),
+            optional=("NAME", "USERS"),
+            words=(Word("gid", "text", help="The Unix id. The default is one above 70000."),),
+        ),
+        "Manage groups of share users. A share lists a group as @NAME, and an ACL as smb-NAME.\n\n"
+        "`set` replaces the members, and `none` removes them all. Users who join or leave a group "
+        "are disconnected.",
+        group,
+        examples=("gd2 share group add staff ann,bob", "gd2 share group list"),
+    ),
     "add": Spec(
         Grammar(
             "NAME VOLUME [PATH] [users USERS] [networks NETWORKS] [read-only] [guests] "
-            "[previous-versions] [comment TEXT]",
+            "[readers USERS] [writers USERS] [previous-versions] [streams on|off] [comment TEXT]",
             names=("NAME", "VOLUME"),
             optional=("PATH",),
             words=(*LIMITS, *flags(SWITCHES)),
         ),
         "Share a directory of a volume, and wait until clients can connect.\n\n"
+        "A share without `users`, `readers` and `writers` admits all share users. "
         "A missing directory is created. This turns the volume's write-behind off.",
         add,
-        examples=("gd2 share add office data /office users ann,bob previous-versions",),
+        examples=(
+            "gd2 share add office data /office users ann,bob previous-versions",
+            "gd2 share add forms data /forms readers @staff writers ann",
+        ),
     ),
     "set": Spec(
         Grammar(
             "NAME [users USERS] [networks NETWORKS] [read-only on|off] [guests on|off] "
-            "[previous-versions on|off] [comment TEXT]",
+            "[readers USERS] [writers USERS] [previous-versions on|off] [streams on|off] "
+            "[comment TEXT]",
             names=("NAME",),
             words=(*LIMITS, *(Word(name, "text", help=text) for name, text in SWITCHES.items())),
         ),

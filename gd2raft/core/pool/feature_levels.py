@@ -89,6 +89,8 @@ Feature = Literal[
     "first-heals",
     "kept-copies",
     "shares",
+    "share-groups",
+    "paused-shares",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -175,6 +177,10 @@ FEATURES: Mapping[Feature, int] = {
     "kept-copies": 7,
     # An older daemon would neither serve shares nor protect their volumes.
     "shares": 7,
+    # An older daemon ignores groups, readers, writers and streams, so it would admit other users.
+    "share-groups": 8,
+    # An older daemon would keep a stopped volume mounted, and let it be deleted under its shares.
+    "paused-shares": 8,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

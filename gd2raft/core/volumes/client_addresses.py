@@ -144,6 +144,11 @@ def allowed(options: Mapping[str, str], address: str) -> bool:
     return _lists_for_root(options.get(ALLOW, "*"), [address])
 
 
+def allowed_anywhere(options: Mapping[str, str], address: str) -> bool:
+    """Return whether auth.allow lets an address mount any directory. Names are not resolved."""
+    return _lists(options.get(ALLOW, "*"), [address])
+
+
 def may_admit(value: str, address: str) -> bool:
     """Return whether auth.allow lists the address for any directory, or has any host name."""
     return bool(host_names(value)) or _lists(value, [address])

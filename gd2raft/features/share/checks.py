@@ -13,6 +13,7 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.security.peer_access import ip_addresses
 from gd2raft.features.share import files, programs, records
 from gd2raft.features.share.commands import step_kinds
 from gd2raft.features.share.commands.step_kinds import Account, CheckPeer, Directory
@@ -74,7 +75,7 @@ async def _check_peer(context: StepContext, arguments: CheckPeer) -> Facts:
         )
     view = context.view()
     await in_thread(_check_accounts, view)
-    links = msgspec.json.decode(await programs.run("ip", "-json", "address"), type=list[_Link])
+    links = await _links()
     old = records.setup(view)
     floating = {each.partition("/")[0] for each in old.addresses} if old else set()
     interfaces = {
@@ -91,11 +92,42 @@ async def _check_peer(context: StepContext, arguments: CheckPeer) -> Facts:
     return {"address": address, "interfaces": interfaces}
 
 
+async def _links() -> list[_Link]:
+    return msgspec.json.decode(await programs.run("ip", "-json", "address"), type=list[_Link])
+
+
+async def locate(view: model.View, peer_id: str) -> records.Node:
+    """Return this peer's current address and interfaces. Raises StepFailed.
+
+    A new address restarts CTDB on all peers, so a link that is merely down must not change it.
+    """
+    setup, old, peer = records.setup(view), records.node(view, peer_id), view.peer(peer_id)
+    assert setup is not None and peer is not None
+    links, floating = await _links(), {each.partition("/")[0] for each in setup.addresses}
+    own = {each.local for link in links for each in link.addr_info} - floating
+    interfaces = dict(old.interfaces)
+    for each in setup.addresses:
+        try:
+            interfaces[each] = _interface_for(each, setup.interface, links, floating)
+        except StepFailed:
+            if interfaces.get(each, "") not in (link.ifname for link in links):
+                raise
+    address = old.address
+    if address not in (*own, *ip_addresses(peer)):
+        others = [view.host(each) for each in step_kinds.serving_peers(view) if each != peer_id]
+        address = await asyncio.to_thread(_own_address, view.host(peer_id), others)
+        if address not in own:
+            raise StepFailed(f"its name resolves to {address}, which is not one of its addresses")
+    return records.Node(address=address, interfaces=interfaces)
+
+
 def _check_accounts(view: model.View) -> None:
     check_machine()
     programs.check_group()
     for user in records.users(view):
         programs.check_account(user.name, user.uid)
+    for group in records.groups(view):
+        programs.check_group(group.unix_name, group.gid)
 
 
 def _interface_for(text: str, chosen: str, links: list[_Link], floating: set[str]) -> str:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from gd2raft.core import model
 from gd2raft.core.volumes.shared_storage import NAME as LOCK_VOLUME
-from gd2raft.features.share import records
+from gd2raft.features.share import records, versions
 from gd2raft.features.share.records import Share, User
 
 SMB_CONF = Path("/etc/samba/smb.conf")
@@ -26,9 +26,10 @@ FENCE_UNIT = UNITS / "share-fence.service"
 MOUNT_UNIT = "share-mount-{}.service"
 """The name does not start with gd2raft, so that `systemctl restart 'gd2raft*'` spares it."""
 MOUNTS = "/run/gluster/shares"
-OF_SNAPSHOTS = ":snapshots"
+OF_VERSIONS = ":versions"
 LOCK_DIRECTORY = "ctdb"
 """It does not exist below the bare mount point, so CTDB can never lock a local file."""
+LOCK_FILE = f"{MOUNTS}/{LOCK_VOLUME}/{LOCK_DIRECTORY}/lock"
 MARK = "# Written by gd2raft, which overwrites changes."
 
 UNCACHED = (
@@ -39,6 +40,22 @@ UNCACHED = (
     "--xlator-option=*-quick-read.max-file-size=0",
 )
 """Samba assumes that a peer sees another peer's changes at once."""
+_FOR_USERS = (
+    "--acl",
+    *UNCACHED,
+    # Samba searches a directory for each new name, and needs no attributes for that.
+    "--use-readdirp=no",
+    # No name contains a slash, so this hides `.meta`, which shows the volume's password, and
+    # `.snaps`, which ignores ACLs.
+    "--xlator-option=meta-autoload.meta-dir-name=./",
+    "--xlator-option=*-snapview-client.snapshot-directory=./",
+    "--xlator-option=*-snapview-client.show-snapshot-directory=off",
+)
+FIXED_GLOBALLY = {"clustering": "yes"}
+FIXED_IN_SHARES = {"fileid:algorithm": "fsname", "locking": "yes", "strict sync": "yes"}
+"""Without these settings, clients could overwrite each other's files or lose synced writes."""
+_NOBODY = "gd2raft/nobody"
+"""No user has this name. An empty list of valid users would admit everyone."""
 
 _TUNABLES = {
     # A silent peer is dropped at about the time at which its bricks and its lock are.
@@ -54,7 +71,10 @@ _TUNABLES = {
 
 
 class Machine(NamedTuple):
-    """What differs between peers. The mounts fetch their volfiles from `host` and `port`."""
+    """What differs between peers. The mounts fetch their volfiles from `host` and `port`.
+
+    `modules` are the VFS modules that the administrator has listed in INCLUDED.
+    """
 
     peer_id: str
     smbd_unit: str
@@ -62,22 +82,31 @@ class Machine(NamedTuple):
     host: str
     port: int
     logdir: Path
+    modules: tuple[str, ...] = ()
 
 
 class _Mount(NamedTuple):
-    name: str
-    volume: str
+    """`directory` is relative to MOUNTS."""
+
+    directory: str
+    volfile: str
     options: tuple[str, ...]
     shares: tuple[str, ...] = ()
+    is_version: bool = False
+
+    @property
+    def unit(self) -> Path:
+        return UNITS / MOUNT_UNIT.format(self.directory.replace("/@", ":"))
 
 
 def render(view: model.View, machine: Machine, users: Iterable[User]) -> dict[Path, str]:
     """Return the content of each file. Only `users` can log in."""
-    setup, shares = records.setup(view), records.shares(view)
+    setup = records.setup(view)
+    shares = [share for share in records.shares(view) if records.is_served(view, share)]
     assert setup is not None
     interfaces = records.node(view, machine.peer_id).interfaces
     volumes = sorted({share.volume for share in shares})
-    mounts = {UNITS / MOUNT_UNIT.format(m.name): _mount_unit(m, machine) for m in _mounts(shares)}
+    mounts = {mount.unit: _mount_unit(mount, machine) for mount in _mounts(view, shares)}
     return {
         CTDB_CONF: _lines(MARK, _CTDB_CONF),
         ADDRESSES: _lines(*(f"{each} {interfaces[each]}" for each in setup.addresses)),
@@ -86,7 +115,7 @@ def render(view: model.View, machine: Machine, users: Iterable[User]) -> dict[Pa
         SCRIPT: _script(volumes, machine.smbd_unit),
         INTERFACE_OPTIONS: _lines(MARK, _INTERFACE_OPTIONS),
         PASSWORDS: _lines(*(_password_line(user) for user in users if user.nt_hash)),
-        SMB_CONF: _smb_conf(view, shares),
+        SMB_CONF: _smb_conf(view, shares, machine.modules),
         drop_in(CTDB_UNIT): _lines(MARK, _CTDB_DROP_IN),
         drop_in(machine.smbd_unit): _lines(MARK, _SMBD_DROP_IN),
         FENCE_UNIT: _lines(MARK, _FENCE),
@@ -112,6 +141,12 @@ def sections(smb_conf: str) -> dict[str, str]:
     return {name: text for name, text in found.items() if name != "global"}
 
 
+def needs_remount(old_unit: str, new_unit: str) -> bool:
+    """Return whether a running mount differs from its new unit in how Samba identifies its files."""
+    old, new = (re.findall(r"--fs-display-name=\S+", text) for text in (old_unit, new_unit))
+    return bool(old_unit) and old != new
+
+
 def _lines(*lines: str) -> str:
     return "".join(f"{line}\n" for line in lines)
 
@@ -121,10 +156,9 @@ def _section(name: str, parameters: Mapping[str, str]) -> str:
     return _lines("", f"[{name}]", *given)
 
 
-def _smb_conf(view: model.View, shares: list[Share]) -> str:
+def _smb_conf(view: model.View, shares: list[Share], modules: tuple[str, ...]) -> str:
     removed = [user.name for user in records.all_users(view) if user.removed]
     general = {
-        "clustering": "yes",
         "netbios name": "GD2RAFT",  # The peers are one server to their clients.
         "disable netbios": "yes",
         "smb ports": "445",
@@ -133,7 +167,9 @@ def _smb_conf(view: model.View, shares: list[Share]) -> str:
         "map to guest": "bad user" if any(share.guests for share in shares) else "never",
         "load printers": "no",
         "disable spoolss": "yes",
-        "vfs objects": "glusterfs_fuse",
+        "vfs objects": "fileid",
+        # Macs would otherwise set the mode bits of new files, and lock their colleagues out.
+        "fruit:nfs_aces": "no",
         "force group": records.GROUP,
         # Without the execute bit, Samba refuses a client that opens a file with full access.
         "create mask": "0770",
@@ -146,36 +182,56 @@ def _smb_conf(view: model.View, shares: list[Share]) -> str:
         (
             _lines(MARK, f"# Put your own settings in {INCLUDED}."),
             _section("global", general),
-            *(_section(share.name, _parameters(view, share, removed)) for share in shares),
+            _section("global", FIXED_GLOBALLY),
+            *(_section(share.name, _parameters(view, share, removed, modules)) for share in shares),
         )
     )
 
 
-def _parameters(view: model.View, share: Share, removed: list[str]) -> dict[str, str]:
+def _parameters(
+    view: model.View, share: Share, removed: list[str], modules: tuple[str, ...]
+) -> dict[str, str]:
+    # Groups are spelled out, so that a share's section changes whenever someone's access does.
+    admitted = records.members(view, share.admitted) or {_NOBODY}
+    readers = records.members(view, share.readers) - records.members(view, share.writers)
     return {
         "path": directory_of(share),
         "comment": share.comment,
         "read only": "yes" if share.read_only else "no",
         "guest ok": "yes" if share.guests else "no",
-        "valid users": " ".join(share.users),
+        "valid users": " ".join(sorted(admitted)) if share.admitted else "",
+        "read list": " ".join(sorted(readers)),
         "invalid users": " ".join(removed),  # This ends the connections that they still have.
         "hosts allow": " ".join(share.networks),
         "root preexec": f"{SCRIPT} check-directory '{directory_of(share)}'",
         "root preexec close": "yes",
-        **(_previous_versions(view, share) if share.previous_versions else {}),
+        "vfs objects": " ".join(_modules(share, modules)),
+        # The module would otherwise look at every mount of the peer, and wait for one that hangs.
+        "fileid:mntdir allow": f"{MOUNTS}/{share.volume}",
+        **FIXED_IN_SHARES,
+        **(_previous_versions(share) if share.previous_versions else {}),
     }
 
 
-def _previous_versions(view: model.View, share: Share) -> dict[str, str]:
-    volume = view.volume(share.volume)
-    name = volume.options.get("features.snapshot-directory", "") if volume else ""
-    snapshots = name if re.fullmatch(r"\.[\w-]+", name) else ".snaps"
+def _modules(share: Share, added: tuple[str, ...]) -> list[str]:
+    """Return the administrator's modules, followed by ours.
+
+    `fileid` gives a file the same identity on all peers. `glusterfs_fuse` would do that too, but it
+    ignores the case of ASCII letters only.
+    """
+    ours = [
+        *["fruit", "streams_xattr"] * share.streams,
+        *["shadow_copy2"] * share.previous_versions,
+        "fileid",
+    ]
+    return [*(name for name in added if name not in (*ours, "glusterfs_fuse")), *ours]
+
+
+def _previous_versions(share: Share) -> dict[str, str]:
     return {
-        "vfs objects": "shadow_copy2 glusterfs_fuse",
         "shadow:mountpoint": f"{MOUNTS}/{share.volume}",
-        "shadow:snapdir": f"{MOUNTS}/{share.volume}{OF_SNAPSHOTS}/{snapshots}",
-        "shadow:snapprefix": ".*",
-        "shadow:format": "_GMT-%Y.%m.%d-%H.%M.%S",
+        "shadow:snapdir": f"{MOUNTS}/{share.volume}{OF_VERSIONS}",
+        "shadow:format": "@GMT-%Y.%m.%d-%H.%M.%S",
         "shadow:sort": "desc",
         # Samba would otherwise take an old version for the open file, which has the same inode.
         "shadow:fixinodes": "yes",
@@ -187,31 +243,34 @@ def _password_line(user: User) -> str:
     return f"{user.name}:{user.uid}:{'X' * 32}:{user.nt_hash}:[UX         ]:LCT-00000001:"
 
 
-def _mounts(shares: list[Share]) -> Iterator[_Mount]:
+def _mounts(view: model.View, shares: list[Share]) -> Iterator[_Mount]:
     yield _Mount(LOCK_VOLUME, LOCK_VOLUME, UNCACHED)
     for volume in sorted({share.volume for share in shares}):
         own = [share for share in shares if share.volume == volume]
-        yield _Mount(volume, volume, ("--acl", *UNCACHED), tuple(share.name for share in own))
+        yield _Mount(volume, volume, _FOR_USERS, tuple(share.name for share in own))
         if any(share.previous_versions for share in own):
-            # On a mount with ACLs, GlusterFS lets only root into the snapshots.
-            yield _Mount(volume + OF_SNAPSHOTS, volume, ("--read-only",))
+            for stamp, snapshot in versions.of_volume(view, volume).items():
+                directory, volfile = f"{volume}{OF_VERSIONS}/@{stamp}", f"snaps/{snapshot}/{volume}"
+                yield _Mount(directory, volfile, ("--read-only", *_FOR_USERS), is_version=True)
 
 
 def _mount_unit(mount: _Mount, machine: Machine) -> str:
-    point, volume, names = f"{MOUNTS}/{mount.name}", mount.volume, mount.shares
-    log = f"{machine.logdir}/share-{mount.name}.log"
-    # Samba identifies a file by the text after the colon of the mount's source, which is this id.
+    point, names = f"{MOUNTS}/{mount.directory}", mount.shares
+    log = f"{machine.logdir}/share-{mount.directory.partition('/')[0]}.log"
     client = (
         f"{machine.glusterfs} --volfile-server={machine.host} --volfile-server-port={machine.port}",
-        f'--volfile-id=/{volume} --process-name=fuse "--log-file={log}"',
+        f'--volfile-id=/{mount.volfile} --process-name=fuse "--log-file={log}"',
+        # Samba identifies a file by its mount's source. With this text, `fileid` agrees with the
+        # module `glusterfs_fuse` on a peer that still runs 1.0.0.
+        f"--fs-display-name=/{mount.volfile}",
         *(*mount.options, point),
     )
     return _lines(
         MARK,
         "[Unit]",
-        f"Description=Mount of volume {volume} for SMB shares",
+        f"Description=Mount of {mount.volfile} for SMB shares",
         "After=network-online.target gd2raft.service gd2raft-shutdown.service",
-        f"Before={CTDB_UNIT} {machine.smbd_unit}",
+        *([] if mount.is_version else [f"Before={CTDB_UNIT} {machine.smbd_unit}"]),
         "StartLimitIntervalSec=0",
         "[Service]",
         "Type=forking",
@@ -223,7 +282,7 @@ def _mount_unit(mount: _Mount, machine: Machine) -> str:
         f"ExecStopPost=-/bin/umount --quiet --lazy --no-canonicalize {point}",
         f"ExecStopPost=-/bin/rmdir {point}",
         "Restart=always",
-        "RestartSec=1",
+        f"RestartSec={5 if mount.is_version else 1}",
         "LimitNOFILE=1048576",
     )
 
@@ -233,7 +292,7 @@ _CTDB_CONF = f"""\
 \tlocation = syslog
 \tlog level = NOTICE
 [cluster]
-\tcluster lock = {MOUNTS}/{LOCK_VOLUME}/{LOCK_DIRECTORY}/lock
+\tcluster lock = {LOCK_FILE}
 [legacy]
 \trealtime scheduling = false"""
 
@@ -307,6 +366,9 @@ disconnect)
     # Linux's client reconnects by itself, but not after `smbcontrol close-share`.
     node=$(ctdb pnn 2>/dev/null) || exit 0
     smbstatus --shares | sed -n "s/^$2  *$node:\\([0-9]*\\) .*/\\1/p" | xargs -r kill ;;
+log-out)
+    node=$(ctdb pnn 2>/dev/null) || exit 0
+    smbstatus --processes --numeric | sed -n "s/^$node:\\([0-9]*\\)  *$2 .*/\\1/p" | xargs -r kill ;;
 prepare-lock)
     enter {MOUNTS}/{LOCK_VOLUME} && mkdir -p {LOCK_DIRECTORY} ;;
 fence)

@@ -14,7 +14,8 @@ from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.wording import listed
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.share import records, report
+from gd2raft.features.share import advice, records, report
+from gd2raft.features.share.commands.step_kinds import serving_peers
 from gd2raft.features.share.records import Problem
 from gd2raft.features.share.report import Report
 
@@ -44,6 +45,15 @@ UNAVAILABLE = Code(
     "Check the bricks with `gd2 volume status VOLUME`, and that the share's directory still exists.",
     "gd2 share status",
 )
+VOLUME_OPEN = Code(
+    "SHARE_VOLUME_OPEN",
+    Severity.WARNING,
+    "Any machine in the clients' network can mount a shared volume with GlusterFS's own client. "
+    "Its root can then read and change every file, without the password of a share user.",
+    "List only the peers and the machines that must mount the volume in its option `auth.allow`, "
+    "or run `gd2 volume tls VOLUME on`.",
+    "gd2 volume status {volume} clients",
+)
 
 
 def holders(reports: Mapping[str, Report]) -> dict[str, str]:
@@ -63,7 +73,10 @@ def problems(view: model.View, reports: Mapping[str, Report]) -> Iterator[Proble
         faults = {
             p: each.broken[share.name] for p, each in reports.items() if share.name in each.broken
         }
-        if faults:
+        if not records.is_served(view, share):
+            why = f"because it is paused until you run `gd2 volume start {share.volume}`"
+            yield Problem(kind="share", name=share.name, why=why)
+        elif faults:
             where = listed(sorted(map(view.host, faults)), 5)
             yield Problem(kind="share", name=share.name, why=f"on {where}: {min(faults.values())}")
 
@@ -86,7 +99,9 @@ async def _survey(context: FeatureContext) -> float | None:
     setup, item = records.setup(view), view.reader.get(records.SETUP)
     if setup is None or item is None:
         return None
-    reports = (await report.QUERY.send(context, None, report.Wanted(), peers=setup.peers)).values
+    reports = (
+        await report.QUERY.send(context, None, report.Wanted(), peers=serving_peers(view))
+    ).values
     view = context.view()
     stored, found = records.status(view), list(problems(view, reports))
     new = records.Status(
@@ -111,6 +126,14 @@ def _unserved(view: model.View) -> Iterator[Finding]:
 
 
 def _unhealthy(view: model.View) -> Iterator[Finding]:
+    setup, present = records.setup(view), serving_peers(view)
+    if setup and setup.peers != present:
+        command = f"gd2 share setup {','.join(setup.addresses)}"
+        command += f" interface {setup.interface}" * bool(setup.interface)
+        names = ",".join([*sorted(map(view.host, present)), "NEW_PEER"])
+        do = f"Name the peers that should serve with `{command} peers {names}`."
+        what = "a peer that served SMB shares has left the pool, and no peer has taken its place"
+        yield Finding(PEER_UNHEALTHY.name, what, About.POOL, do=do, run="gd2 share status")
     for each in _stored(view, "peer"):
         if peer := view.peer(each.name):
             what = f"peer {peer.name} has a problem with SMB shares: {each.why}"
@@ -128,7 +151,15 @@ def _unavailable(view: model.View) -> Iterator[Finding]:
             )
 
 
+def _open(view: model.View) -> Iterator[Finding]:
+    for name in sorted(records.shared_volumes(view)):
+        if what := advice.open_volume(view, name):
+            do, run = advice.how_to_close(view, name), f"gd2 volume status {name} clients"
+            yield Finding(VOLUME_OPEN.name, what, About.VOLUME, name, volume=name, do=do, run=run)
+
+
 CHECKS = (
+    HealthCheck(VOLUME_OPEN, _open),
     HealthCheck(ADDRESS_UNSERVED, _unserved),
     HealthCheck(PEER_UNHEALTHY, _unhealthy),
     HealthCheck(UNAVAILABLE, _unavailable),

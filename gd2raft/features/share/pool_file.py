@@ -9,12 +9,21 @@ from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Entry, Invalid, PoolSection, described, located
 from gd2raft.core.security.secret_options import HIDDEN
 from gd2raft.features.share import records
-from gd2raft.features.share.commands import inputs, setup, shares, users
+from gd2raft.features.share.commands import groups, inputs, setup, shares, users
 from gd2raft.features.share.commands.nt_hash import nt_hash
+from gd2raft.features.share.commands.step_kinds import serving_peers
 
 State = Annotated[Literal["present", "absent"], described("absent removes it. No file is deleted.")]
 Switch = bool | None
-_SETTINGS = ("users", "networks", "read_only", "guests", "previous_versions", "comment")
+_SETTINGS = (
+    *shares.USER_LISTS,
+    "networks",
+    "read_only",
+    "guests",
+    "previous_versions",
+    "streams",
+    "comment",
+)
 
 
 class ShareUserEntry(Entry, frozen=True, kw_only=True):
@@ -23,14 +32,23 @@ class ShareUserEntry(Entry, frozen=True, kw_only=True):
     state: State = "present"
 
 
+class ShareGroupEntry(Entry, frozen=True, kw_only=True):
+    members: Annotated[list[str] | None, described("The share users in the group.")] = None
+    gid: Annotated[int | None, described("The Unix id on every peer.")] = None
+    state: State = "present"
+
+
 class ShareEntry(Entry, frozen=True, kw_only=True):
     volume: Annotated[str | None, described("A started volume.")] = None
     path: Annotated[str | None, described("A directory of the volume. The default is /.")] = None
-    users: Annotated[list[str] | None, described("Admit only these users.")] = None
+    users: Annotated[list[str] | None, described("Admit these users and @groups.")] = None
+    readers: Annotated[list[str] | None, described("Admit these, but only to read.")] = None
+    writers: Annotated[list[str] | None, described("Admit these to write, even if readers.")] = None
     networks: Annotated[list[str] | None, described("Admit only these networks.")] = None
     read_only: Annotated[Switch, described("Refuse all changes.")] = None
     guests: Annotated[Switch, described("Admit anyone without a password.")] = None
     previous_versions: Annotated[Switch, described("Show activated snapshots in Windows.")] = None
+    streams: Annotated[Switch, described("Store the streams of Windows and macOS.")] = None
     comment: Annotated[str | None, described("Shown in the list of shares.")] = None
     state: State = "present"
 
@@ -45,6 +63,7 @@ class SmbEntry(Entry, frozen=True, kw_only=True):
         bool, described("Accept an address in use, or a cluster lock with under three copies.")
     ] = False
     users: Annotated[dict[str, ShareUserEntry], described("The users, by name.")] = {}
+    groups: Annotated[dict[str, ShareGroupEntry], described("The groups, by name.")] = {}
     shares: Annotated[dict[str, ShareEntry], described("The shares, by name.")] = {}
     state: State = "present"
 
@@ -54,9 +73,12 @@ def _export(view: View) -> SmbEntry | None:
         return None
     return SmbEntry(
         addresses=[*found.addresses],
-        peers=sorted(map(view.host, found.peers)),
+        peers=sorted(map(view.host, serving_peers(view))),
         interface=found.interface or None,
         users={u.name: ShareUserEntry(password=HIDDEN, uid=u.uid) for u in records.users(view)},
+        groups={
+            g.name: ShareGroupEntry(members=[*g.members], gid=g.gid) for g in records.groups(view)
+        },
         shares={share.name: _exported(share) for share in records.shares(view)},
     )
 
@@ -66,6 +88,9 @@ def _exported(share: records.Share) -> ShareEntry:
         volume=share.volume,
         path=share.path,
         users=[*share.users] or None,
+        readers=[*share.readers] or None,
+        writers=[*share.writers] or None,
+        streams=share.streams,
         networks=[*share.networks] or None,
         read_only=share.read_only or None,
         guests=share.guests or None,
@@ -79,7 +104,7 @@ def _of_setup(view: View, entry: SmbEntry) -> Iterator[Action]:
     kept = old or records.Setup(addresses=(), peers=())
     request = setup.ShareSetup(
         addresses=[*kept.addresses] if entry.addresses is None else entry.addresses,
-        peers=[*map(view.host, kept.peers)] if entry.peers is None else entry.peers,
+        peers=[*map(view.host, serving_peers(view))] if entry.peers is None else entry.peers,
         interface=kept.interface if entry.interface is None else entry.interface,
         force=entry.force,
     )
@@ -109,6 +134,21 @@ def _of_user(view: View, name: str, entry: ShareUserEntry) -> Iterator[Action]:
             yield Action(change, ("share", "user", "password", name), at)
 
 
+def _of_group(view: View, name: str, entry: ShareGroupEntry) -> Iterator[Action]:
+    old = next((group for group in records.groups(view) if group.name == name), None)
+    members, at = sorted({*(entry.members or ())}), ("groups", name)
+    arguments = (name, ",".join(members) or "none")
+    if old is None:
+        request = groups.ShareGroupAdd(name=name, members=members, gid=entry.gid or 0)
+        gid = ("gid", str(entry.gid)) if entry.gid else ()
+        yield Action(request, ("share", "group", "add", *arguments, *gid), at)
+    elif entry.gid not in (None, old.gid):
+        raise Invalid(f"the group has the id {old.gid}, which cannot be changed", at=("gid",))
+    elif entry.members is not None and members != [*old.members]:
+        change = groups.ShareGroupSet(name=name, members=members)
+        yield Action(change, ("share", "group", "set", *arguments), at)
+
+
 def _of_share(view: View, name: str, entry: ShareEntry) -> Iterator[Action]:
     inputs.check_share_name(name)
     old, at = records.share(view, name), ("shares", name)
@@ -117,7 +157,7 @@ def _of_share(view: View, name: str, entry: ShareEntry) -> Iterator[Action]:
         if entry.volume is None:
             raise Invalid("a new share needs a `volume`")
         request = shares.ShareAdd(name=name, volume=entry.volume, path=entry.path or "/", **given)
-        chosen = {field: value for field, value in given.items() if value}
+        chosen = {field: value for field, value in given.items() if value or field == "streams"}
         words = _arguments(chosen, on=())
         yield Action(request, ("share", "add", name, entry.volume, request.path, *words), at)
     elif (entry.volume or old.volume, inputs.directory(entry.path or old.path)) != (
@@ -134,9 +174,10 @@ def _arguments(settings: dict[str, bool | str | list[str]], on: tuple[str, ...])
     for field, value in settings.items():
         yield field.replace("_", "-")
         if isinstance(value, bool):
-            yield from on if value else ("off",)
+            yield from (("on",) if field == "streams" else on) if value else ("off",)
         else:
-            yield (",".join(value) or "all") if isinstance(value, list) else value or "none"
+            empty = "all" if field in ("users", "networks") else "none"
+            yield (",".join(value) if isinstance(value, list) else value) or empty
 
 
 def _removed_shares(view: View, wanted: SmbEntry) -> Iterator[Action]:
@@ -157,9 +198,23 @@ def _actions(view: View, wanted: SmbEntry) -> Iterator[Action]:
     for name, user in wanted.users.items():
         with located("users", name):
             yield from _of_user(view, name, user) if user.state == "present" else ()
+    for name, group in wanted.groups.items():
+        with located("groups", name):
+            yield from _of_group(view, name, group) if group.state == "present" else ()
     for name, share in wanted.shares.items():
         with located("shares", name):
             yield from _of_share(view, name, share) if share.state == "present" else ()
+    yield from _removed_accounts(view, wanted)
+
+
+def _removed_accounts(view: View, wanted: SmbEntry) -> Iterator[Action]:
+    for name in (group.name for group in records.groups(view)):
+        if name in wanted.groups and wanted.groups[name].state == "absent":
+            request, arguments = (
+                groups.ShareGroupRemove(name=name),
+                ("share", "group", "remove", name),
+            )
+            yield Action(request, arguments, ("groups", name), f"removes share group {name}")
     for name in (user.name for user in records.users(view)):
         if name in wanted.users and wanted.users[name].state == "absent":
             removal, arguments = users.ShareUserRemove(name=name), ("share", "user", "remove", name)
@@ -169,7 +224,7 @@ def _actions(view: View, wanted: SmbEntry) -> Iterator[Action]:
 SECTION = PoolSection(
     key="smb",
     type=SmbEntry,
-    summary="The addresses, users and shares of the SMB servers.",
+    summary="The addresses, users, groups and shares of the SMB servers.",
     export=_export,
     actions=_actions,
     role="admin",

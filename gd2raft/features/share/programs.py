@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import grp
 import pwd
@@ -46,12 +47,11 @@ def smbd_unit() -> str:
 
 def check_packages() -> None:
     """Raise StepFailed with the names of the packages that are missing."""
-    needed = {"smbd": "samba", "ctdbd": "ctdb", "ethtool": "ethtool"}
+    needed = {"smbd": "samba", "ctdbd": "ctdb", "ethtool": "ethtool", "pgrep": "procps"}
     missing = [package for program, package in needed.items() if not shutil.which(program)]
-    modules = ("/usr/lib/*/samba/vfs/glusterfs_fuse.so", "/usr/lib64/samba/vfs/glusterfs_fuse.so")
-    if not any(any(Path("/").glob(pattern[1:])) for pattern in modules):
-        is_12 = is_debian() and Path("/etc/debian_version").read_text().startswith(("12", "book"))
-        missing.append("samba-vfs-modules" if is_12 else "samba-vfs-glusterfs")
+    modules = Path("/usr/lib").glob("*/samba/vfs/fileid.so")
+    if is_debian() and not any(modules):
+        missing.append("samba-vfs-modules")
     if missing:
         raise StepFailed(
             f"shares need these packages: {', '.join(missing)}",
@@ -60,15 +60,15 @@ def check_packages() -> None:
         )
 
 
-def check_group() -> bool:
-    """Return whether the group of shared files exists. Raises StepFailed if another clashes."""
+def check_group(name: str = GROUP, gid: int = GROUP_ID) -> bool:
+    """Return whether a Unix group exists. Raises StepFailed if another one clashes."""
     with contextlib.suppress(KeyError):
-        if (gid := grp.getgrnam(GROUP).gr_gid) == GROUP_ID:
+        if (found := grp.getgrnam(name).gr_gid) == gid:
             return True
-        raise StepFailed(f"the group {GROUP} has the id {gid} and not {GROUP_ID}", hint="rename it")
+        raise StepFailed(f"the group {name} has the id {found} and not {gid}", hint="rename it")
     with contextlib.suppress(KeyError):
         raise StepFailed(
-            f"the group {grp.getgrgid(GROUP_ID).gr_name} has the id {GROUP_ID}, which shares need",
+            f"the group {grp.getgrgid(gid).gr_name} has the id {gid}, which shares need",
             hint="give that group another id",
         )
     return False
@@ -94,8 +94,17 @@ def check_account(name: str, uid: int) -> bool:
     return False
 
 
-async def add_group() -> None:
-    await run("groupadd", f"--gid={GROUP_ID}", GROUP)
+async def ensure_group(name: str = GROUP, gid: int = GROUP_ID) -> None:
+    if not await asyncio.to_thread(check_group, name, gid):
+        await run("groupadd", f"--gid={gid}", name)
+
+
+async def set_members(name: str, members: set[str]) -> set[str]:
+    """Give a Unix group exactly these members. Return the users who joined or left."""
+    changed = members ^ {*(await asyncio.to_thread(grp.getgrnam, name)).gr_mem}
+    if changed:
+        await run("gpasswd", "--members", ",".join(sorted(members)), name)
+    return changed
 
 
 async def add_account(name: str, uid: int) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Literal
 
 from gd2raft.core import model
@@ -11,11 +12,14 @@ CONFIGURATION = f"{model.FEATURES}share/config/"
 SETUP = f"{CONFIGURATION}setup"
 NODES = f"{CONFIGURATION}nodes/"
 USERS = f"{CONFIGURATION}users/"
+GROUPS = f"{CONFIGURATION}groups/"
 SHARES = f"{CONFIGURATION}shares/"
 STATUS = f"{model.FEATURES}share/status"
 
 GROUP, GROUP_ID = "gd2share", 70000
 """The group of all shared files. Our ids lie above those from which `useradd` chooses."""
+EVERYONE = "@all"
+"""The built-in group of all share users."""
 
 
 class Setup(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -42,8 +46,26 @@ class User(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     removed: bool = False
 
 
+class Group(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A `removed` group's record stays, because the ACLs of files may still name its id."""
+
+    name: str
+    gid: int
+    members: tuple[str, ...] = ()
+    removed: bool = False
+
+    @property
+    def unix_name(self) -> str:
+        """The name in ACLs. It has a prefix, because systems already have `staff` and `users`."""
+        return f"smb-{self.name}"
+
+
 class Share(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`path` is a directory of the volume. Empty `users` or `networks` admit all."""
+    """`path` is a directory of the volume. Empty `networks` admit all.
+
+    `users`, `readers` and `writers` hold users and @groups. If all three are empty, every user is
+    admitted. Someone among the `readers` can write only if also among the `writers`.
+    """
 
     name: str
     volume: str
@@ -54,6 +76,13 @@ class Share(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     guests: bool = False
     previous_versions: bool = False
     comment: str = ""
+    readers: tuple[str, ...] = ()
+    writers: tuple[str, ...] = ()
+    streams: bool = False
+
+    @property
+    def admitted(self) -> tuple[str, ...]:
+        return (*self.users, *self.readers, *self.writers)
 
 
 class Problem(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -76,6 +105,7 @@ KEY_SPACES = (
     KeySpace(SETUP, Setup),
     KeySpace(NODES, Node),
     KeySpace(USERS, User),
+    KeySpace(GROUPS, Group),
     KeySpace(SHARES, Share),
     KeySpace(STATUS, Status),
 )
@@ -98,8 +128,40 @@ def users(view: model.View) -> list[User]:
     return [user for user in all_users(view) if not user.removed]
 
 
+def all_groups(view: model.View) -> list[Group]:
+    """Return the groups, including the removed ones."""
+    return model.read_all(view.reader, GROUPS, Group)
+
+
+def groups(view: model.View) -> list[Group]:
+    return [group for group in all_groups(view) if not group.removed]
+
+
+def members(view: model.View, names: Iterable[str]) -> set[str]:
+    """Return the names of the users in a list of users and @groups."""
+    found = set[str]()
+    for name in names:
+        if name == EVERYONE:
+            found.update(user.name for user in users(view))
+        elif not name.startswith("@"):
+            found.add(name)
+        elif group := model.read(view.reader, GROUPS + name[1:], Group):
+            found.update(group.members)
+    return found
+
+
 def shares(view: model.View) -> list[Share]:
     return model.read_all(view.reader, SHARES, Share)
+
+
+def is_served(view: model.View, share: Share) -> bool:
+    """Return whether the share's volume is started. Otherwise the share is paused."""
+    volume = view.volume(share.volume)
+    return volume is not None and volume.state is model.VolumeState.STARTED
+
+
+def shared_volumes(view: model.View) -> set[str]:
+    return {each.volume for each in shares(view)} if setup(view) else set()
 
 
 def share_key(name: str) -> str:

@@ -87,8 +87,10 @@ async def look(context: FeatureContext, wanted: Wanted) -> Report:
         return Report(state="stopped", why="CTDB was stopped or disabled with the command `ctdb`")
     if own["Unhealthy"] == "1":
         return Report(state="unhealthy", why=await _why_unhealthy())
-    peers = {str(number): peer for number, peer in enumerate(step_kinds.serving_peers(view))}
-    addresses, broken = await asyncio.gather(_ctdb("ip"), _broken(records.shares(view)))
+    setup = records.setup(view)
+    peers = {str(number): peer for number, peer in enumerate(setup.peers if setup else ())}
+    served = [share for share in records.shares(view) if records.is_served(view, share)]
+    addresses, broken = await asyncio.gather(_ctdb("ip"), _broken(served))
     return Report(
         state="serving",
         why=problem,

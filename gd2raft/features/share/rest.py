@@ -1,20 +1,13 @@
-"""The routes that list shares and users and show their status, and the warnings of commands."""
+"""The routes that list shares, users and groups, and show their status."""
 
 from __future__ import annotations
-
-import asyncio
-import os
-import shlex
-import stat
-from collections.abc import Iterator
 
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.extension.admission import Admission
-from gd2raft.feature_context import FeatureContext
-from gd2raft.features.share import checks, files, health, records, report
-from gd2raft.features.share.commands import shares, users
+from gd2raft.features.share import health, records, report
+from gd2raft.features.share.commands import groups, shares, users
+from gd2raft.features.share.commands.step_kinds import serving_peers
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import ReplyKind
@@ -26,16 +19,19 @@ ROUTES = Routes()
 
 
 class ShareInfo(Shape, frozen=True, kw_only=True):
-    """Empty `users` or `networks` admit all. Only the status fills in `problem`."""
+    """The settings are those of the request that adds a share. Only the status fills in `problem`."""
 
     name: str
     volume: str
     path: str
     users: list[str]
+    readers: list[str]
+    writers: list[str]
     networks: list[str]
     read_only: bool
     guests: bool
     previous_versions: bool
+    streams: bool
     comment: str
     problem: str = ""
 
@@ -46,6 +42,15 @@ class ShareUserInfo(Shape, frozen=True, kw_only=True):
     name: str
     uid: int
     has_password: bool
+
+
+class ShareGroupInfo(Shape, frozen=True, kw_only=True):
+    """`unix-name` is the group's name in the ACLs of files."""
+
+    name: str
+    gid: int
+    unix_name: str
+    members: list[str]
 
 
 class SmbAddressInfo(Shape, frozen=True, kw_only=True):
@@ -81,12 +86,18 @@ class SmbStatus(Shape, frozen=True, kw_only=True):
 
 def _share_info(share: records.Share, problem: str = "") -> ShareInfo:
     fields = msgspec.structs.asdict(share)
-    lists = {"users": [*share.users], "networks": [*share.networks]}
+    lists = {name: [*fields[name]] for name in (*shares.USER_LISTS, "networks")}
     return ShareInfo(**fields | lists, problem=problem)
 
 
 def _user_info(user: records.User) -> ShareUserInfo:
     return ShareUserInfo(name=user.name, uid=user.uid, has_password=bool(user.nt_hash))
+
+
+def _group_info(group: records.Group) -> ShareGroupInfo:
+    return ShareGroupInfo(
+        name=group.name, gid=group.gid, unix_name=group.unix_name, members=[*group.members]
+    )
 
 
 @ROUTES.read("GET /v1/smb/shares", "share-list", list[ShareInfo])
@@ -101,12 +112,20 @@ async def list_users(call: Call) -> Reply:
     return Reply(body=[_user_info(user) for user in records.users(call.view())])
 
 
+@ROUTES.read("GET /v1/smb/groups", "share-group-list", list[ShareGroupInfo], role="admin")
+async def list_groups(call: Call) -> Reply:
+    """List the groups of share users."""
+    return Reply(body=[_group_info(group) for group in records.groups(call.view())])
+
+
 @ROUTES.read("GET /v1/smb", "share-status", SmbStatus)
 async def status(call: Call) -> Reply:
     """Show which peer has each SMB address, the state of the shares, and the connected clients."""
     view = call.view()
     setup = records.setup(view) or records.Setup(addresses=(), peers=())
-    replies = await report.QUERY.send(call, None, report.Wanted(clients=True), peers=setup.peers)
+    replies = await report.QUERY.send(
+        call, None, report.Wanted(clients=True), peers=serving_peers(view)
+    )
     silent = {peer: report.Report(state="unknown", why=why) for peer, why in replies.errors.items()}
     names = {peer_id: peer.name for peer_id in setup.peers if (peer := view.peer(peer_id))}
     named = sorted(
@@ -147,32 +166,12 @@ def _user(call: Call, view: model.View, done: Done) -> tuple[ShareUserInfo, str,
     return _user_info(users.existing(view, done.result["name"])), "", 0
 
 
-def _cautions(view: model.View, request: shares.ShareAdd) -> Iterator[str]:
-    volume = view.volume(request.volume)
-    if volume and any(len({b.peer_id for b in each.bricks}) < 3 for each in volume.subvols):
-        yield (
-            f"volume {volume.name} has a set of bricks on fewer than three peers, so the share "
-            "may not survive the loss of a server or a split of the network"
-        )
+def _group(call: Call, view: model.View, done: Done) -> tuple[ShareGroupInfo, str, int]:
+    return _group_info(groups.existing(view, done.result["name"])), "", 0
 
 
-async def _unwritable(context: FeatureContext, request: shares.ShareAdd) -> list[str]:
-    """Warn of an existing directory in which share users cannot write, such as a volume's root."""
-    share = shares.existing(context.view(), request.name)
-    volume = context.view().volume(share.volume)
-    if share.read_only or volume is None:
-        return []
-    async with context.mounts.shared(volume, client_pid=0, timeout_s=checks.MOUNT_S) as root:
-        found = await asyncio.to_thread(os.lstat, f"{root}{share.path}")
-    if found.st_mode & (stat.S_IWGRP if found.st_gid == records.GROUP_ID else stat.S_IWOTH):
-        return []
-    directory = shlex.quote(files.directory_of(share))
-    return [
-        f"{share.path} keeps its permissions, so share users may be unable to write in it. To let "
-        f"them, run on a serving peer: chgrp -R {records.GROUP} {directory} && "
-        f"chmod -R g+rwX {directory}"
-    ]
-
-
-REPLIES = {"share": ReplyKind(ShareInfo, _share), "share-user": ReplyKind(ShareUserInfo, _user)}
-ADMISSION = Admission(requests=(shares.ShareAdd,), cautions=_cautions, warnings=_unwritable)
+REPLIES = {
+    "share": ReplyKind(ShareInfo, _share),
+    "share-user": ReplyKind(ShareUserInfo, _user),
+    "share-group": ReplyKind(ShareGroupInfo, _group),
+}

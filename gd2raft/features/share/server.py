@@ -11,17 +11,17 @@ import shutil
 from collections.abc import Mapping
 from pathlib import Path
 
-from gd2raft.core import model
-from gd2raft.core.kv import Event
+from gd2raft.core import model, plan
+from gd2raft.core.kv import Event, Expect
 from gd2raft.durable_files import write_durably
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.share import checks, files, programs, records
+from gd2raft.features.share import checks, files, local_conf, programs, records
 from gd2raft.features.share.checks import text_of
 from gd2raft.features.share.commands.step_kinds import serving_peers
 from gd2raft.steps.step import StepFailed
 
-CHECK_EVERY_S, SYSTEMD_S = 10.0, 45.0
+CHECK_EVERY_S, SYSTEMD_S, COMMIT_S = 10.0, 45.0, 5.0
 REPLACED = (files.SMB_CONF, files.CTDB_CONF, files.TUNABLES)
 """The packages' own files, which are set aside and put back."""
 
@@ -35,6 +35,8 @@ class Server:
         self._installed = context.state_dir / "serves-shares"
         self._loaded: dict[Path, str] = {}
         """The files as systemd and Samba have last read them, as far as this daemon knows."""
+        self._local_text: str | None = None
+        self._local = local_conf.Settings()
 
     async def follow(self) -> None:
         """Install, start, stop or uninstall as the state requires. Raises StepFailed."""
@@ -68,12 +70,16 @@ class Server:
                 )
 
     async def _install(self, view: model.View) -> None:
+        problems = await self._store_location(view)
         if not self._installed.exists():
             await self._take_over()
-        users, problems = await _with_accounts(records.users(view))
+        users, clashes = await _with_accounts(records.users(view))
+        problems += [*clashes, *await _follow_groups(view, users), *await self._read_local_conf()]
         wanted = files.render(view, self._machine(), users)
         found = await asyncio.to_thread(lambda: {path: text_of(path) for path in wanted})
-        if any(found[path] != wanted[path] for path in files.OF_CTDB):
+        if any(files.needs_remount(found[path], wanted[path]) for path in _units(wanted)):
+            await _stop_all()
+        elif any(found[path] != wanted[path] for path in files.OF_CTDB):
             await _systemctl("stop", files.CTDB_UNIT)
         self._loaded.setdefault(files.SMB_CONF, found[files.SMB_CONF])
         for path, text in wanted.items():
@@ -82,6 +88,26 @@ class Server:
         if self._loaded != wanted or found != wanted:
             await self._reload(wanted)
         self.problem = "; ".join(problems)
+
+    async def _store_location(self, view: model.View) -> list[str]:
+        """Correct this peer's record after a replacement or a new address. Return the problems."""
+        peer_id = self._context.peer_id
+        item = view.reader.get(key := records.NODES + peer_id)
+        try:
+            found = await checks.locate(view, peer_id)
+        except StepFailed as error:
+            return [str(error)]
+        if item is not None and found != records.node(view, peer_id):
+            change = plan.put(view, key, found)
+            commit = plan.make_commit(view.reader, (Expect(key, item.modified),), (change,))
+            await self._context.store.commit(commit, timeout_s=COMMIT_S)
+        return []
+
+    async def _read_local_conf(self) -> tuple[str, ...]:
+        text = await asyncio.to_thread(text_of, files.INCLUDED)
+        if text != self._local_text or self._local.problems:
+            self._local, self._local_text = await local_conf.read(), text
+        return self._local.problems
 
     async def _take_over(self) -> None:
         """Stop the packages' services, and set their default configuration aside."""
@@ -137,13 +163,13 @@ class Server:
             host=place.host,
             port=place.port,
             logdir=place.logdir,
+            modules=self._local.modules,
         )
 
 
 async def _with_accounts(users: list[records.User]) -> tuple[list[records.User], list[str]]:
     """Create the missing Unix accounts. Return the users that have one, and why others do not."""
-    if not await asyncio.to_thread(programs.check_group):
-        await programs.add_group()
+    await programs.ensure_group()
     usable, problems = [], []
     for user in users:
         try:
@@ -153,6 +179,21 @@ async def _with_accounts(users: list[records.User]) -> tuple[list[records.User],
         except StepFailed as error:
             problems.append(str(error))
     return usable, problems
+
+
+async def _follow_groups(view: model.View, users: list[records.User]) -> list[str]:
+    """Give the Unix groups their members, and return the problems."""
+    uids, problems = {user.name: user.uid for user in users}, []
+    for group in records.all_groups(view):
+        try:
+            await programs.ensure_group(group.unix_name, group.gid)
+            changed = await programs.set_members(group.unix_name, uids.keys() & group.members)
+        except StepFailed as error:
+            problems += [] if group.removed else [str(error)]
+            continue
+        for name in changed & uids.keys():  # A session keeps the groups that it had at its login.
+            await programs.attempt(files.SCRIPT, "log-out", str(uids[name]))
+    return problems
 
 
 def _saved(path: Path) -> Path:
@@ -186,13 +227,17 @@ async def _reconcile(context: FeatureContext) -> float | None:
 
 
 def _is_relevant(context: FeatureContext, event: Event) -> bool:
+    for prefix in (model.VOLUMES, model.SNAPSHOTS):
+        if event.key.startswith(prefix):
+            volume = event.key.removeprefix(prefix).partition("/")[0]
+            return volume in records.shared_volumes(context.view())
     return not event.key.startswith(model.PEERS) or event.key == model.peer_key(context.peer_id)
 
 
 CONTROLLER = Controller(
     name="SMB server",
     reconcile=_reconcile,
-    watches=(records.CONFIGURATION, model.PEERS),
+    watches=(records.CONFIGURATION, model.PEERS, model.VOLUMES, model.SNAPSHOTS),
     is_relevant=_is_relevant,
     needs_current_state=False,  # Like a brick, a share does not depend on the voters' quorum.
 )

@@ -1,4 +1,4 @@
-"""Keeps other commands from breaking shares, and moves the addresses before maintenance."""
+"""Keeps other commands from breaking shares, and makes shares follow their changes."""
 
 from __future__ import annotations
 
@@ -9,18 +9,30 @@ from msgspec.structs import replace
 
 from gd2raft.commands import lookup
 from gd2raft.commands.peer_remove import PeerRemove
+from gd2raft.commands.peer_replace import PeerReplace
+from gd2raft.commands.volume_delete import VolumeDelete
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_stop import VolumeStop
-from gd2raft.core import model
-from gd2raft.core.amend import Amend, planned_volume, with_planned_options
+from gd2raft.core import model, plan
+from gd2raft.core.amend import Amend, planned_volume
 from gd2raft.core.plan import Arguments, Conflict, Plan, View
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.duties import Duty
-from gd2raft.core.volumes import shared_storage
+from gd2raft.core.security import removed_acls
+from gd2raft.core.volumes import shared_storage, tcp_timeouts
+from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, SSL_ALLOW
 from gd2raft.core.wording import listed
 from gd2raft.features.share import records
 from gd2raft.features.share.commands.shares import WRITE_BEHIND, writes_behind
-from gd2raft.features.share.commands.step_kinds import HAND_OVER, LOCK, serving_peers
+from gd2raft.features.share.commands.step_kinds import (
+    HAND_OVER,
+    LOCK,
+    Follow,
+    follow,
+    serving_peers,
+)
 
 
 def _shares_of(view: model.View, volume: str) -> str:
@@ -30,7 +42,7 @@ def _shares_of(view: model.View, volume: str) -> str:
     return f"share{'s' * (len(names) > 1)} {listed(names, 5)}" if names else ""
 
 
-def _refuse_stop(view: View, request: VolumeStop, planned: Plan) -> Plan:
+def _pause(view: View, request: VolumeStop, planned: Plan) -> Plan:
     name = lookup.volume(view, request.volume).name
     if records.setup(view) is None:
         return planned
@@ -41,17 +53,42 @@ def _refuse_stop(view: View, request: VolumeStop, planned: Plan) -> Plan:
             hint=f"first {remove} for each share, and `gd2 share teardown`",
             code="shared",
         )
-    if shares:
+    if not shares:
+        return planned
+    if not request.force:
         raise Conflict(
             f"volume {name} is in use by {shares}",
-            hint=f"first {remove}, which deletes no files",
+            hint=f"`gd2 volume stop {name} force` disconnects the clients, and pauses the sharing "
+            "until you start the volume again",
+            code="shared",
+        )
+    feature_levels.require(
+        view, "paused-shares", f"pausing {shares} needs all peers to be upgraded"
+    )
+    return replace(planned, after=(*follow(serving_peers(view), Follow()), *planned.after))
+
+
+def _resume(view: View, request: VolumeStart, planned: Plan) -> Plan:
+    volume = lookup.volume(view, request.volume)
+    if volume.state is model.VolumeState.STARTED or volume.name not in records.shared_volumes(view):
+        return planned
+    share = next(each.name for each in records.shares(view) if each.volume == volume.name)
+    steps = follow(serving_peers(view), Follow(wait=True, share=share))
+    return replace(planned, after=(*planned.after, *steps))
+
+
+def _refuse_delete(view: View, request: VolumeDelete, planned: Plan) -> Plan:
+    if (name := lookup.volume(view, request.volume).name) in records.shared_volumes(view):
+        raise Conflict(
+            f"volume {name} is in use by {_shares_of(view, name)}",
+            hint="first run `gd2 share remove NAME`",
             code="shared",
         )
     return planned
 
 
 def _refuse_write_behind(view: View, request: VolumeSet, planned: Plan) -> Plan:
-    if (volume := _with_write_behind(view, request.volume, planned)) is not None:
+    for volume in filter(writes_behind, _planned_volumes(planned, records.shared_volumes(view))):
         raise Conflict(
             f"{WRITE_BEHIND} must stay off for {_shares_of(view, volume.name)}, because "
             "acknowledged writes could otherwise be lost",
@@ -60,20 +97,59 @@ def _refuse_write_behind(view: View, request: VolumeSet, planned: Plan) -> Plan:
     return planned
 
 
-def _keep_write_behind_off(view: View, request: VolumeReset, planned: Plan) -> Plan:
-    if (volume := _with_write_behind(view, request.volume, planned)) is None:
+def _keep_options(view: View, request: Any, planned: Plan) -> Plan:
+    """Keep write-behind off, and the access rules and short timeouts unless they are reset by name."""
+    if records.setup(view) is None:
         return planned
-    return with_planned_options(planned, volume.name, {**volume.options, WRITE_BEHIND: "off"})
+    shared = records.shared_volumes(view)
+    for volume in _planned_volumes(planned, {*shared, shared_storage.NAME}):
+        before = lookup.volume(view, volume.name)
+        kept = {WRITE_BEHIND: "off"} if volume.name in shared else {}
+        if not isinstance(request, VolumeReset) or request.all:
+            old = before.options
+            timeouts = tcp_timeouts.in_use(old) if tcp_timeouts.has_client_quorum(volume) else ()
+            kept |= {
+                name: old[name] for name in old if name in (ALLOW, REJECT, SSL_ALLOW, *timeouts)
+            }
+        after = removed_acls.noted(before, replace(volume, options=volume.options | kept))
+        new = plan.put(view, model.volume_key(volume.name), after)
+        planned = replace(
+            planned, changes=tuple(new if c.key == new.key else c for c in planned.changes)
+        )
+    return planned
 
 
-def _with_write_behind(view: View, text: str, planned: Plan) -> model.Volume | None:
-    """Return the volume as planned, if it is shared and would get write-behind."""
-    name = lookup.volume(view, text).name
-    if not any(change.key == model.volume_key(name) for change in planned.changes):
-        return None
-    volume = planned_volume(planned, name)
-    is_shared = records.setup(view) and any(each.volume == name for each in records.shares(view))
-    return volume if is_shared and writes_behind(volume) else None
+def _planned_volumes(planned: Plan, names: Set[str]) -> list[model.Volume]:
+    """Return those of the volumes that the plan changes, as it stores them."""
+    keys = {change.key for change in planned.changes}
+    return [planned_volume(planned, name) for name in names if model.volume_key(name) in keys]
+
+
+def _replace_server(view: View, request: PeerReplace, planned: Plan) -> Plan:
+    """Give the new peer its predecessor's place in CTDB.
+
+    The new peer corrects the address and the interfaces itself. A missing Samba therefore does not
+    hold up the healing of its bricks.
+    """
+    setup, old, new = (
+        records.setup(view),
+        lookup.peer(view, request.peer).id,
+        planned.result["peer"],
+    )
+    if setup is None or old not in setup.peers:
+        return planned
+    peers = tuple(new if each == old else each for each in setup.peers)
+    changes = (
+        plan.put(view, records.SETUP, replace(setup, peers=peers)),
+        plan.put(view, records.NODES + new, records.node(view, old)),
+        plan.delete(records.NODES + old),
+    )
+    return replace(
+        planned,
+        locks=(*planned.locks, LOCK),
+        changes=(*planned.changes, *changes),
+        after=(*planned.after, *follow([new], Follow())),
+    )
 
 
 def _refuse_detach(view: View, request: PeerRemove, planned: Plan) -> Plan:
@@ -112,7 +188,7 @@ def last_server(view: model.View, stopping: Set[str], staying: Set[str]) -> Iter
     if not peers & stopping or peers & staying & {*records.status(view).serving}:
         return
     names = listed(sorted(map(view.host, peers & stopping)), 5)
-    for volume in sorted({share.volume for share in records.shares(view)}):
+    for volume in sorted({s.volume for s in records.shares(view) if records.is_served(view, s)}):
         yield Duty(
             what=f"volume {volume}: no peer but {names} can serve {_shares_of(view, volume)}",
             do="Wait until `gd2 share status` shows another serving peer.",
@@ -122,9 +198,13 @@ def last_server(view: model.View, stopping: Set[str], staying: Set[str]) -> Iter
 
 
 AMENDMENTS: dict[str, Amend] = {
-    "volume-stop": _refuse_stop,
+    "volume-stop": _pause,
+    "volume-start": _resume,
+    "volume-delete": _refuse_delete,
+    "snapshot-restore": _keep_options,
+    "peer-replace": _replace_server,
     "volume-set": _refuse_write_behind,
-    "volume-reset": _keep_write_behind_off,
+    "volume-reset": _keep_options,
     "peer-remove": _refuse_detach,
     "peer-maintenance-enter": _hand_over,
 }

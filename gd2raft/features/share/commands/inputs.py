@@ -9,10 +9,12 @@ from __future__ import annotations
 import ipaddress
 import posixpath
 import re
+import unicodedata
 
 from gd2raft.core.plan import Refused
 
 ITEMS_MAX, PATH_BYTES_MAX, COMMENT_CHARS_MAX, PASSWORD_CHARS_MAX = 200, 900, 200, 127
+GROUP_CHARS_MAX = 28
 SHARE = re.compile(r"\w(?:[\w .-]{0,62}\w)?")
 USER = re.compile(r"[a-z][a-z0-9_.-]{0,30}[a-z0-9]|[a-z]")
 INTERFACE = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,14}")
@@ -24,6 +26,15 @@ def _is_kept(text: str, forbidden: str) -> bool:
     return text.isprintable() and " ".join(text.split()) == text and not {*text} & {*forbidden}
 
 
+def _invisible(text: str) -> str:
+    """Name the first character that is refused although the user cannot see it, or return ""."""
+    for character in text:
+        if not character.isprintable():
+            name = unicodedata.name(character, "control character").lower()
+            return f": it contains U+{ord(character):04X} ({name})"
+    return ""
+
+
 def check_share_name(name: str) -> None:
     # Samba also ignores spaces when it compares the names of sections.
     if (
@@ -31,7 +42,7 @@ def check_share_name(name: str) -> None:
         or name.lower().replace(" ", "") in RESERVED_SHARES
     ):
         raise Refused(
-            f"{name[:80]!r} cannot be the name of a share",
+            f"{name[:80]!r} cannot be the name of a share{_invisible(name)}",
             hint="use up to 64 letters and digits, with spaces, dots or dashes only between them. "
             "Samba reserves global, homes and printers",
             code="bad-name",
@@ -48,6 +59,16 @@ def check_user_name(name: str) -> None:
         )
 
 
+def check_group_name(name: str) -> None:
+    if not USER.fullmatch(name) or len(name) > GROUP_CHARS_MAX or name == "all":
+        raise Refused(
+            f"{name[:80]!r} cannot be the name of a share group",
+            hint=f"use up to {GROUP_CHARS_MAX} lower-case letters and digits, with dots, dashes or "
+            "underscores only between them. The group `all` is built in",
+            code="bad-name",
+        )
+
+
 def check_password(password: str) -> None:
     if not (0 < len(password) <= PASSWORD_CHARS_MAX and password.isprintable()):
         raise Refused(
@@ -57,6 +78,12 @@ def check_password(password: str) -> None:
 
 
 def check_comment(comment: str) -> None:
+    if why := _invisible(comment):
+        raise Refused(
+            f"the comment cannot be used{why}",
+            hint="remove that character, or replace it with an ordinary space",
+            code="bad-comment",
+        )
     if len(comment) > COMMENT_CHARS_MAX or not _is_kept(comment, '%\\"'):
         raise Refused(
             f"a comment is one line of up to {COMMENT_CHARS_MAX} characters, without %, "
@@ -77,7 +104,7 @@ def directory(path: str) -> str:
     is_plain = _is_kept(normal, "%\\\"'`$") and len(normal.encode()) <= PATH_BYTES_MAX
     if not (path.startswith("/") and is_plain) or {".", ".."} & {*parts}:
         raise Refused(
-            f"{path[:80]!r} cannot be shared",
+            f"{path[:80]!r} cannot be shared{_invisible(path)}",
             hint="give a directory from the volume's root, such as /office, without `..`, %, $, "
             "quotes, backslashes or repeated spaces",
             code="bad-path",

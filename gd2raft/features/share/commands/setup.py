@@ -6,15 +6,26 @@ from collections.abc import Iterator
 
 from gd2raft.commands import lookup
 from gd2raft.commands.cluster_set import ClusterSet
+from gd2raft.commands.create_request import VolumeCreate
 from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.commands.volume_tls import VolumeTls
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
+from gd2raft.core.security.volume_tls import PEER_NAMES
 from gd2raft.core.volumes import shared_storage, tcp_timeouts
+from gd2raft.core.volumes.client_addresses import SSL_ALLOW
 from gd2raft.core.wording import counted, listed
 from gd2raft.features.share import records
 from gd2raft.features.share.commands import inputs
-from gd2raft.features.share.commands.step_kinds import CHECK_PEER, LOCK, CheckPeer, Follow, follow
+from gd2raft.features.share.commands.step_kinds import (
+    CHECK_PEER,
+    LOCK,
+    CheckPeer,
+    Follow,
+    follow,
+    serving_peers,
+)
 
 PEERS_MAX, LOCK_COPIES_MIN = 16, 3
 
@@ -68,6 +79,8 @@ def wanted(view: View, request: ShareSetup) -> records.Setup:
             hint="name them with `peers PEER,PEER`",
             code="too-many",
         )
+    if (old := records.setup(view)) and sorted(old.peers) == ids:
+        ids = [*old.peers]  # A replacement has its predecessor's number.
     addresses = tuple(sorted(map(inputs.floating_address, request.addresses)))
     return records.Setup(addresses=addresses, peers=tuple(ids), interface=request.interface)
 
@@ -94,7 +107,7 @@ def plan_setup(view: View, request: ShareSetup, ids: Ids) -> Plan:
             *nodes,
             *(plan.delete(records.NODES + peer_id) for peer_id in leaving),
         ),
-        after=follow((*leaving, *new.peers), Follow(wait=True)),
+        after=follow((*serving_peers(view), *new.peers), Follow(wait=True)),
     )
 
 
@@ -120,13 +133,22 @@ def prepare_lock_volume(view: View, request: ShareSetup) -> Iterator[Request]:
     volume = view.volume(shared_storage.NAME)
     if volume is None or volume.state is not model.VolumeState.STARTED:
         yield ClusterSet(options={"cluster.enable-shared-storage": "enable"})
-    if missing := missing_timeouts(volume):
+    if volume and (missing := missing_timeouts(volume)):
         yield VolumeSet(volume=shared_storage.NAME, options=missing)
 
 
-def missing_timeouts(volume: model.Volume | None) -> dict[str, str]:
-    given = volume.options if volume else {}
-    return {name: value for name, value in tcp_timeouts.OPTIONS.items() if name not in given}
+def protect_lock_volume(view: View, request: VolumeCreate) -> Iterator[Request]:
+    """Give shared storage that `share setup` creates TLS for peers only, before its first start."""
+    if request.name == shared_storage.NAME and records.setup(view):
+        timeouts = tcp_timeouts.OPTIONS if request.replica >= LOCK_COPIES_MIN else {}
+        yield VolumeTls(volume=request.name, tls="on")
+        yield VolumeSet(volume=request.name, options={SSL_ALLOW: PEER_NAMES, **timeouts})
+
+
+def missing_timeouts(volume: model.Volume) -> dict[str, str]:
+    """Return the short timeouts to set. Without a client quorum, they could cause a split-brain."""
+    safe = tcp_timeouts.OPTIONS if tcp_timeouts.has_client_quorum(volume) else {}
+    return {name: value for name, value in safe.items() if name not in volume.options}
 
 
 def plan_teardown(view: View, request: ShareTeardown, ids: Ids) -> Plan:
@@ -138,7 +160,11 @@ def plan_teardown(view: View, request: ShareTeardown, ids: Ids) -> Plan:
             code="shared",
         )
     keys = (records.SETUP, records.STATUS, *(records.NODES + peer_id for peer_id in peers))
-    return Plan(locks=(LOCK,), changes=tuple(map(plan.delete, keys)), after=follow(peers, Follow()))
+    return Plan(
+        locks=(LOCK,),
+        changes=tuple(map(plan.delete, keys)),
+        after=follow(serving_peers(view), Follow()),
+    )
 
 
 SETUP = Command(

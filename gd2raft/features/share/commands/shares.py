@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Annotated, Any
 
 from msgspec.structs import replace
 
@@ -11,10 +11,12 @@ from gd2raft.commands import lookup
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Conflict, Ids, NotFound, Plan, Refused, Request, Route, View
-from gd2raft.core.volumes import shared_storage, tcp_timeouts
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.transactions.requests import ADDED
+from gd2raft.core.volumes import shared_storage
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.features.share import records
-from gd2raft.features.share.commands import inputs, setup, users
+from gd2raft.features.share.commands import groups, inputs, setup
 from gd2raft.features.share.commands.step_kinds import (
     LOCK,
     MAKE_DIRECTORY,
@@ -26,14 +28,14 @@ from gd2raft.features.share.commands.step_kinds import (
 from gd2raft.features.share.records import Share
 
 SHARES_MAX = 200
-WRITE_BEHIND, USS = "performance.write-behind", "features.uss"
+WRITE_BEHIND = "performance.write-behind"
+USER_LISTS = ("users", "readers", "writers")
 
 
 class ShareSet(Request, frozen=True, kw_only=True):
-    """A field that is left out keeps its value. Empty `users` or `networks` admit all.
+    """A field that is left out keeps its value. The fields are those of a new share.
 
-    `guests` admits anyone without a password. `previous-versions` shows the volume's activated
-    snapshots in Windows.
+    To admit all users again, give empty `users`, and empty any `readers` and `writers`.
     """
 
     name: str
@@ -43,12 +45,19 @@ class ShareSet(Request, frozen=True, kw_only=True):
     guests: bool | None = None
     previous_versions: bool | None = None
     comment: str | None = None
+    readers: Annotated[list[str] | None, ADDED] = None
+    writers: Annotated[list[str] | None, ADDED] = None
+    streams: Annotated[bool | None, ADDED] = None
 
 
 class ShareAdd(Request, frozen=True, kw_only=True):
     """`path` is a directory of the volume, which is created if it is missing.
 
-    Empty `users` or `networks` admit all. `guests` admits anyone without a password.
+    `users`, `readers` and `writers` list the users and @groups to admit. If all three are empty,
+    all users are admitted. `readers` cannot write unless they are also `writers`. `streams` stores
+    the named streams of Windows and macOS, and is on by default.
+
+    Empty `networks` admit all. `guests` admits anyone without a password.
     `previous-versions` shows the volume's activated snapshots in Windows.
     """
 
@@ -61,6 +70,9 @@ class ShareAdd(Request, frozen=True, kw_only=True):
     guests: bool = False
     previous_versions: bool = False
     comment: str = ""
+    readers: Annotated[list[str] | None, ADDED] = None
+    writers: Annotated[list[str] | None, ADDED] = None
+    streams: Annotated[bool | None, ADDED] = None
 
 
 class ShareRemove(Request, frozen=True, kw_only=True):
@@ -80,17 +92,25 @@ def existing(view: model.View, name: str) -> Share:
 
 def changed(view: model.View, share: Share, request: ShareAdd | ShareSet) -> Share:
     """Return the share with the settings that the request gives. Raises Refused."""
-    inputs.check_count("users", request.users)
     inputs.check_count("networks", request.networks)
     inputs.check_comment(request.comment or "")
-    plain = ("read_only", "guests", "previous_versions", "comment")
+    plain = ("read_only", "guests", "previous_versions", "streams", "comment")
     given = {field: value for field in plain if (value := getattr(request, field)) is not None}
-    if request.users is not None:
-        given["users"] = tuple(sorted({users.existing(view, name).name for name in request.users}))
+    for field in USER_LISTS:
+        if (names := getattr(request, field)) is not None:
+            given[field] = groups.checked_list(view, names)
     if request.networks is not None:
         given["networks"] = tuple(sorted({*map(inputs.network, request.networks)}))
-    share = replace(share, **given)
-    if share.guests and share.users:
+    was_limited, share = bool(share.admitted), replace(share, **given)
+    if share.readers or share.writers or share.streams or records.EVERYONE in share.users:
+        groups.require_level(view)
+    if was_limited and not share.admitted and request.users is None:
+        raise Refused(
+            f"share {share.name} would list nobody, which admits all users",
+            hint="add `users all` if you want that",
+            code="opens-share",
+        )
+    if share.guests and share.admitted:
         raise Refused(
             "a share cannot both admit guests and be limited to users",
             hint="choose one, or add a second share of the same directory",
@@ -119,7 +139,9 @@ def plan_add(view: View, request: ShareAdd, ids: Ids) -> Plan:
         )
     if len(others) >= SHARES_MAX:
         raise Refused(f"the pool has the maximum of {SHARES_MAX} shares", code="too-many")
-    share = changed(view, Share(name=request.name, volume=volume.name, path=path), request)
+    streams = feature_levels.enabled(view, "share-groups")
+    default = Share(name=request.name, volume=volume.name, path=path, streams=streams)
+    share = changed(view, default, request)
     make = MAKE_DIRECTORY.at(view.initiator, Directory(volume=volume.name, path=path))
     return replace(_stored(view, share), before=((make,),))
 
@@ -158,17 +180,15 @@ def prepare_volume(view: View, request: ShareAdd | ShareSet) -> Iterator[Request
     """Set the options in the share's transaction, so that the check for open files sees them."""
     name = request.volume if isinstance(request, ShareAdd) else existing(view, request.name).volume
     volume, options = lookup.volume(view, name), dict[str, str]()
-    if isinstance(request, ShareAdd) and tcp_timeouts.are_useful(name, volume.kind):
+    if isinstance(request, ShareAdd):
         options |= setup.missing_timeouts(volume)
     if writes_behind(volume):
         options[WRITE_BEHIND] = "off"
-    if request.previous_versions and not truth(volume.options.get(USS, "off")):
-        options[USS] = "on"
     if options:
         yield VolumeSet(volume=name, options=options)
 
 
-_SETTINGS = ("users", "networks", "read_only", "guests")
+_SETTINGS = (*USER_LISTS, "networks", "read_only", "guests")
 COMMANDS: tuple[Command[Any], ...] = (
     Command(
         name="share-add",

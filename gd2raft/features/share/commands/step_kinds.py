@@ -54,8 +54,9 @@ FOLLOW = StepKind(
 
 
 def serving_peers(view: model.View) -> tuple[str, ...]:
+    """Return the ids of the peers that are set up to serve and are still in the pool."""
     setup = records.setup(view)
-    return setup.peers if setup else ()
+    return tuple(filter(view.peer, setup.peers)) if setup else ()
 
 
 def follow(peers: Iterable[str], arguments: Follow) -> tuple[Barrier, ...]:

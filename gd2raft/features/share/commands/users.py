@@ -99,13 +99,25 @@ def plan_password(view: View, request: ShareUserPassword, ids: Ids) -> Plan:
 
 def plan_remove(view: View, request: ShareUserRemove, ids: Ids) -> Plan:
     user = existing(view, request.name)
-    if names := [share.name for share in records.shares(view) if user.name in share.users]:
+    check_unlisted(view, user.name, "user")
+    planned = _stored(view, replace(user, nt_hash="", removed=True))
+    groups = (
+        replace(group, members=tuple(name for name in group.members if name != user.name))
+        for group in records.groups(view)
+        if user.name in group.members
+    )
+    left = (plan.put(view, records.GROUPS + group.name, group) for group in groups)
+    return replace(planned, changes=(*planned.changes, *left))
+
+
+def check_unlisted(view: View, name: str, kind: str) -> None:
+    """Refuse to remove a user or @group that a share lists, because an empty list admits all."""
+    if names := [share.name for share in records.shares(view) if name in share.admitted]:
         raise Conflict(
-            f"share user {user.name} is among the users of {listed(names, 5)}",
-            hint="change that first with `gd2 share set NAME users USER,USER`",
+            f"share {kind} {name} is among the users of {listed(names, 5)}",
+            hint="first change their `users`, `readers` or `writers` with `gd2 share set`",
             code="shared",
         )
-    return _stored(view, replace(user, nt_hash="", removed=True))
 
 
 def _stored(view: View, user: User) -> Plan:
