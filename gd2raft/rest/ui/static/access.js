@@ -24,7 +24,8 @@ export function show() {
   }));
   return [
     h("h1", {}, "Access"),
-    card(["Users", action("Add a user", add_user())], table(["User", "Role", "Volumes", ""], users, "There are no users. The pool's secret logs in as gd2.")),
+    card(["Users", action("Add a user", add_user())], table(["User", "Role", "Volumes", ""], users, "There are no users of the dashboard and the API. The pool's secret logs in as gd2."),
+      h("p", { class: "quiet" }, "The users of SMB shares are separate. Manage them on the ", h("a", { href: "#/shares" }, "Shares page"), ".")),
     card(["API tokens", users.length > 0 && action("Create a token", add_token())], table(["Token", "User", "Description", "Expires", ""], tokens, "There are no API tokens. Each token belongs to a user.")),
   ];
 }
