@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import random
 import re
 import shlex
 import time
@@ -14,6 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+import share_oracle_kit as oracle
 
 from bench.common.browser import PHONE, WIDE, open_page
 from bench.rig.guest import run_in_guest
@@ -22,7 +24,7 @@ from bench.share import machines
 from bench.share.load import GUEST_NETWORK, SHARED, Contenders, KernelClient
 from bench.share.machines import Machine
 from bench.share.office import FLOATING, PASSWORD, THREE_COMMANDS, USER, Office, office, until
-from gd2raft.features.share.files import UNCACHED
+from gd2raft.features.share.files import LOCK_FILE, UNCACHED
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1200)]
 
@@ -83,7 +85,6 @@ def check_previous_version(site: Office) -> None:
     old, new = os.urandom(200_000), os.urandom(100_000)
     assert site.smbclient("mkdir letters").returncode == 0 and put(site, "letters/offer", old)
     name = re.findall(r"hourly_GMT\S+\d", site.run("gd2 snapshot create hourly data"))[0]
-    site.run(f"gd2 snapshot activate {name}")
     assert put(site, "letters/offer", new)
     token = "@" + name.partition("_")[2]
 
@@ -100,6 +101,38 @@ def check_previous_version(site: Office) -> None:
     site.run(f"gd2 -y snapshot delete {name}")
 
 
+def check_against_plain_samba(site: Office) -> None:
+    pair, draw = oracle.Pair(site), random.Random(os.environ.get("GD2_SEED", "1"))
+    pair.set_up()
+    try:
+        pair.compare(*(oracle.Operation(0, user, "forms", "list", "") for user in oracle.UIDS))
+        pair.set_members(sales="eva,finn", board="eva")
+        pair.compare(*oracle.first_files(), *oracle.survey())
+        first = pair.take_snapshot()
+        pair.compare(*oracle.survey(first), *oracle.changes(draw, 80))
+        second = pair.take_snapshot()
+        pair.set_members(sales="finn,gus", board="gus")
+        pair.compare(
+            *oracle.changes(draw, 80),
+            *oracle.survey(),
+            *oracle.survey(first),
+            *oracle.survey(second),
+        )
+    finally:
+        pair.tear_down()
+    granted = [each.verb for each, (status, _) in pair.answers if status == "ok"]
+    print(f"{len(pair.answers)} operations, {len(granted)} granted", *pair.differences, sep="\n")
+    assert pair.differences == []
+    assert {*granted} >= {"acl", "write", "read", "list", "open-to-write"}
+    private = ("read", f"{first}\\{oracle.FILES[0]}")
+    tries = [
+        (each.user, *answer) for each, answer in pair.answers if (each.verb, each.path) == private
+    ]
+    assert {(user, text) for user, status, text in tries if status == "ok"} == {
+        ("eva", "evaÜbersicht.txt")
+    }
+
+
 class TestDebian12:
     """This comes first, so that its pool is gone before the other one starts."""
 
@@ -107,6 +140,9 @@ class TestDebian12:
     @classmethod
     def pool(cls) -> Iterator[Office]:
         yield from pool_of(12)
+
+    def test_three_users_get_the_answers_of_a_plain_samba(self, site: Office) -> None:
+        check_against_plain_samba(site)
 
     def test_its_samba_serves_previous_versions_and_fails_over(self, site: Office) -> None:
         assert "4.17" in site.run("smbd --version")
@@ -121,6 +157,68 @@ class TestDebian12:
 
 
 class TestUse:
+    def test_three_users_get_the_answers_of_a_plain_samba(self, site: Office) -> None:
+        check_against_plain_samba(site)
+
+    def test_glusterfs_own_directories_cannot_be_read_through_a_share(self, site: Office) -> None:
+        site.run("gd2 share add root data && gd2 -y volume set data features.uss on")
+        site.client.run("mount --mkdir -t glusterfs peer1:/data /mnt/data")
+        until(
+            "a mount has .snaps", lambda: not site.client.attempt("ls /mnt/data/.snaps").returncode
+        )
+        site.client.run("umount /mnt/data")
+        assert site.opens(share="root")
+        assert all(
+            server.attempt(f"stat {MOUNT}/office/.snaps").returncode for server in site.servers
+        )
+        assert site.smbclient("get .meta/graphs/active/volfile x", share="root").returncode
+        site.run("gd2 -y share remove root && gd2 -y volume reset data features.uss")
+
+    def test_the_advice_about_an_open_volume_closes_it_to_other_machines(
+        self, site: Office
+    ) -> None:
+        allowed = site.run("gd2 volume info data | sed -n 's/.*auth.allow:* *//p'")
+        site.run("gd2 -y volume reset data auth.allow")
+        mount = "mount --mkdir -t glusterfs peer1:/data /mnt/data; ls /mnt/data/office && umount /mnt/data"
+        site.client.run(mount)
+        assert codes(site) == {"SHARE_VOLUME_OPEN"}
+        warning = " ".join(site.run("gd2 share add open data /office").split())
+        site.run(re.findall(r"gd2 volume set data auth.allow [\d.,]+\d", warning)[0])
+        assert site.client.attempt(mount).returncode and codes(site) == set()
+        assert all(site.opens(server.address) for server in site.servers)
+        site.run(f"gd2 -y share remove open && gd2 volume set data auth.allow {allowed}")
+
+    def test_own_modules_are_added_and_an_unsafe_setting_is_reported(self, site: Office) -> None:
+        def setting(name: str) -> str:
+            return site.run(
+                f"testparm -s --section-name=office --parameter-name='{name}' 2>/dev/null"
+            )
+
+        own = "'vfs objects = catia fruit streams_xattr' 'Strict Sync = off' 'clustering = no'"
+        site.run(f"printf '%s\\n' {own} > /etc/samba/local.conf")
+        until("health reports it", lambda: codes(site) == {"SHARE_PEER_UNHEALTHY"})
+        problem = site.json("share status")["peers"][0]["problem"]
+        assert "strict sync" in problem and "clustering" in problem
+        assert setting("vfs objects") == "catia fruit streams_xattr shadow_copy2 fileid"
+        assert setting("strict sync") == "Yes" and site.opens(site.servers[0].address)
+        site.run(": > /etc/samba/local.conf")
+        until("health is clear", lambda: not codes(site))
+
+    def test_a_user_who_leaves_a_group_is_logged_out(self, site: Office) -> None:
+        site.run(f"gd2 share group add staff {USER}")
+        assert put(site, "for-staff", os.urandom(10)) and put(
+            site, "for-staff:AFP_Resource", fork := os.urandom(1 << 20)
+        )
+        assert got(site, "for-staff:AFP_Resource") == fork
+        login = f"//{FLOATING}/office -U '{USER}%{PASSWORD}'"
+        site.client.run(f"smbcacls {login} for-staff --add ACL:smb-staff:ALLOWED/0/READ")
+        assert "smb-staff" in site.client.run(f"smbcacls {login} for-staff")
+        site.client.run(f'systemd-run --unit=staff sh -c "sleep 900 | smbclient {login}"')
+        until("the user is connected", lambda: connected_peers(site))
+        site.run("gd2 share group remove staff")
+        until("the user is disconnected", lambda: not connected_peers(site))
+        site.client.run("systemctl stop staff")
+
     def test_a_file_arrives_on_the_volume_with_one_owner_on_all_peers(self, site: Office) -> None:
         assert put(site, "Grüße 1.txt", data := os.urandom(3 << 20))
         assert site.fetch("Grüße*").with_name("Grüße 1.txt").read_bytes() == data
@@ -214,7 +312,7 @@ class TestUse:
         site.client.run("systemctl stop db && umount /mnt/db")
         warning = " ".join(site.run("gd2 share add db db").split())
         assert not put(site, "a", b"a", "db")
-        site.run(re.findall(r"serving peer: (chgrp .* g\+rwX \S+)", warning)[0])
+        site.run(re.findall(r"serving peer: `(chgrp .*?)`", warning)[0])
         assert put(site, "a", b"a", "db")
         assert "share db" in refusal(site, "volume stop db")
         site.run("gd2 -y share remove db && gd2 -y volume stop db && gd2 -y volume delete db")
@@ -268,6 +366,7 @@ class TestFailures:
         load[0].await_writes()
         assert server.attempt("pgrep 'ctdbd|smbd'").returncode
         site.run(f"gd2 peer maintenance {server.name} exit --wait")
+        assert "OK (THIS NODE)" in server.run("ctdb status")
 
     def test_a_reboot_moves_the_address_before_the_bricks_stop(
         self, site: Office, load: Load
@@ -430,6 +529,47 @@ class TestNeighbours:
             assert page.run("return document.documentElement.scrollWidth") == PHONE
             assert page.run("return document.querySelector('b')") is None
 
+    def test_the_dashboard_manages_shares_users_and_groups(self, site: Office) -> None:
+        with site.rig.hosts[3].network(), open_page() as page:
+
+            def submit(where: str, button: str, **fields: str) -> None:
+                page.click(f"{where} button", button)
+                for name, text in fields.items():
+                    page.type(name, text)
+                picture(button)
+                page.click("dialog button:not([type])")
+                until("the dialog has an answer", lambda: "Working" not in page.find("body").text)
+
+            def picture(name: str) -> None:
+                if directory := os.environ.get("GD2_PICTURES"):
+                    page.picture(Path(directory, f"{name}.png"))
+
+            user, group, share = (f"tr[data-key={name}]" for name in ("ida", "web", "news"))
+            page.log_in(site.servers[0].address, site.run("cat /var/lib/gd2raft/auth"))
+            page.click("nav a", "Access")
+            page.click("main a", "Shares page")
+            submit("main", "Add a user", name="ida", password="one", repeated="two")
+            page.find("dialog .wrong", "differ")
+            page.click("dialog button", "Cancel")
+            submit("main", "Add a user", name="ida", password="one", repeated="one")
+            submit("main", "Add a group", name="web", members=USER)
+            submit("main", "Add a share", name="news", path="/news", readers="@web")
+            page.find("dialog", "short timeouts")
+            page.click("dialog button", "Close")
+            assert not site.opens(share="news", login="ida%one")
+            submit(group, "Change", members=f"{USER}, ida")
+            assert site.opens(share="news", login="ida%one") and not put(
+                site, "a", b"a", "news", "ida%one"
+            )
+            submit(share, "Change", writers="ida")
+            submit(user, "Set the password", password="two", repeated="two")
+            assert put(site, "a", b"a", "news", "ida%two") and not put(site, "a", b"a", "news")
+            picture("managed")
+            for row in (share, group, user):
+                submit(row, "Remove")
+        lists = [site.json(f"share {kind} list") for kind in ("", "group", "user")]
+        assert not {"news", "web", "ida"} & {each["name"] for found in lists for each in found}
+
     def test_the_nfs_server_of_the_manual_serves_after_a_boot(self, site: Office) -> None:
         fstab, settings, drop_in = re.findall(r"```\w+\n(.*?)```", NFS_PAGE.read_text(), re.S)
         server, units = site.servers[2], "/etc/systemd/system/nfs-ganesha.service.d"
@@ -456,6 +596,46 @@ class TestNeighbours:
         sent = (guest / "exchange/sent").read_bytes()
         assert (site.servers[0].exchange / "sent").read_bytes() == sent
         server.run("systemctl disable --now nfs-ganesha")
+
+
+def lock_is_free(site: Office) -> bool:
+    code = f"import fcntl; fcntl.lockf(open('{LOCK_FILE}', 'r+'), fcntl.LOCK_EX | fcntl.LOCK_NB, 1)"
+    return "BlockingIOError" not in site.servers[0].attempt(f'python3 -c "{code}"').stdout
+
+
+def about_the_lock(site: Office) -> set[str]:
+    findings = site.json("health")["findings"]
+    codes = {each["code"] for each in findings if "gluster_shared_storage" in str(each)}
+    return codes & {"PASSWORD_IN_CLEAR", "OPEN_FILES_AT_RISK"}
+
+
+class TestChangesOfThePool:
+    def test_the_cluster_lock_is_held_again_after_its_bricks_restart(self, site: Office) -> None:
+        assert about_the_lock(site) == set() and not lock_is_free(site)
+        for tls in ("off", "on"):
+            site.servers[0].run(f"gd2 -y volume tls gluster_shared_storage {tls}", 600)
+            until("the lock is held", lambda: not lock_is_free(site))
+        until("no finding is left", lambda: not about_the_lock(site))
+
+    def test_the_cluster_lock_is_taken_again_when_the_bricks_drop_it(self, site: Office) -> None:
+        for server in site.servers:
+            server.run("kill -KILL $(pgrep -f '^[^ ]*glusterfsd.*ss_brick')")
+            site.run("gd2 volume start gluster_shared_storage force")
+            site.settle()
+        until("the lock is held", lambda: not lock_is_free(site))
+
+    def test_a_restore_pauses_the_share_and_keeps_its_users(self, site: Office) -> None:
+        site.run("gd2 share user add stranger <<< x")
+        assert put(site, "restored", old := os.urandom(1000))
+        name = re.findall(r"good_GMT\S+\d", site.run("gd2 snapshot create good data"))[0]
+        assert put(site, "restored", b"new")
+        site.run("gd2 -y volume stop data force")
+        assert "paused" in site.run("gd2 share status") and not site.opens()
+        site.run(f"gd2 -y snapshot restore {name} && gd2 volume start data")
+        for server in site.servers:
+            assert got(site, "restored", server.address) == old
+            assert not site.opens(server.address, login="stranger%x")
+        site.run(f"gd2 -y snapshot delete {name}")
 
 
 class TestAdministration:
@@ -509,3 +689,28 @@ class TestAdministration:
             assert server.attempt("pgrep 'ctdbd|smbd' || findmnt | grep shares/").returncode
         site.run("gd2 -y apply -f /root/pool.yaml")
         assert got(site, "kept") == data
+
+
+class TestReplacement:
+    """This comes last, because the pool does not get its second server back."""
+
+    def test_a_new_machine_serves_the_same_users_without_a_share_command(
+        self, site: Office
+    ) -> None:
+        site.run(f"gd2 share user add outsider <<< x && gd2 share group add insiders {USER}")
+        site.run("gd2 share set office users @insiders")
+        assert put(site, "before", data := os.urandom(1000))
+        old, new = site.servers[1], site.client
+        old.cut_power()
+        new.run("btrfs subvolume create /bricks/data && systemctl start gd2raft")
+        until("the peer is offline", lambda: "PEER_OFFLINE" in str(site.json("health")))
+        site.run(f"gd2 -y peer replace {old.name} {new.name} force")
+        site.servers[1] = new
+        site.settle()
+        for server in site.servers:
+            assert got(site, "before", server.address) == data
+            assert not site.opens(server.address, login="outsider%x")
+            assert old.address not in server.run("cat /etc/ctdb/nodes").split()
+        site.run("gd2 spec > /root/pool.yaml && gd2 diff -f /root/pool.yaml")
+        until("health is clear", lambda: not codes(site) and not about_the_lock(site))
+        assert not lock_is_free(site)
