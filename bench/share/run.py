@@ -22,9 +22,9 @@ from bench.share import machines
 from bench.share.load import Contenders, KernelClient
 from bench.share.machines import Machine
 from bench.share.office import FLOATING, Office, office
-from gd2raft.features.share.files import UNCACHED
+from gd2raft.features.share.files import MOUNTS, UNCACHED
 
-LARGE_MIB, SMALL_FILES = 128, 50
+LARGE_MIB, SMALL_FILES, LISTED_FILES = 128, 50, 1000
 OURS, PLAIN, CACHING = "share", "plain Samba", "plain Samba on a mount with caches"
 MOUNT_OPTIONS: dict[str, tuple[str, ...]] = {PLAIN: UNCACHED, CACHING: ()}
 
@@ -68,6 +68,8 @@ class Outcome:
     pauses_s: dict[str, list[float]] = field(default_factory=dict)
     mib_per_s: dict[str, list[float]] = field(default_factory=dict)
     files_per_s: dict[str, list[float]] = field(default_factory=dict)
+    listings_s: dict[str, list[float]] = field(default_factory=dict)
+    crowded_files_per_s: dict[str, list[float]] = field(default_factory=dict)
 
     @property
     def violations(self) -> list[str]:
@@ -79,6 +81,8 @@ class Outcome:
             "longest pause in s": self.pauses_s,
             "MiB/s of a large file": self.mib_per_s,
             "small files per s": self.files_per_s,
+            f"small files per s among {LISTED_FILES} others": self.crowded_files_per_s,
+            f"s to list {LISTED_FILES} files": self.listings_s,
         }
         return [
             ["measure", "median", "range"],
@@ -92,7 +96,11 @@ class Outcome:
         ]
 
     def as_json(self) -> dict[str, object]:
-        rates = {"throughput": self.mib_per_s, "small_files": self.files_per_s}
+        rates = {
+            "throughput": self.mib_per_s,
+            "small_files": self.files_per_s,
+            "crowded_files": self.crowded_files_per_s,
+        }
         return {
             "acknowledged": self.acknowledged,
             "lost": self.lost,
@@ -103,7 +111,7 @@ class Outcome:
                 name: statistics.median(samples[OURS]) / statistics.median(samples[PLAIN])
                 for name, samples in rates.items()
             },
-            "samples": {"pauses_s": self.pauses_s, **rates},
+            "samples": {"pauses_s": self.pauses_s, "listings_s": self.listings_s, **rates},
         }
 
 
@@ -127,7 +135,8 @@ def main(words: list[str]) -> int:
         f"Rounds of each failure: {options.rounds}.",
         f"smbclient puts and gets a file of {LARGE_MIB} MiB, and {SMALL_FILES} files of 4 KiB. The "
         f"sides take {options.turns} turns. The plain Samba has no CTDB. It runs on a machine "
-        "without a brick, and mounts the same volume with the same options.",
+        "without a brick, and mounts the same volume without caches too. It has no streams, and lets "
+        "the bricks search for names, which ignores the case of ASCII letters only.",
     ]
     return proved(
         "share",
@@ -177,6 +186,10 @@ def _compare_speed(site: Office, turns: int, outcome: Outcome) -> None:
         f" && head -c {4 * SMALL_FILES}K large | split -b 4K - small"
     )
     names = sorted(path.name for path in site.client.exchange.glob("small*"))
+    site.run(
+        f"set -e; for each in {MOUNTS}/data/{{office,plain}}/many; do mkdir -p -m 777 $each;"
+        f"for n in $(seq {LISTED_FILES}); do : > $each/listed$n; done; done"
+    )
     sides = deque((OURS, PLAIN, CACHING))
     for _ in range(turns):
         for side in sides:
@@ -188,16 +201,27 @@ def _compare_speed(site: Office, turns: int, outcome: Outcome) -> None:
             outcome.files_per_s.setdefault(side, []).append(
                 2 * len(names) / _copy_s(site, at, names)
             )
+            outcome.crowded_files_per_s.setdefault(side, []).append(
+                2 * len(names) / _copy_s(site, at, names, "/many")
+            )
+            outcome.listings_s.setdefault(side, []).append(_list_s(site, at))
         sides.rotate()  # The bricks may still be busy with the previous side's files.
 
 
-def _copy_s(site: Office, at: str, names: list[str]) -> float:
+def _list_s(site: Office, at: str) -> float:
+    began = time.monotonic()
+    if (output := site.smbclient("ls many/*", at).stdout).count("listed") != LISTED_FILES:
+        raise NotDone(f"{at} did not list all files: {output[-1000:]}")
+    return time.monotonic() - began
+
+
+def _copy_s(site: Office, at: str, names: list[str], directory: str = "/") -> float:
     """Return the seconds that it takes to put the files on a share and to get them back."""
     copies = [*(f"put {name}" for name in names), *(f"get {name} back-{name}" for name in names)]
     began = time.monotonic()
-    done = site.smbclient("; ".join(copies), at)
+    done = site.smbclient("; ".join((f"cd {directory}", *copies)), at)
     seconds = time.monotonic() - began
-    site.smbclient("; ".join(f"del {name}" for name in names), at)
+    site.smbclient("; ".join(f"del {directory.rstrip('/')}/{name}" for name in names), at)
     for name in names:
         sent, back = site.client.exchange / name, site.client.exchange / f"back-{name}"
         if not back.exists() or back.read_bytes() != sent.read_bytes():
