@@ -25,6 +25,7 @@ PACKAGES = (
 VFS_PACKAGE = {12: "samba-vfs-modules", 13: "samba-vfs-glusterfs"}
 BOOT_S, COMMAND_S = 120.0, 180.0
 PATH = "/opt/gd2raft/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+OLD_DAEMON = "/etc/systemd/system/gd2raft.service.d/old.conf"
 MASKED = (
     # These would touch the shared kernel.
     "systemd-sysctl systemd-modules-load systemd-random-seed systemd-binfmt systemd-pstore "
@@ -136,6 +137,19 @@ class Machine:
 
     def enable(self, *units: str) -> None:
         self._host.run(["systemctl", f"--root={self._root}", "enable", *units])
+
+    def install(self, commit: str) -> None:
+        """Let the machine boot with the daemon of an earlier commit."""
+        archive = subprocess.check_output(
+            ["git", "archive", commit, "gd2raft", "volgen"], cwd=debian.CHECKOUT
+        )
+        subprocess.run(["tar", "-xC", self.exchange], input=archive, check=True)
+        drop_in = self.exchange / "old.conf"
+        drop_in.write_text("[Service]\nEnvironment=PYTHONPATH=/exchange:/exchange/volgen\n")
+        self._host.run(["install", "-Dm644", drop_in, f"{self._root}{OLD_DAEMON}"])
+
+    def upgrade(self) -> None:
+        self.run(f"rm {OLD_DAEMON} && systemctl daemon-reload && systemctl restart gd2raft")
 
     def power_on(self) -> None:
         """Start booting. `await_boot` waits until that has finished."""

@@ -24,6 +24,11 @@ THREE_COMMANDS = (
     f"gd2 share user add {USER} <<< {shlex.quote(PASSWORD)}",
     f"gd2 share add office data /office users {USER} previous-versions",
 )
+GROUP_COMMANDS = (
+    f"gd2 share group add clerks {USER}",
+    f"gd2 share add rules data /rules readers @clerks writers {USER}",
+    "gd2 share set office streams on",
+)
 
 
 _PLAIN_SMB_CONF = """\
@@ -175,13 +180,18 @@ class Office:
 
 
 @contextlib.contextmanager
-def office(release: int = 13, directory: Path | None = None) -> Iterator[Office]:
-    """Boot the machines, except the spare one. GD2_SHARE_LOGS names a directory for their logs."""
+def office(release: int = 13, directory: Path | None = None, commit: str = "") -> Iterator[Office]:
+    """Boot the machines, except the spare one. GD2_SHARE_LOGS names a directory for their logs.
+
+    With `commit`, the servers run the daemon of that commit until `Machine.upgrade`.
+    """
     with Rig(5, directory=directory) as rig, contextlib.ExitStack() as stack:
         machines = [Machine(rig, host, release) for host in rig.hosts]
         made = Office(rig, machines)
         for server in made.servers:
             server.enable("gd2raft")
+            if commit:
+                server.install(commit)
         for machine in machines[:4]:
             stack.callback(machine.cut_power)
             machine.power_on()

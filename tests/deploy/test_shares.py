@@ -5,6 +5,7 @@ One pool serves all tests. Each test leaves the share `office` as it found it.
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import random
@@ -23,7 +24,16 @@ from bench.rig.namespaces import NETWORK
 from bench.share import machines
 from bench.share.load import GUEST_NETWORK, SHARED, Contenders, KernelClient
 from bench.share.machines import Machine
-from bench.share.office import FLOATING, PASSWORD, THREE_COMMANDS, USER, Office, office, until
+from bench.share.office import (
+    FLOATING,
+    GROUP_COMMANDS,
+    PASSWORD,
+    THREE_COMMANDS,
+    USER,
+    Office,
+    office,
+    until,
+)
 from gd2raft.features.share.files import LOCK_FILE, UNCACHED
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1200)]
@@ -37,10 +47,10 @@ NFS_PAGE = Path(__file__).resolve().parents[2] / "docs/reference/details/nfs.md"
 Load = tuple[KernelClient, Contenders]
 
 
-def pool_of(release: int) -> Iterator[Office]:
+def pool_of(release: int, commit: str = "") -> Iterator[Office]:
     if reason := machines.why_not():
         pytest.skip(reason)
-    with office(release) as made:
+    with office(release, commit=commit) as made:
         made.share()
         assert made.opens(), "the last command returned before a client could connect"
         yield made
@@ -154,6 +164,51 @@ class TestDebian12:
             site.restart(server)
             contenders.await_appends()
         assert (contenders.lost(), contenders.double_opens()) == ([], 0)
+
+
+class TestUpgrade:
+    @pytest.fixture(scope="class")
+    @classmethod
+    def pool(cls) -> Iterator[Office]:
+        yield from pool_of(
+            13, (Path(__file__).parents[1] / "released/1.0.0/commit").read_text().strip()
+        )
+
+    def test_locks_match_between_releases_and_old_versions_become_private(
+        self, site: Office
+    ) -> None:
+        site.run("gd2 share user add bob <<< x && gd2 share set office users all")
+        assert not site.smbclient("mkdir mine").returncode and put(site, "mine/pay", b"private")
+        site.client.run(
+            f"smbcacls //{FLOATING}/office mine -U '{USER}%{PASSWORD}' --set ACL:{USER}:ALLOWED/0/FULL"
+        )
+        old = "@" + re.findall(r"GMT\S+\d", site.run("gd2 snapshot create old data"))[0] + "/mine"
+
+        def leaks(at: str) -> bool:
+            until(
+                "the owner reads it",
+                lambda: "private" in site.smbclient(f"ls {old}/*; get {old}/pay -", at).stdout,
+            )
+            return "private" in site.smbclient(f"get {old}/pay -", at, login="bob%x").stdout
+
+        def is_new(server: Machine) -> bool:
+            return "fileid" in server.run("cat /etc/samba/smb.conf")
+
+        until("1.0.0 shows the file to a colleague", lambda: leaks(FLOATING))
+        with Contenders(site).running() as contenders:
+            for server in site.servers:
+                server.upgrade()
+                until("Samba has its new settings", functools.partial(is_new, server))
+                site.settle()
+                contenders.await_appends()
+        assert (contenders.lost(), contenders.double_opens()) == ([], 0)
+        assert not any(leaks(server.address) for server in site.servers)
+        site.run("gd2 -y cluster upgrade finish")
+        until(
+            "groups can be added", lambda: not site.servers[0].attempt(GROUP_COMMANDS[0]).returncode
+        )
+        site.run(" && ".join(GROUP_COMMANDS[1:]))
+        assert put(site, "a", b"a", "rules") and put(site, "mine/pay:Zone.Identifier", b"a")
 
 
 class TestUse:
@@ -692,7 +747,23 @@ class TestAdministration:
 
 
 class TestReplacement:
-    """This comes last, because the pool does not get its second server back."""
+    """This comes last, because its tests do not undo their changes."""
+
+    def test_previous_versions_work_on_a_volume_with_tls(self, site: Office) -> None:
+        site.smbclient("deltree letters")
+        site.servers[0].run("gd2 -y volume tls data on && gd2 -y volume reset data auth.allow", 600)
+        check_previous_version(site)
+        assert codes(site) == set()
+
+    def test_a_peer_serves_again_after_it_boots_with_another_address(self, site: Office) -> None:
+        moved, address = site.servers[2], f"{NETWORK}.0.77"
+        for machine in (*site.servers, site.client):
+            machine.run(f"sed -i 's/^{moved.address}\\b/{address}/' /etc/hosts")
+        moved.shut_down()
+        moved.address = address
+        site.restart(moved)
+        assert site.opens(address)
+        assert all(address in server.run("cat /etc/ctdb/nodes") for server in site.servers)
 
     def test_a_new_machine_serves_the_same_users_without_a_share_command(
         self, site: Office

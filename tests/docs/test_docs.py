@@ -24,7 +24,7 @@ from kit.peer import REST_PORT
 from kit.pool import Pool, open_pool
 
 from bench.integrity.operations import OPERATIONS
-from bench.share.office import THREE_COMMANDS
+from bench.share.office import GROUP_COMMANDS, THREE_COMMANDS
 from gd2cli import main
 from gd2cli.tree import WordsCommand
 from gd2cli.words import words_of
@@ -224,7 +224,8 @@ def test_every_command_of_the_docs_is_run_here_or_end_to_end() -> None:
         for step in block.steps
         if step.command.startswith("gd2 ")
     }
-    here |= set(map(literals, THREE_COMMANDS))  # tests/deploy/test_shares.py runs them.
+    # tests/deploy/test_shares.py runs these.
+    here |= set(map(literals, (*THREE_COMMANDS, *GROUP_COMMANDS)))
     texts = [path.read_text() for path in (ROOT / "tests" / "e2e").glob("test_*.py")]
     quoted = [set(re.findall(r'"([a-z][a-z-]*)"', text)) for text in texts]
     spelt = [

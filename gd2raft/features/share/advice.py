@@ -10,10 +10,10 @@ from collections.abc import Iterator
 
 from gd2raft.core import model
 from gd2raft.core.security import exposure
-from gd2raft.core.volumes import client_addresses, tcp_timeouts
+from gd2raft.core.volumes import client_addresses, previous_versions, tcp_timeouts
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.share import checks, files, records, versions
+from gd2raft.features.share import checks, files, records
 from gd2raft.features.share.commands.shares import ShareAdd, ShareSet, existing
 from gd2raft.features.share.commands.step_kinds import serving_peers
 
@@ -55,7 +55,7 @@ def _of_share(view: model.View, request: ShareAdd | ShareSet) -> Iterator[str]:
     share = existing(view, request.name)
     if isinstance(request, ShareAdd) and (volume := view.volume(share.volume)):
         yield from _of_volume(view, volume)
-    if request.previous_versions and not versions.are_activated_on_create(view):
+    if request.previous_versions and not previous_versions.are_activated_on_create(view):
         yield (
             "Previous Versions shows only activated snapshots. To activate each new one, run "
             "`gd2 snapshot config activate-on-create enable`"

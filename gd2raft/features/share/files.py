@@ -8,8 +8,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from gd2raft.core import model
+from gd2raft.core.volumes import previous_versions
 from gd2raft.core.volumes.shared_storage import NAME as LOCK_VOLUME
-from gd2raft.features.share import records, versions
+from gd2raft.features.share import records
 from gd2raft.features.share.records import Share, User
 
 SMB_CONF = Path("/etc/samba/smb.conf")
@@ -249,7 +250,7 @@ def _mounts(view: model.View, shares: list[Share]) -> Iterator[_Mount]:
         own = [share for share in shares if share.volume == volume]
         yield _Mount(volume, volume, _FOR_USERS, tuple(share.name for share in own))
         if any(share.previous_versions for share in own):
-            for stamp, snapshot in versions.of_volume(view, volume).items():
+            for stamp, snapshot in previous_versions.of_volume(view, volume).items():
                 directory, volfile = f"{volume}{OF_VERSIONS}/@{stamp}", f"snaps/{snapshot}/{volume}"
                 yield _Mount(directory, volfile, ("--read-only", *_FOR_USERS), is_version=True)
 

@@ -19,11 +19,11 @@ from gd2raft.core.plan import NotFound
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.devices import hex_of
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.core.volumes import schedules
+from gd2raft.core.volumes import previous_versions, schedules
 
 PREFIX = f"{model.FEATURES}snapshot/"
 SNAPSHOTS = model.SNAPSHOTS
-SETTINGS = f"{PREFIX}settings"
+SETTINGS = previous_versions.SNAPSHOT_SETTINGS
 LIMITS = f"{PREFIX}limits/"
 SCHEDULES = f"{PREFIX}schedules/"
 

@@ -10,8 +10,8 @@ import re
 
 from gd2raft.core import model
 
+SNAPSHOT_SETTINGS = f"{model.FEATURES}snapshot/settings"
 _STAMPED = re.compile(r".*_(GMT-\d{4}\.\d\d\.\d\d-\d\d\.\d\d\.\d\d)")
-_SETTINGS = f"{model.FEATURES}snapshot/settings"
 
 
 class _Snapshot(model.Record, frozen=True, kw_only=True):
@@ -34,4 +34,4 @@ def of_volume(view: model.View, volume: str) -> dict[str, str]:
 
 
 def are_activated_on_create(view: model.View) -> bool:
-    return (model.read(view.reader, _SETTINGS, _Settings) or _Settings()).activate_on_create
+    return (model.read(view.reader, SNAPSHOT_SETTINGS, _Settings) or _Settings()).activate_on_create
