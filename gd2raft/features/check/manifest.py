@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
+from gd2raft.core.amend import combined
 from gd2raft.core.wording import misspellings
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.feature import Feature
@@ -13,6 +14,7 @@ from gd2raft.features.check import (
     automatic,
     commands,
     damaged_bricks,
+    departures,
     due_checks,
     first_heals,
     first_start,
@@ -43,7 +45,9 @@ FEATURE = Feature(
     requires=("bitrot",),
     records=records.KEY_SPACES,
     commands=commands.COMMANDS,
-    amend={"volume-delete": commands.delete_volume, **first_heals.AMENDMENTS},
+    amend=combined(
+        {"volume-delete": commands.delete_volume}, first_heals.AMENDMENTS, departures.AMENDMENTS
+    ),
     follow_ups=commands.FOLLOW_UPS,
     admission=(
         Admission(requests=(commands.VolumeRepair,), prepare=_refuse_older_peers),
