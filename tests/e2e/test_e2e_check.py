@@ -176,3 +176,18 @@ def test_the_advised_command_works_for_any_file_name(pool: Pool) -> None:
         split = subprocess.check_output(["bash", "-c", f"printf '%s\\0' {command}"], text=True)
         assert run(pool, *split.split("\0")[:-1], bricks[1].name)["repaired-count"] == 1
     assert damage.contents_of(bricks[0].root) == original
+
+
+def test_a_deep_check_skips_shared_holes_but_finds_data_that_one_copy_has_there(pool: Pool) -> None:
+    """Stepping through these holes would take far longer than the test may."""
+    vandal, mount = make(pool, "replica3"), pool.mount("replica3")
+    with (mount.path / "image").open("wb") as image:
+        for offset in (0, 1 << 40):
+            os.pwrite(image.fileno(), b"data" * 1000, offset)
+        image.truncate(2 << 40)
+    settle(vandal, mount)
+    assert run(pool, "check", "replica3", "--deep")["result"] == "consistent"
+    with (vandal.sets[0][1].root / "image").open("r+b") as image:
+        os.pwrite(image.fileno(), b"stray", 3 << 39)
+    (problem,) = run(pool, "check", "replica3", "--deep")["problems"]
+    assert problem["detail"].endswith(f"at offset {3 << 39}")

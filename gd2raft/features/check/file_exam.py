@@ -37,7 +37,10 @@ RANGES_AT_ONCE, LIMITED_RANGES_AT_ONCE = 64, 4
 SHARDS_AT_ONCE, SHARDS_MAX = 256, 4096
 """The search for a file's shards runs under its lock, so a longer file needs a choice instead."""
 CHOICE_SUM_BYTES_MAX = 1 << 30
-"""A quick check shows the digest of a copy of up to this size if an administrator must choose."""
+"""A quick check shows the digest of a copy of up to this size if an administrator must choose.
+
+A deep check applies the limit only to the holes of the copy.
+"""
 
 
 class Options(msgspec.Struct, frozen=True, kw_only=True):
@@ -103,9 +106,7 @@ class FileExam:
             if changed and (relied or self._is_duplicate or len(before.files) > 1):
                 raise Busy("clients kept changing the file")
             if (contents := file.contents) and contents.ranges:
-                (digests,) = await self._digests(
-                    file, contents.compared, contents.offset, locked=True
-                )
+                digests = await self._digests(file, contents.compared, contents.offset, locked=True)
                 found = await self._vote(file, contents.offset, digests, locked=True)
                 if agree(self.subvol.shape, digests) or contents.vote | found != contents.vote:
                     raise Busy("clients kept changing the file")
@@ -188,7 +189,8 @@ class FileExam:
             return True
         if all(verdict.remedy in within_set.INDEPENDENT for verdict in verdicts):
             return False
-        small = self._options.deep or _size(file) <= CHOICE_SUM_BYTES_MAX
+        read = max(look.allocated for look in looks) if self._options.deep else 0
+        small = _size(file) - read <= CHOICE_SUM_BYTES_MAX
         signed = self.found.signatures_hold and any(look.signed for look in looks)
         return signed or (small and not all(verdict.remedy for verdict in verdicts))
 
@@ -198,10 +200,13 @@ class FileExam:
         offset, size = 0 if self.outcome.verdicts else self._options.offset, _size(file)
         while offset < size and copies and not self.outcome.healing:
             wanted = min(count, -((offset - size) // RANGE_BYTES))
-            for digests in await self._digests(file, copies, offset, wanted):
+            answers = await self._ranges(file, copies, offset, wanted)
+            for digests in ({at: a.values[n] for at, a in answers.items()} for n in range(wanted)):
                 if not agree(self.subvol.shape, digests) and not self.outcome.healing:
                     await self._settle(file, offset, digests)
                 offset += RANGE_BYTES
+            shared_hole_end = min(answer.hole_end for answer in answers.values())
+            offset = max(offset, shared_hole_end // RANGE_BYTES * RANGE_BYTES)
             if not self._contents[identity].ranges:
                 self._options.advance(min(offset, size))
         self._judge()
@@ -211,11 +216,11 @@ class FileExam:
         known = self._contents[file.identity]
         found = await self._vote(file, offset, digests, locked=False)
         if not known.ranges or known.vote | found != known.vote:  # Perhaps a client is writing.
-            (again,) = await self._digests(file, known.compared, offset)
+            again = await self._digests(file, known.compared, offset)
             if agree(self.subvol.shape, again):
                 return
             async with self.locked():
-                (digests,) = await self._digests(file, known.compared, offset, locked=True)
+                digests = await self._digests(file, known.compared, offset, locked=True)
                 if self.outcome.healing or agree(self.subvol.shape, digests):
                     return
                 found = await self._vote(file, offset, digests, locked=True)
@@ -240,6 +245,12 @@ class FileExam:
         return dict(zip(copies, await all_of(asked), strict=True))
 
     async def _digests(
+        self, file: File, copies: Iterable[int], offset: int, *, locked: bool = False
+    ) -> dict[int, str]:
+        answers = await self._ranges(file, copies, offset, locked=locked)
+        return {at: answer.values[0] for at, answer in answers.items()}
+
+    async def _ranges(
         self,
         file: File,
         copies: Iterable[int],
@@ -247,7 +258,7 @@ class FileExam:
         count: int = 1,
         *,
         locked: bool = False,
-    ) -> list[dict[int, str]]:
+    ) -> dict[int, requests.Digests]:
         request = requests.Digest(
             gfid="", path=self.path, offset=offset, count=count, locked=locked
         )
@@ -257,7 +268,7 @@ class FileExam:
             await all_of(
                 self._bricks.pace(bricks[at], size=a.bytes_read) for at, a in answers.items()
             )
-        return [{at: answer.values[n] for at, answer in answers.items()} for n in range(count)]
+        return answers
 
     async def _vote(
         self, file: File, offset: int, digests: dict[int, str], *, locked: bool

@@ -82,10 +82,15 @@ def has_data(name: bytes) -> bool:
 
 
 def is_hole(file: int, offset: int) -> bool:
+    return hole_end(file, offset) >= offset + RANGE_BYTES
+
+
+def hole_end(file: int, offset: int) -> int:
+    """Return the position of the next data, or the file's size if none follows."""
     try:
-        return os.lseek(file, offset, os.SEEK_DATA) >= offset + RANGE_BYTES
+        return os.lseek(file, offset, os.SEEK_DATA)
     except OSError as error:
-        return error.errno == errno.ENXIO and os.fstat(file).st_size >= offset + RANGE_BYTES
+        return os.fstat(file).st_size if error.errno == errno.ENXIO else offset
 
 
 @functools.cache

@@ -70,8 +70,11 @@ class Digest(Request, frozen=True, kw_only=True):
 
 
 class Digests(msgspec.Struct, frozen=True):
+    """`hole_end` is where the hole ends that follows the ranges, or 0 if that is unknown."""
+
     values: list[str]
     bytes_read: int
+    hole_end: int = 0
 
 
 class Cut(Request, frozen=True, kw_only=True):

@@ -187,7 +187,8 @@ class Worker:
             )
             read = sum(not digests.is_hole(file, at) for at in offsets) * RANGE_BYTES
             values = [digests.of_range(file, at, fragment=self._setup.dispersed) for at in offsets]
-            return requests.Digests(values, min(read, os.fstat(file).st_size))
+            size = os.fstat(file).st_size
+            return requests.Digests(values, min(read, size), digests.hole_end(file, offsets.stop))
 
     def _sum(self, request: requests.Sum) -> Summed:
         if request.restart:
