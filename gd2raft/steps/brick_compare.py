@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import uuid
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from typing import Any
@@ -55,6 +56,7 @@ async def undo(context: StepContext, arguments: CompareBricks) -> Facts:
 async def _first_difference(
     context: StepContext, pages: dict[Member, Listing]
 ) -> Difference | None:
+    walk = uuid.uuid4().hex
     while len(pages) > 1 and any(member.returning for member in pages):
         read = partial(_read, context, pages)
         if (difference := await difference_in(read, pages)) is not None:
@@ -62,7 +64,7 @@ async def _first_difference(
         end = copy_comparison.common_end(pages)
         if end is None:
             return None
-        pages = await read(after=end)
+        pages = await read(after=end, walk=walk)
     return None
 
 

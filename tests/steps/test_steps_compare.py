@@ -72,3 +72,15 @@ def test_a_difference_anywhere_is_refused_unless_it_is_marked_for_that_brick(
 def test_different_timestamps_alone_do_not_make_a_copy_stale(bricks: tuple[Path, Path]) -> None:
     (bricks[0] / "m").touch()
     compare(*bricks)
+
+
+def test_a_large_directory_is_not_read_again_for_each_page(
+    bricks: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for number in range(100):
+        for brick in bricks:
+            (brick / f"a/b/{number}").mkdir()
+    read, scandir = [], os.scandir
+    monkeypatch.setattr(os, "scandir", lambda path: read.append(path) or scandir(path))
+    compare(*bricks)
+    assert read.count(os.fsencode(bricks[0] / "a/b")) == 1

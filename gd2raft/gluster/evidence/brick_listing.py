@@ -6,6 +6,8 @@ as Latin-1 text.
 
 from __future__ import annotations
 
+import asyncio
+import bisect
 import contextlib
 import hashlib
 import os
@@ -13,6 +15,7 @@ import stat
 import struct
 import time
 from collections.abc import Iterator, Sequence
+from functools import partial
 
 import msgspec
 
@@ -26,23 +29,43 @@ from gd2raft.process.disk_calls import DISKS
 
 PAGE_ENTRIES_MAX = 2000
 PAGE_PATH_BYTES_MAX = 100_000
-READ_S, DISK_S = 2.0, 8.0
+READ_S, DISK_S, IDLE_S = 2.0, 8.0, 60.0
 DIGEST_BYTES_MAX = 64 << 20
 CTIME_TIMES = struct.Struct(">17x16xQQ")
 """The modification time in trusted.glusterfs.mdata, which is the same on all current copies."""
 
 
 class Wanted(msgspec.Struct, frozen=True, kw_only=True):
-    """Requests the entries `paths` with digests, or else the page that follows the path `after`."""
+    """Requests the entries `paths` with digests, or else the page that follows the path `after`.
+
+    walk: Identifies the comparison, whose pages read each directory only once.
+    """
 
     brick: str
     after: str = "/"
     paths: list[str] = []
+    walk: str = ""
+
+
+Directories = dict[str, list[tuple[str, bool]]]
+"""The sorted children of the directories that a walk is in, each with whether it is a directory."""
+_walks: dict[tuple[str, str], tuple[Directories, asyncio.TimerHandle]] = {}
+
+
+def _directories(wanted: Wanted) -> Directories:
+    """Return what a walk has read so far, and forget it when no further page is requested."""
+    key, directories = (wanted.walk, wanted.brick), Directories()
+    if key in _walks:
+        directories, expiry = _walks[key]
+        expiry.cancel()
+    if wanted.walk:
+        _walks[key] = directories, asyncio.get_running_loop().call_later(IDLE_S, _walks.pop, key)
+    return directories
 
 
 async def read(wanted: Wanted) -> Listing:
     try:
-        work = _chosen if wanted.paths else _page
+        work = _chosen if wanted.paths else partial(_page, _directories(wanted))
         return await DISKS.run(wanted.brick, work, wanted, timeout_s=DISK_S)
     except OSError as error:
         raise QueryFailed(
@@ -54,12 +77,12 @@ async def read(wanted: Wanted) -> Listing:
 LIST = DiskQuery("brick-listing", read, Wanted)
 
 
-def _page(wanted: Wanted) -> Listing:
+def _page(known: Directories, wanted: Wanted) -> Listing:
     entries, path_bytes, deadline = dict[str, Entry](), 0, time.monotonic() + READ_S
     root = os.fsencode(wanted.brick)
     served = os.path.lexists(f"{wanted.brick}/{handle_of(ROOT_GFID)}")
     os.stat(root)
-    for path in _walk(root, "", position(wanted.after)[1:]):
+    for path in _walk(root, "", position(wanted.after)[1:], known):
         if (entry := _entry(root, path, digest=False)) is None:
             continue
         entries[path] = entry
@@ -76,24 +99,29 @@ def _chosen(wanted: Wanted) -> Listing:
     return Listing(entries={path: entry for path, entry in found.items() if entry is not None})
 
 
-def _walk(root: bytes, directory: str, after: Sequence[str]) -> Iterator[str]:
+def _walk(root: bytes, directory: str, after: Sequence[str], known: Directories) -> Iterator[str]:
     """Yield the paths below `directory` in order, beginning after the relative position `after`."""
-    try:
-        with os.scandir(root + directory.encode("latin-1")) as found:
-            children = sorted(
-                (child.name.decode("latin-1"), child.is_dir(follow_symlinks=False))
-                for child in found
-            )
-    except (FileNotFoundError, NotADirectoryError):
-        return
+    children = known[directory] = known.get(directory) or _children(root, directory)
     first = after[0] if after else ""
-    for name, is_directory in children:
-        if name < first or (not directory and is_internal(name)):
+    for number in range(bisect.bisect_left(children, (first,)), len(children)):
+        name, is_directory = children[number]
+        if not directory and is_internal(name):
             continue
         if name != first:
             yield f"{directory}/{name}"
         if is_directory:
-            yield from _walk(root, f"{directory}/{name}", after[1:] if name == first else ())
+            yield from _walk(root, f"{directory}/{name}", after[1:] if name == first else (), known)
+    known.pop(directory, None)
+
+
+def _children(root: bytes, directory: str) -> list[tuple[str, bool]]:
+    try:
+        with os.scandir(root + directory.encode("latin-1")) as found:
+            return sorted(
+                (c.name.decode("latin-1"), c.is_dir(follow_symlinks=False)) for c in found
+            )
+    except (FileNotFoundError, NotADirectoryError):
+        return []
 
 
 def _entry(root: bytes, path: str, *, digest: bool) -> Entry | None:
