@@ -11,8 +11,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import posixpath
 import uuid
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from functools import partial
 from typing import Any
 
@@ -80,11 +81,39 @@ async def difference_in(read: Read, pages: Listings) -> Difference | None:
 
 async def confirm(read: Read, paths: list[str]) -> Difference | None:
     """Return an unexplained difference that two readings agree on, since clients may be writing."""
-    wanted = copy_comparison.with_parents(paths)
-    if not (differences := copy_comparison.unexplained(await read(paths=wanted), paths)):
+    if not (differences := await _unexplained(read, paths)):
         return None
-    lasting = copy_comparison.unexplained(await read(paths=wanted), paths)
+    lasting = await _unexplained(read, paths)
     return next((difference for difference in differences if difference in lasting), None)
+
+
+async def _unexplained(read: Read, paths: list[str]) -> list[Difference]:
+    """Compare by path, and then by gfid. Self-heal repeats a rename without looking inside."""
+    wanted = copy_comparison.with_parents(paths)
+    found = await read(paths=wanted)
+    differences, parents = (
+        copy_comparison.unexplained(found, paths),
+        set(map(posixpath.dirname, paths)),
+    )
+    for gfids in _misplaced(found, parents):
+        inside = [path for path in paths if posixpath.dirname(path) in gfids]
+        # A directory is looked up by name as a child, and by gfid as a parent.
+        for depth in {path.count("/") for path in inside}:
+            some = [path for path in inside if path.count("/") == depth]
+            above = {parent: gfids[parent] for parent in map(posixpath.dirname, some)}
+            differences += copy_comparison.unexplained(
+                await read(paths=[*some, *above], gfids=above), some
+            )
+    for gfids in _misplaced(found, paths):
+        differences += copy_comparison.with_other_data(
+            await read(paths=list(gfids), gfids=gfids), gfids
+        )
+    return differences
+
+
+def _misplaced(found: Listings, paths: Collection[str]) -> list[dict[str, str]]:
+    views = [copy_comparison.misplaced(found, member, paths) for member in found]
+    return [gfids for number, gfids in enumerate(views) if gfids and gfids not in views[:number]]
 
 
 async def _read(

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import itertools
 import posixpath
+import uuid
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
@@ -59,12 +60,14 @@ class Listing(msgspec.Struct, frozen=True, kw_only=True):
     """Entries of one brick by path, in the order of `position`.
 
     `more` means that further entries follow. `blank` means that the directory has no files and was
-    never served as a brick.
+    never served as a brick. `unrecorded` has the requested paths that self-heal will skip, although
+    their directories are marked.
     """
 
     entries: dict[str, Entry] = {}
     more: bool = False
     blank: bool = False
+    unrecorded: list[str] = []
 
 
 Listings = Mapping[Member, Listing]
@@ -114,6 +117,28 @@ def unexplained(found: Listings, paths: Iterable[str]) -> list[Difference]:
     ]
 
 
+def misplaced(found: Listings, member: Member, paths: Iterable[str]) -> dict[str, str]:
+    """Return the gfids of a brick's entries that another brick lacks or has under another path."""
+    own = found[member].entries
+    return {
+        path: str(uuid.UUID(own[path].gfid))
+        for path in paths
+        if path in own and len(own[path].gfid) == 32
+        if not all(_same_file(own[path], each.entries.get(path)) for each in found.values())
+    }
+
+
+def with_other_data(found: Listings, paths: Iterable[str]) -> list[Difference]:
+    """Return the files that two bricks have with different data, and without a mark."""
+    return [
+        Difference(path, one, other)
+        for path in paths
+        for one, other in _pairs(found)
+        if _same_file(found[one].entries.get(path), found[other].entries.get(path))
+        and _has_other_data(found, path, one, other)
+    ]
+
+
 def _pairs(members: Iterable[Member]) -> list[tuple[Member, Member]]:
     ordered = sorted(members, key=lambda member: not member.returning)
     return [pair for pair in itertools.combinations(ordered, 2) if pair[0].returning]
@@ -134,7 +159,16 @@ def _is_unexplained(found: Listings, path: str, one: Member, other: Member) -> b
         return False  # The difference begins further up.
     a, b = found[one].entries.get(path), found[other].entries.get(path)
     if a is None or b is None or not _same_file(a, b):
-        return a is not b and not _is_marked(found, parent, one, other)
+        recording = {member: own for member, own in found.items() if path not in own.unrecorded}
+        in_flight = any(
+            DIRTY in own.entries[parent].marks for own in found.values() if parent in own.entries
+        )
+        return a is not b and not (in_flight or _is_marked(recording, parent, one, other))
+    return _has_other_data(found, path, one, other)
+
+
+def _has_other_data(found: Listings, path: str, one: Member, other: Member) -> bool:
+    a, b = found[one].entries[path], found[other].entries[path]
     if one.arbiter or other.arbiter or _same_data(a, b):
         return False
     return not _is_marked(found, path, one, other)

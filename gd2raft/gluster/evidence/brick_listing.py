@@ -19,11 +19,11 @@ from functools import partial
 
 import msgspec
 
-from gd2raft.brick import marks
-from gd2raft.brick.tree import attribute
-from gd2raft.core.volumes.brick_layout import handle_of, is_internal
+from gd2raft.brick import heal_index, marks
+from gd2raft.brick.tree import attribute, gfid_of
+from gd2raft.core.volumes.brick_layout import NAME_INDEX, handle_of, is_internal
 from gd2raft.core.volumes.copy_comparison import Entry, Listing, position
-from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
 from gd2raft.process.disk_calls import DISKS
 
@@ -38,12 +38,14 @@ CTIME_TIMES = struct.Struct(">17x16xQQ")
 class Wanted(msgspec.Struct, frozen=True, kw_only=True):
     """Requests the entries `paths` with digests, or else the page that follows the path `after`.
 
+    gfids: The paths to find by gfid, wherever this brick has them. This includes their children.
     walk: Identifies the comparison, whose pages read each directory only once.
     """
 
     brick: str
     after: str = "/"
     paths: list[str] = []
+    gfids: dict[str, Gfid] = {}
     walk: str = ""
 
 
@@ -83,7 +85,7 @@ def _page(known: Directories, wanted: Wanted) -> Listing:
     served = os.path.lexists(f"{wanted.brick}/{handle_of(ROOT_GFID)}")
     os.stat(root)
     for path in _walk(root, "", position(wanted.after)[1:], known):
-        if (entry := _entry(root, path, digest=False)) is None:
+        if (entry := _entry(root + path.encode("latin-1"), digest=False)) is None:
             continue
         entries[path] = entry
         path_bytes += len(path)
@@ -94,9 +96,31 @@ def _page(known: Directories, wanted: Wanted) -> Listing:
 
 
 def _chosen(wanted: Wanted) -> Listing:
-    root, deadline = os.fsencode(wanted.brick), time.monotonic() + READ_S
-    found = {path: _entry(root, path, digest=time.monotonic() < deadline) for path in wanted.paths}
-    return Listing(entries={path: entry for path, entry in found.items() if entry is not None})
+    deadline, found = time.monotonic() + READ_S, Listing()
+    for path in wanted.paths:
+        with contextlib.suppress(FileNotFoundError, NotADirectoryError):
+            file = _located(wanted, path)
+            if entry := _entry(file, digest=time.monotonic() < deadline):
+                found.entries[path] = entry
+            if _is_unrecorded(wanted.brick, file):
+                found.unrecorded.append(path)
+    return found
+
+
+def _located(wanted: Wanted, path: str) -> bytes:
+    for top in filter(wanted.gfids.__contains__, (path, os.path.dirname(path))):
+        place = heal_index.file_of(wanted.brick, wanted.gfids[top])
+        return os.fsencode(place) + path.removeprefix(top.rstrip("/")).encode("latin-1")
+    return os.fsencode(wanted.brick) + path.encode("latin-1")
+
+
+def _is_unrecorded(brick: str, file: bytes) -> bool:
+    """Return whether self-heal copies only the recorded names of a directory, but not this one."""
+    directory, name = os.path.split(file)
+    if not marks.lacking_names(directory):
+        return False
+    record = os.fsencode(f"{brick}/{NAME_INDEX}/{gfid_of(directory)}")
+    return os.path.isdir(record) and not os.path.lexists(os.path.join(record, name))
 
 
 def _walk(root: bytes, directory: str, after: Sequence[str], known: Directories) -> Iterator[str]:
@@ -124,12 +148,11 @@ def _children(root: bytes, directory: str) -> list[tuple[str, bool]]:
         return []
 
 
-def _entry(root: bytes, path: str, *, digest: bool) -> Entry | None:
+def _entry(file: bytes, *, digest: bool) -> Entry | None:
     """Describe a file, or return None if it is missing.
 
     The marks are read last, so that they cover any write that the other fields reflect.
     """
-    file = root + path.encode("latin-1")
     try:
         status = os.lstat(file)
         entry = Entry(stat.S_IFMT(status.st_mode), attribute(file, "trusted.gfid").hex())
