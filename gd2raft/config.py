@@ -21,6 +21,7 @@ from gd2raft import __version__
 from gd2raft.core.addresses import is_any
 from gd2raft.core.addresses import join_address as join_address
 from gd2raft.core.text_file import NotText, decoded, without_mark
+from gd2raft.timeouts import MULTIPLIER_MAX
 
 PEER_PORT = 24008
 CLIENT_PORT = 24007
@@ -68,6 +69,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
     joinsecretfile: str = ""
     joinneedstoken: bool = False
     globalthreading: bool = False
+    timeoutmultiplier: int = 1
     store: str = "raft"
     etcdendpoints: str = ""
     etcdprefix: str = "/gd2raft"
@@ -130,6 +132,8 @@ HELP = {
     "`gd2 peer probe`, both by and through this peer",
     "globalthreading": "true or false: run this peer's services, such as the self-heal daemon, with "
     "GlusterFS's global thread pool, as `glusterd --global-threading` does",
+    "timeoutmultiplier": f"1 to {MULTIPLIER_MAX}: on slow or overloaded machines, wait this many times as "
+    "long for leases, elections and the steps of commands; failures are noticed that much later",
     "store": "where the pool's state is kept: raft (in the daemons themselves) or etcd; must be the "
     "same on all peers",
     "etcdendpoints": "with store = etcd: comma-separated http(s)://HOST:PORT addresses of the etcd members",
@@ -267,7 +271,9 @@ def read_file(path: Path) -> tuple[dict[str, Any], list[str]]:
 
 def checked(values: dict[str, Any], path: str) -> Config:
     for key, value in values.items():
-        if isinstance(value, str) and key in ("restauth", "joinneedstoken", "globalthreading"):
+        if key == "timeoutmultiplier":
+            values[key] = _multiplier(value)
+        elif isinstance(value, str) and key in ("restauth", "joinneedstoken", "globalthreading"):
             values[key] = _truth(key, value)
         elif isinstance(value, str) and key in ("baseport", "maxport"):
             values[key] = _port(key, value)
@@ -363,6 +369,14 @@ def check_store(config: Config) -> None:
 def _port(key: str, text: str) -> int:
     if not text.isascii() or not text.isdigit():
         raise ConfigError(f"{key} is {text!r}: a port is a number from 1 to 65535")
+    return int(text)
+
+
+def _multiplier(value: object) -> int:
+    if (text := str(value)) not in map(str, range(1, MULTIPLIER_MAX + 1)):
+        raise ConfigError(
+            f"timeoutmultiplier is {text[:60]!r}: it must be a whole number from 1 to {MULTIPLIER_MAX}"
+        )
     return int(text)
 
 

@@ -122,8 +122,15 @@ class Crowd:
     """
 
     def __init__(
-        self, size: int, directory: Path, per_process: int = 1, *, own_machines: bool = False
+        self,
+        size: int,
+        directory: Path,
+        per_process: int = 1,
+        *,
+        own_machines: bool = False,
+        timeout_multiplier: int = 1,
     ) -> None:
+        self.timeout_multiplier = timeout_multiplier
         self._flags = ["--own-machines"] if own_machines else []
         self.size = size
         self.per_process = per_process
@@ -217,6 +224,7 @@ class Crowd:
         (place / "gd2raft.toml").write_text(
             settings(place, address, "WARNING")
             + f'hooksdir = "{place}/hooks"\nglusterdsocket = ""\n'
+            + f"timeoutmultiplier = {self.timeout_multiplier}\n" * (self.timeout_multiplier > 1)
         )
         if SCRIPTS.is_dir():  # Use links to the machine's scripts. If all daemons watched the same directories, each open and close there would scan a thousand watches.
             shutil.copytree(SCRIPTS, place / "hooks", copy_function=os.symlink)

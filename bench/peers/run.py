@@ -28,6 +28,7 @@ from bench.peers.peers_report import keep, result_path, write_docs
 from bench.peers.rivals import Rivals
 from bench.peers.wide_rivals import WideRivals
 from bench.rig.sides import NotDone
+from gd2raft.timeouts import MULTIPLIER_MAX
 
 CELL_CHARS = 80
 
@@ -137,6 +138,14 @@ def main(words: list[str]) -> int:
         help="with --wide: only create, inspect, change and delete the volume",
     )
     parser.add_argument(
+        "--timeout-multiplier",
+        type=int,
+        choices=range(1, MULTIPLIER_MAX + 1),
+        metavar="N",
+        default=1,
+        help="with --wide: the daemons' setting timeoutmultiplier (default: %(default)s)",
+    )
+    parser.add_argument(
         "--rest-seconds",
         type=arguments.count,
         default=60,
@@ -197,6 +206,8 @@ def main(words: list[str]) -> int:
     others = options.against, options.only, options.skip, options.per_process > 1
     if options.wide and any(others):
         parser.error("--wide takes no option that selects another run")
+    if options.timeout_multiplier > 1 and (not options.wide or options.glusterd):
+        parser.error("--timeout-multiplier needs --wide, and does not apply to glusterd")
     if options.wide:
         options.directory = options.directory or wide.IN_MEMORY
     if options.unstarted and (not options.wide or options.glusterd or len(wanted) > 1):

@@ -64,7 +64,12 @@ def why_not(size: int) -> str | None:
 
 
 def wide(stack: contextlib.ExitStack, options: argparse.Namespace, directory: Path) -> Wide:
-    crowd = Crowd(options.peers, directory / "p", own_machines=not options.unstarted)
+    crowd = Crowd(
+        options.peers,
+        directory / "p",
+        own_machines=not options.unstarted,
+        timeout_multiplier=options.timeout_multiplier,
+    )
     return Wide(stack.enter_context(crowd), options, stack)
 
 
@@ -80,6 +85,7 @@ class Wide(Experiments):
         self._written: dict[str, bytes] = {}
         self._holders = range(self.size - self.size % REPLICAS)
         self.found |= {"bricks": len(self._holders), "false_findings": []}
+        self.found["timeout_multiplier"] = crowd.timeout_multiplier
 
     def run(self) -> None:
         seen: dict[str, Json] = {}
@@ -200,7 +206,7 @@ class Wide(Experiments):
         self.crowd.kill([victim])
         for pid in gluster:
             os.kill(pid, signal.SIGKILL)
-        self.crowd.until("the peer is offline", lambda: not self.is_whole(), 60, 0.5)
+        self.crowd.until("the peer is offline", lambda: not self.is_whole(), 120, 0.5)
         self._write(names)
         began = time.monotonic()
         self.crowd.start([victim])

@@ -39,7 +39,12 @@ OTHERS = {
 
 
 def compare(sizes: list[int], options: argparse.Namespace) -> int:
-    more = "--wide", "--rest-seconds", str(options.rest_seconds)
+    more = (
+        "--wide",
+        "--rest-seconds",
+        str(options.rest_seconds),
+        f"--timeout-multiplier={options.timeout_multiplier}",
+    )
     try:
         runs = [child_run.measure(child_run.ROOT, size, options, *more) for size in sizes]
     except NotDone as error:
@@ -59,7 +64,7 @@ def compare(sizes: list[int], options: argparse.Namespace) -> int:
                 disturbances(found["small"], found),
             ],
             report.markdown(rows(found)),
-            repeat=f"peers --wide --peers {','.join(map(str, sizes))}",
+            repeat=f"peers --wide --peers {','.join(map(str, sizes))}{_multiplier_flag(found)}",
         )
     return int("failed" in found)
 
@@ -76,13 +81,19 @@ def write_unstarted(found: dict[str, Any]) -> None:
             disturbances(found),
         ],
         report.markdown([["command", "s"], *table]),
-        repeat=f"peers --wide --unstarted --peers {found['peers']}",
+        repeat=f"peers --wide --unstarted --peers {found['peers']}{_multiplier_flag(found)}",
     )
+
+
+def _multiplier_flag(found: dict[str, Any]) -> str:
+    value = found["timeout_multiplier"]
+    return f" --timeout-multiplier {value}" if value > 1 else ""
 
 
 def disturbances(*runs: dict[str, Any]) -> str:
     losses = sum(run["unplanned_peer_losses"] for run in runs)
     return (
+        f"The daemons' `timeoutmultiplier` is {runs[-1]['timeout_multiplier']}. "
         f"Unplanned elections: {runs[-1]['unplanned_elections']}. "
         f"Times that a running peer counted as offline: {losses}."
     )

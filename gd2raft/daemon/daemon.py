@@ -14,7 +14,7 @@ from typing import Any
 
 import structlog
 
-from gd2raft import __version__
+from gd2raft import __version__, timeouts
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.certificates.own_certificate import OwnCertificate
 from gd2raft.config import Config
@@ -43,6 +43,7 @@ class Daemon:
     """One peer's daemon. `await Daemon(config).run()` returns when it stops, or raises CantStart."""
 
     def __init__(self, config: Config, on_ready: Callable[[], None] = lambda: None) -> None:
+        timeouts.set_multiplier(config.timeoutmultiplier)
         self.config = config
         self._on_ready = on_ready
         self.pool = PoolMembership(config)

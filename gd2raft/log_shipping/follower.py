@@ -26,6 +26,7 @@ from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.timelines import Position
 from gd2raft.tasks import Worker, loop_time, wait_event
+from gd2raft.timeouts import scaled
 
 LEASE_EVERY_S = 2.0
 LEASE_LATE_S = 0.25
@@ -309,7 +310,7 @@ class Follower(Worker):
     async def _try(self, upstream: Upstream) -> bool:
         """Follow `upstream` for as long as possible, and return whether it accepted this peer."""
         try:
-            async with asyncio.timeout(OPEN_TIMEOUT_S):
+            async with asyncio.timeout(scaled(OPEN_TIMEOUT_S)):
                 connection = await self._dial(upstream.address, upstream.peer_id)
         except (RpcError, TimeoutError, OSError) as error:
             log.debug("can't follow the upstream peer", upstream=upstream.address, error=str(error))
@@ -357,7 +358,9 @@ class Follower(Worker):
         request = methods.FollowRequest(
             index, term, not self._guide.votes(), self._guide.member_since(), True, mark, checksum
         )
-        reply = await connection.call(methods.FOLLOW_OPEN, request, timeout_s=OPEN_TIMEOUT_S)
+        reply = await connection.call(
+            methods.FOLLOW_OPEN, request, timeout_s=scaled(OPEN_TIMEOUT_S)
+        )
         if reply.verdict == "snapshot":
             await self._fetch_snapshot(connection)
             return self._sink.last_applied[0] > index
@@ -398,7 +401,7 @@ class Follower(Worker):
         self._reported_below = None
         while not connection.closed:
             now = loop_time()
-            if now - self._heard_at > SILENCE_MAX_S:
+            if now - self._heard_at > scaled(SILENCE_MAX_S):
                 log.info(
                     "the upstream peer, which relays configuration changes to this peer, "
                     "does not answer",
@@ -437,7 +440,7 @@ class Follower(Worker):
 
     def _next_look(self) -> float:
         """Return the time at which the lease is due or the upstream has been silent too long."""
-        return min(self._lease_due, self._heard_at + SILENCE_MAX_S + 0.01)
+        return min(self._lease_due, self._heard_at + scaled(SILENCE_MAX_S) + 0.01)
 
     async def _apply_next(self) -> None:
         try:

@@ -14,6 +14,7 @@ from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcRefusal
 from gd2raft.rpc.service import Method
+from gd2raft.timeouts import scaled
 
 CHUNK_TIMEOUT_S = 20.0
 AT_ONCE_MAX = 8
@@ -73,7 +74,7 @@ async def fetch_snapshot(
     Raises RpcError, or the store's error if the store rejects the snapshot.
     """
     first = await connection.call(
-        method, methods.SnapshotRequest(0, proof), timeout_s=CHUNK_TIMEOUT_S
+        method, methods.SnapshotRequest(0, proof), timeout_s=scaled(CHUNK_TIMEOUT_S)
     )
 
     async def chunks() -> AsyncIterator[bytes]:
@@ -82,7 +83,7 @@ async def fetch_snapshot(
             yield chunk.data
             number += 1
             chunk = await connection.call(
-                method, methods.SnapshotRequest(number, proof), timeout_s=CHUNK_TIMEOUT_S
+                method, methods.SnapshotRequest(number, proof), timeout_s=scaled(CHUNK_TIMEOUT_S)
             )
 
     log.info(

@@ -19,6 +19,7 @@ from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.quorum_alarm import raise_alarm
 from gd2raft.tasks import Worker, cancel_tasks, start_supervised, wait_event
+from gd2raft.timeouts import scaled
 
 OFFLINE_MAX = 2000
 """Maximum number of offline peers that are recorded. More would not fit into one store value."""
@@ -43,7 +44,7 @@ def nobody_led(listed: Sequence[events.Listed], since: float) -> bool:
     """
     for _, event, _ in listed:
         if event.name == "LEADER_CHANGED" and event.at > since:
-            return event.at > since + ELECTION_S
+            return event.at > since + scaled(ELECTION_S)
         if event.name == "PEER_DISCONNECT" and event.at > since:
             break
     return False
@@ -103,12 +104,12 @@ class PoolWatch(Worker):
             self._unseen |= set(pool.store.status().voters) - pool.online()
             self.lost_since = self.lost_since or time.time()
         elif self.lost_since:
-            if time.time() - self.lost_since > ELECTION_S:
+            if time.time() - self.lost_since > scaled(ELECTION_S):
                 self._gap = self.lost_since, time.time()
             self.lost_since = 0.0
         if self.lost_since and self._alarm is None:
             self._alarm = start_supervised(
-                "quorum alarm", lambda: raise_alarm(pool, self.lost_since, ELECTION_S)
+                "quorum alarm", lambda: raise_alarm(pool, self.lost_since, scaled(ELECTION_S))
             )
         elif not self.lost_since and self._alarm is not None:
             self._alarm.cancel()
@@ -143,7 +144,7 @@ class PoolWatch(Worker):
                     name=name, at=at, peer_id=pool.peer_id, data=data, severity=KINDS[name].severity
                 )
                 self._notebook.note_once(key + name, event)
-        elif time.time() - regained < ELECTION_S:
+        elif time.time() - regained < scaled(ELECTION_S):
             return  # The new leader's event may still arrive.
         self._gap = None
 

@@ -33,6 +33,7 @@ from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.rpc.server import RpcServer
 from gd2raft.rpc.service import Method, Rep, Req
 from gd2raft.store.interface import StoreError
+from gd2raft.timeouts import scaled
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader, StepCall
 
 ALIVE_S, ALIVE_AT_ONCE_S = 2.0, 0.1
@@ -176,7 +177,7 @@ class PeerClient:
                 peer_id,
                 methods.STEP_RUN,
                 message,
-                call.timeout_s + 15.0,
+                call.timeout_s + scaled(15.0),
                 patience_s=STEP_PATIENCE_S,
             )
         except RemoteError as error:

@@ -45,8 +45,10 @@ from gd2raft.store.raft.errors import WalCorrupt
 from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.mirror import Partner
 from gd2raft.store.raft.raft_store import Links, RaftStore
+from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.storage import WAL
 from gd2raft.tasks import Tasks, loop_time
+from gd2raft.timeouts import multiplier
 
 FOUND_S, FOUND_AGAIN_S = 10.0, 1.0
 
@@ -185,6 +187,7 @@ class PoolSwitch:
             self.pool.peer_id,
             RealDisk(directory),
             links,
+            Settings().times(multiplier()),
             expect=expect,
             known_committed=hint.read,
             suspended=True,

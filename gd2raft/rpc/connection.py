@@ -432,8 +432,12 @@ class Connection(asyncio.BufferedProtocol):
     def _arm_keepalive(self) -> None:
         self._timer = self._loop.call_at(self._heard_at + self._limits.keepalive_s, self._keepalive)
 
+    @property
+    def silent_s(self) -> float:
+        return self._loop.time() - self._heard_at
+
     def _keepalive(self) -> None:
-        silent_s = self._loop.time() - self._heard_at
+        silent_s = self.silent_s
         if silent_s >= self._limits.dead_after_s:
             log.warning(
                 "rpc connection closed: the other end is silent; check that peer's daemon and "

@@ -6,7 +6,7 @@ not import the rest of the package.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 KIB = 1024
 MIB = 1024 * KIB
@@ -40,3 +40,13 @@ class RpcLimits:
     send_pause_bytes: int = 1 * MIB  # Calls and replies wait while more than this is unsent.
     notify_bytes_max: int = 8 * MIB  # Notifications that would queue more than this are dropped.
     send_bytes_max: int = 64 * MIB  # The connection is aborted if it would queue more than this.
+
+    def times(self, multiplier: int) -> RpcLimits:
+        """Return limits that wait longer for the other end, and still ping it as often."""
+        return replace(
+            self,
+            handshake_deadline_s=self.handshake_deadline_s * multiplier,
+            dial_timeout_s=self.dial_timeout_s * multiplier,
+            dead_after_s=self.dead_after_s * multiplier,
+            call_deadline_s_max=self.call_deadline_s_max * multiplier,
+        )

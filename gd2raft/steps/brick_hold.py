@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from gd2raft.commands.step_kinds import HOLD_BRICK, RESUME_BRICK, HoldBrick
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.timeouts import scaled
 
 
 async def do(context: StepContext, arguments: HoldBrick) -> Facts:
-    problems = await context.hold_brick(arguments.path, HOLD_BRICK.timeout_s - 5)
+    problems = await context.hold_brick(arguments.path, scaled(HOLD_BRICK.timeout_s - 5))
     if problems:
         raise StepFailed(
             "; ".join(problems[:5]),

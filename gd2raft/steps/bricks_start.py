@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from gd2raft.commands.step_kinds import START_BRICKS, StartBricks
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.timeouts import scaled
 
 WAIT_S = START_BRICKS.timeout_s - 5
 
 
 async def do(context: StepContext, arguments: StartBricks) -> Facts:
-    if problems := await context.start_bricks(arguments.volume, WAIT_S):
+    if problems := await context.start_bricks(arguments.volume, scaled(WAIT_S)):
         raise StepFailed(
             "; ".join(problems[:5]),
             hint="fix the cause and start the volume again, or start it without that brick: "
@@ -22,7 +23,7 @@ async def do(context: StepContext, arguments: StartBricks) -> Facts:
 
 
 async def undo(context: StepContext, arguments: StartBricks) -> Facts:
-    await context.cancel_start(arguments.volume, WAIT_S)
+    await context.cancel_start(arguments.volume, scaled(WAIT_S))
     return {}
 
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from gd2raft.commands.step_kinds import FOLLOW_VOLUME, FollowVolume
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.timeouts import scaled
 
 
 async def do(context: StepContext, arguments: FollowVolume) -> Facts:
     problems = await context.follow_volume(
-        arguments.volume, FOLLOW_VOLUME.timeout_s - 5, arguments.bricks
+        arguments.volume, scaled(FOLLOW_VOLUME.timeout_s - 5), arguments.bricks
     )
     if problems:
         raise StepFailed(

@@ -36,6 +36,7 @@ from gd2raft.membership import Membership
 from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks
+from gd2raft.timeouts import scaled
 from gd2raft.transaction.messages import NotLeader, RunStep, StepCall
 from gd2raft.transaction.results import unavailable
 
@@ -106,7 +107,7 @@ class Driver:
         try:
             self.check_leading()
             commit = self._with_event(machine, self._with_pruned(commit))
-            result = await self._store.commit(commit, timeout_s=COMMIT_TIMEOUT_S)
+            result = await self._store.commit(commit, timeout_s=scaled(COMMIT_TIMEOUT_S))
         except NotLeader as error:
             raise (
                 OutcomeUnknown("the leader changed while the command ran") if begun else error
@@ -230,7 +231,7 @@ class Driver:
             arguments=msgspec.json.encode(step.arguments, order="deterministic"),
             undo=run.undo,
             request_id=machine.record.request_id,
-            timeout_s=kind.timeout_s if kind else UNKNOWN_STEP_TIMEOUT_S,
+            timeout_s=scaled(kind.timeout_s if kind else UNKNOWN_STEP_TIMEOUT_S),
         )
         if run.undo and self._store.get(model.peer_key(step.peer_id)) is None:
             return StepOutcome()  # The peer has left the pool, so there is nothing to undo.

@@ -26,6 +26,7 @@ from gd2raft.core.plan import (
 )
 from gd2raft.core.transactions.requests import digest, encoded
 from gd2raft.store.interface import Store, StoreStatus
+from gd2raft.timeouts import scaled
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader
 from gd2raft.transaction.results import remembered
 
@@ -134,11 +135,13 @@ class Initiator:
                 began, last = True, error
             status = self._store.status()
             now = time.monotonic()
-            if not began and (not self._quorum() or now - waiting_since > ELECTION_WAIT_S):
+            if not began and (not self._quorum() or now - waiting_since > scaled(ELECTION_WAIT_S)):
                 raise no_leader(status)
             if (ended := remembered(self._store, call)) is not None:
                 return ended
-            if now >= deadline or (began and now - waiting_since > max(ELECTION_WAIT_S, 10.0)):
+            if now >= deadline or (
+                began and now - waiting_since > scaled(max(ELECTION_WAIT_S, 10.0))
+            ):
                 raise OutcomeUnknown(
                     f"the outcome of {call.command} is unknown: {str(last) or 'no answer in time'}",
                     hint="the pool finishes or undoes it automatically: check the result once "
@@ -158,7 +161,7 @@ class Initiator:
             return True
         if self._no_quorum_since is None:
             self._no_quorum_since = now
-        return now - self._no_quorum_since < QUORUM_GRACE_S
+        return now - self._no_quorum_since < scaled(QUORUM_GRACE_S)
 
     async def _once(self, call: CommandCall, deadline: float) -> Done:
         status = self._store.status()

@@ -15,6 +15,7 @@ from gd2raft.core.plan import StepKind
 from gd2raft.core.transactions.phases import BEHIND, StepOutcome, StepProblem, fence
 from gd2raft.membership import Membership
 from gd2raft.tasks import cancel_tasks
+from gd2raft.timeouts import scaled
 from gd2raft.transaction.messages import StepCall
 from gd2raft.transaction.step_locks import StepLocks
 
@@ -114,7 +115,7 @@ class StepRunner:
             )
         store = self._membership.store
         try:
-            await store.wait_revision(call.revision, timeout_s=STATE_WAIT_S)
+            await store.wait_revision(call.revision, timeout_s=scaled(STATE_WAIT_S))
         except TimeoutError:
             why = "; its disk is full or read-only" if store.status().disk_full else ""
             return self._not_now(

@@ -24,6 +24,7 @@ from gd2raft.core.transactions.phases import Leftover, Transaction, Undo, held_o
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import Worker, supervised, wait_event
+from gd2raft.timeouts import scaled
 from gd2raft.transaction.step_locks import StepLocks
 from gd2raft.transaction.step_runner import Do, StepError
 
@@ -180,7 +181,7 @@ class UndoWorker(Worker):
             )
         arguments = msgspec.convert(undo.arguments, kind.arguments)
         async with (
-            asyncio.timeout(kind.timeout_s),
+            asyncio.timeout(scaled(kind.timeout_s)),
             self._locks.take(transaction, undo.kind, arguments),
         ):
             await self._do(undo.kind, transaction, arguments, True)

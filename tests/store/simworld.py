@@ -171,6 +171,7 @@ class World:
         self.duration_s = duration_s
         self.tracing = trace
         self.settings = TOGETHER if impatient(seed) else SETTINGS
+        self.multipliers: dict[str, int] = {}  # The peers whose timeoutmultiplier is not 1.
         self.rng = random.Random(seed)
         self.loop = SimLoop()
         self.peers = {name: Peer(name, self._disk()) for name in "abcdefg"[:peers]}
@@ -376,7 +377,7 @@ class World:
                 peer.name,
                 peer.disk,
                 self.links(peer),
-                self.settings,
+                self.settings.times(self.multipliers.get(peer.name, 1)),
                 random.Random(self.rng.random()),
                 clock,
                 suspended=self.starts_suspended,

@@ -31,6 +31,14 @@ def test_five_simulated_peers_keep_all_invariants_under_faults(seed: int) -> Non
     sim.run(seed, peers=5)
 
 
+@pytest.mark.parametrize("seed", range(40 if LONG else 2))
+def test_peers_with_different_timeout_multipliers_keep_all_invariants(seed: int) -> None:
+    pool = sim.Sim(seed)
+    pool.multipliers = dict(zip("abc", [(1, 3, 10), (20, 1, 1)][seed % 2], strict=True))
+    sim.live(pool)
+    assert pool.committed
+
+
 @pytest.mark.parametrize("peers", [2, 3, 5])
 def test_restored_and_recovered_peers_end_with_one_history(peers: int) -> None:
     seen: Counter[str] = Counter()

@@ -41,7 +41,9 @@ class _Lease(msgspec.Struct):
 class Liveness:
     """One peer's record of which peers below it are online."""
 
-    def __init__(self, me: str) -> None:
+    def __init__(self, me: str, multiplier: int = 1) -> None:
+        self._lease_s, self._orphans_s = LEASE_S * multiplier, ORPHANS_S * multiplier
+        self._lost_grace_s = LOST_GRACE_S * multiplier
         self._me = me
         self._leases: dict[str, _Lease] = {}
         self._seen_since: dict[str, float] = {}
@@ -84,8 +86,8 @@ class Liveness:
         lease = self._leases.setdefault(peer, _Lease(until=now, since=now))
         if lease.until <= now or lease.exited or below is not None or came or went:
             self._sure_until = NEVER
-        lease.until, lease.exited = now + LEASE_S, False
-        lease.below_until = lease.until + ORPHANS_S
+        lease.until, lease.exited = now + self._lease_s, False
+        lease.below_until = lease.until + self._orphans_s
         if below is not None:
             lease.below = frozenset(below)
         elif came or went:
@@ -105,8 +107,8 @@ class Liveness:
         """Record that the connection to a follower broke."""
         self._discount_stall(now)
         if (lease := self._leases.get(peer)) is not None:
-            lease.until = min(lease.until, now + LOST_GRACE_S)
-            lease.below_until = min(lease.below_until, now + LOST_GRACE_S)
+            lease.until = min(lease.until, now + self._lost_grace_s)
+            lease.below_until = min(lease.below_until, now + self._lost_grace_s)
             self._sure_until = NEVER
 
     def exited(self, peer: str) -> None:
@@ -128,7 +130,7 @@ class Liveness:
         self._sure_until = NEVER
         for peer in peers:
             if peer != self._me and (peer not in self._leases or self._leases[peer].until <= now):
-                self._leases[peer] = _Lease(until=now + LEASE_S, since=now)
+                self._leases[peer] = _Lease(until=now + self._lease_s, since=now)
                 if self._seen_since.get(peer, now) < now:  # It was not monitored in between.
                     self._went(peer, now)
 

@@ -32,6 +32,7 @@ from gd2raft.peers.joining.probe import Prober
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.names import Names
 from gd2raft.store.interface import StoreError
+from gd2raft.timeouts import scaled
 from gd2raft.transaction.initiator import QUORUM_GRACE_S, RETRY_EVERY_S
 from gd2raft.transaction.results import unavailable
 
@@ -189,7 +190,7 @@ class PeerLookup:
     async def _check_quorum(self) -> None:
         """Require a quorum, but wait out the short gap that follows a change of the voters."""
         now = asyncio.get_running_loop().time
-        deadline = now() + QUORUM_GRACE_S
+        deadline = now() + scaled(QUORUM_GRACE_S)
         while not self._pool.store.status().quorum and now() < deadline:  # noqa: ASYNC110
             await asyncio.sleep(RETRY_EVERY_S)
         if not self._pool.store.status().quorum:

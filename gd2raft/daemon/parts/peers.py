@@ -19,6 +19,7 @@ from gd2raft.peers.peer_client import PeerClient, explain
 from gd2raft.peers.upgrade import is_too_old, too_old
 from gd2raft.rpc.errors import HelloRefused, RemoteError
 from gd2raft.rpc.hello import HelloInfo, HelloPolicy, Refusal
+from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.rpc.server import RpcServer
 from gd2raft.rpc.traffic import Traffic
@@ -63,6 +64,7 @@ class PeerParts:
             token=lambda key_id: self.tokens.secret_of(key_id),
             guest_key=pool.guest_key,
         )
+        limits = RpcLimits().times(config.timeoutmultiplier)
         self.rpc = RpcServer(
             config.peer_host,
             config.peer_port,
@@ -70,6 +72,7 @@ class PeerParts:
             {},
             traffic=self.traffic,
             explain=explain,
+            limits=limits,
             on_close=pool.connection_closed,
             standing=pool,
             tls=lambda: pool.tls.listener,
@@ -81,6 +84,7 @@ class PeerParts:
             local_address=config.peer_host or None,
             traffic=self.traffic,
             explain=explain,
+            limits=limits,
             on_refused=self._refused,
             others=lambda at: (*pool.all_addresses(at), *self.names.remembered(at)),
             standing=pool,
@@ -112,6 +116,10 @@ class PeerParts:
 
         A program that is not a peer has no feature level, so it is never too old.
         """
+        for old in self.rpc.connections_from(hello.peer_id):
+            # A restarted peer gives up after a fixed time, whatever our timeoutmultiplier is.
+            if old.peer.instance != hello.instance and old.silent_s >= RpcLimits().dead_after_s:
+                old.abort("the peer has restarted")
         if (verdict := self.duplicates.verdict(hello)) or self.pool.is_guest(hello.peer_id):
             return verdict
         return too_old(self.pool.feature_level(), hello)

@@ -21,6 +21,7 @@ from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import loop_time
+from gd2raft.timeouts import scaled
 from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader
 
@@ -78,7 +79,7 @@ class LeaderCommands:
             # The lease of a peer that has just died remains valid for a few seconds. Give the peer
             # the same short grace period as after a broken connection.
             self._liveness.lost(peer.id, loop_time())
-            await asyncio.sleep(LOST_GRACE_S)
+            await asyncio.sleep(scaled(LOST_GRACE_S))
             view.online = self._membership.online()
         check_lost(view, peer)
         return await self._without_vote(peer, call)

@@ -14,6 +14,7 @@ import structlog
 from gd2raft.core.pool.liveness import Liveness, ReportedPeers
 from gd2raft.peers.membership.member_list import MemberList
 from gd2raft.rpc import methods
+from gd2raft.timeouts import multiplier, scaled
 
 STATE_VALID_S = 5.0
 TRANSITIONS_LOGGED = 3
@@ -32,7 +33,7 @@ class OnlinePeers:
     """
 
     def __init__(self, me: str) -> None:
-        self.liveness = Liveness(me)
+        self.liveness = Liveness(me, multiplier())
         self._me = me
         self._reported = ReportedPeers()
         self._state: methods.PoolState | None = None
@@ -43,13 +44,13 @@ class OnlinePeers:
     def hear(self, state: methods.PoolState, now: float) -> None:
         """Apply a report from the upstream."""
         self._state = state
-        self._valid_until = now + STATE_VALID_S
+        self._valid_until = now + scaled(STATE_VALID_S)
         self._reported.hear(state.online, state.came, state.went)
 
     def hear_again(self, now: float) -> None:
         """Extend the last report, because the upstream sent entries without a new one."""
         if self._state is not None:
-            self._valid_until = now + STATE_VALID_S
+            self._valid_until = now + scaled(STATE_VALID_S)
 
     def is_old(self, now: float) -> bool:
         """Return whether the upstream's last report has expired."""

@@ -14,6 +14,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import NamedTuple
 
+from gd2raft.timeouts import scaled
+
 PROMISE_S = 3.0
 """After its start and after each confirmation, the voter answers nothing on its own for this long,
 unless the learner has exited. A learner that sees the voter exit within this time, and from then on
@@ -89,7 +91,7 @@ class Mirror:
 
     def _poll(self) -> None:
         self._timer = None
-        if self._held and self._now() - self._held[0].since >= STALLED_S:
+        if self._held and self._now() - self._held[0].since >= scaled(STALLED_S):
             self._must_reach = self._held[-1].index
         if not self.is_waiting:
             self._release(math.inf)

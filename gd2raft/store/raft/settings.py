@@ -53,3 +53,12 @@ class Settings(msgspec.Struct, frozen=True):
     spare_delay_s: float = 0.01
     learner_write_s: float = 5.0
     snapshot_bytes_max: int = 512 * 1024 * 1024
+
+    def times(self, multiplier: int) -> Settings:
+        """Return longer timeouts. The heartbeat stays, because other voters may not wait longer."""
+        return msgspec.structs.replace(
+            self,
+            election_min_s=self.election_min_s * multiplier,
+            election_max_s=self.election_max_s * multiplier,
+            leader_wait_s=self.leader_wait_s * multiplier,
+        )
