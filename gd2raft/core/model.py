@@ -304,13 +304,7 @@ class View:
         keys = self.changed_keys(prefix, revision) if len(known) > self.FEW_BRICKS else None
         if not keys:
             return None
-        changed = {}
-        for key in keys:
-            path, claim = key[len(prefix) :], self._record(key, BrickClaim)
-            if claim is None or known.get(path, claim).volume != claim.volume:
-                return None
-            changed[path] = claim
-        return old.with_claims(changed)
+        return old.with_claims({key[len(prefix) :]: self._record(key, BrickClaim) for key in keys})
 
     def bricks_near(self, peer_id: str, path: str) -> list[tuple[str, BrickClaim]]:
         """Return the path and claim of each brick on the peer that is at, above or below `path`.

@@ -49,7 +49,7 @@ def test_a_directory_with_contents_is_compared_with_every_brick(tmp_path: Path) 
     assert set(brick_paths.suspects(str(tmp_path), bricks)) == {f"/b/{n}" for n in MANY}
 
 
-def test_the_index_follows_every_change_and_grows_without_a_listing() -> None:
+def test_the_index_follows_every_change_without_a_listing() -> None:
     store = MemoryStore()
     reader = Mock(wraps=store)
     view = model.View(reader, changed_keys=StateWatch(store, Mock()).changed_keys)
@@ -58,8 +58,9 @@ def test_the_index_follows_every_change_and_grows_without_a_listing() -> None:
         ({"/b/new": model.BrickClaim(volume="w", brick="b"), "/c/new": CLAIM}, False),
         ({"/b/3": model.BrickClaim(volume="v", brick="b", leaving=True)}, False),
         ({"/b/3": CLAIM}, False),
-        ({"/b/new": CLAIM}, True),
-        ({"/c/new": None}, True),
+        ({"/b/new": CLAIM}, False),
+        ({"/c/new": model.BrickClaim(volume="x", brick="b", alias="/a", leaving=True)}, False),
+        ({"/c/new": None, "/b/3": None}, False),
     ):
         changes = [
             Change(model.brick_key("p", at), c and msgspec.to_builtins(c))

@@ -1,7 +1,8 @@
-"""An index of one peer's bricks, which can grow without reading its existing claims again."""
+"""An index of one peer's bricks, which can change without reading its other claims again."""
 
 from __future__ import annotations
 
+import bisect
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
@@ -31,30 +32,49 @@ class BrickIndex(NamedTuple):
     aliases: Mapping[str, str] = {}
     """Maps each alias to the path of its brick."""
 
-    def with_claims(self, changed: Mapping[str, BrickClaim]) -> BrickIndex:
-        """Return a copy with new or updated claims. No brick may have changed its volume."""
-        old = self.bricks
-        added = [path for path in changed if path not in old.claims]
-        claims, volumes = {**old.claims, **changed}, {c.volume for c in changed.values()}
-        bricks = PeerBricks(
-            claims,
-            old.volumes if volumes <= old.volumes else old.volumes | volumes,
-            tuple(sorted(path for path in {*old.leaving, *changed} if claims[path].leaving)),
-        )
+    def with_claims(self, changed: Mapping[str, BrickClaim | None]) -> BrickIndex:
+        """Return a copy with new or updated claims, and without those that are None."""
+        old, claims = self.bricks, dict(self.bricks.claims)
+        before = {path: claims[path] for path in changed if path in claims}
+        after = {path: claim for path, claim in changed.items() if claim is not None}
+        for path in before.keys() - after.keys():
+            del claims[path]
+        claims |= after
+        by_volume = _regrouped(self.by_volume, before, after, lambda _, claim: claim.volume)
+        marked = {
+            p: claims[p] for p in (*old.leaving, *self.aliases.values()) if p in claims
+        } | after
         return BrickIndex(
-            bricks,
-            _grown(self.by_parent, added, lambda path: path.rpartition("/")[0]),
-            _grown(self.by_volume, added, lambda path: claims[path].volume),
-            {claims[p].alias: p for p in (*self.aliases.values(), *changed) if claims[p].alias},
+            PeerBricks(
+                claims,
+                old.volumes if by_volume is self.by_volume else frozenset(by_volume),
+                tuple(sorted(path for path, claim in marked.items() if claim.leaving)),
+            ),
+            _regrouped(self.by_parent, before, after, lambda path, _: path.rpartition("/")[0]),
+            by_volume,
+            {claim.alias: path for path, claim in marked.items() if claim.alias},
         )
 
 
-def _grown(groups: Groups, paths: list[str], group_of: Callable[[str], str]) -> Groups:
-    added: dict[str, list[str]] = {}
-    for path in paths:
-        added.setdefault(group_of(path), []).append(path)
-    grown = {name: groups.get(name, ()) + tuple(new) for name, new in added.items()}
-    return {**groups, **grown} if grown else groups
+def _regrouped(
+    groups: Groups,
+    before: Mapping[str, BrickClaim],
+    after: Mapping[str, BrickClaim],
+    group_of: Callable[[str, BrickClaim], str],
+) -> Groups:
+    """Return the groups with the paths of `after` in place of those of `before`, each in order."""
+    old, new = ({(group_of(p, c), p) for p, c in claims.items()} for claims in (before, after))
+    if old == new:
+        return groups
+    touched = {name: list(groups.get(name, ())) for name in sorted({n for n, _ in old ^ new})}
+    for name, path in old - new:
+        del touched[name][bisect.bisect_left(touched[name], path)]
+    for name, path in sorted(new - old):
+        bisect.insort(touched[name], path)
+    result = {**groups, **{name: tuple(paths) for name, paths in touched.items()}}
+    for name in (name for name, paths in touched.items() if not paths):
+        del result[name]
+    return result
 
 
 NO_BRICKS = BrickIndex(PeerBricks({}, frozenset(), ()), {}, {})
