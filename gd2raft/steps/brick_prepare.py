@@ -68,13 +68,15 @@ class Known(msgspec.Struct, frozen=True):
 
 
 async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
+    # An untouched directory is no other peer's brick, which saves a look at every peer.
+    untouched = await in_thread(brick_paths.untouched, arguments.path)
     view = context.view()
     volume = view.volume(arguments.volume)
     fresh = volume is None or volume.id != arguments.volume_id
     in_use = {(b.peer_id, b.path) for b in volume.bricks()} if volume else set()
     known = Known(
         bricks=view.brick_index(context.peer_id),
-        elsewhere=brick_use.elsewhere(view, context.peer_id, arguments.path),
+        elsewhere=[] if untouched else brick_use.elsewhere(view, context.peer_id, arguments.path),
         fresh=fresh,
         joining=not (fresh or arguments.keep or (context.peer_id, arguments.path) in in_use),
         reset=not arguments.keep and (context.peer_id, arguments.path) in in_use,
