@@ -15,7 +15,7 @@ from typing import Any
 from gd2raft.core import model
 from gd2raft.core.monitoring import throughput
 from gd2raft.core.monitoring.throughput import SLOT_S, SLOTS_KEPT, Load
-from gd2raft.membership import Membership
+from gd2raft.feature_context import FeatureContext
 from gd2raft.queries.built_in import PROFILE, History, ProfileWanted
 from gd2raft.rest.backend import Answered
 from gd2raft.tasks import Worker
@@ -43,8 +43,8 @@ class BrickHistory(Worker):
 
     task_name = "brick throughput history"
 
-    def __init__(self, membership: Membership, ask: AskHere) -> None:
-        self._membership = membership
+    def __init__(self, context: FeatureContext, ask: AskHere) -> None:
+        self._context = context
         self._ask = ask
         self._bricks: dict[str, _Brick] = {}
         self._wake = asyncio.Event()
@@ -71,9 +71,7 @@ class BrickHistory(Worker):
             await asyncio.sleep((round(time.time() / SLOT_S) + 1) * SLOT_S - time.time())
 
     def _profiled(self) -> list[model.Volume]:
-        view = self._membership.view()
-        volumes = map(view.volume, view.bricks_of(self._membership.peer_id).volumes)
-        return [volume for volume in volumes if volume and throughput.is_profiled(volume)]
+        return list(filter(throughput.is_profiled, self._context.started_volumes()))
 
     async def _record(self, volume: model.Volume, slot: int) -> None:
         wanted = ProfileWanted(option="info-cumulative-peek")

@@ -68,6 +68,7 @@ class LocalWatch:
         self._hangs = HangWatch(context, self.changed)
         self.on_look: Callable[[], None] = lambda: None
         self._stalled: Mapping[str, str] = {}
+        self._context = context
         self._membership = membership
         self._processes = processes
         self._notebook = notebook
@@ -259,11 +260,8 @@ class LocalWatch:
             del self._missed[key]
 
     def _bricks(self) -> Iterator[tuple[model.Volume, model.Brick]]:
-        view, me = self._membership.view(), self._membership.peer_id
-        for name in sorted(view.bricks_of(me).volumes):
-            volume = view.volume(name)
-            if volume is not None and volume.state is model.VolumeState.STARTED:
-                yield from ((volume, b) for b in volume.bricks() if b.peer_id == me)
+        for volume in self._context.started_volumes():
+            yield from ((volume, brick) for brick in self._context.bricks(volume))
 
     def _is_down(self, key: str, start_s: float, *, was: bool) -> bool:
         status = self._processes.status(key)

@@ -52,7 +52,7 @@ class Observer:
         self._has_bricks: bool | None = None
         notebook = Notebook(membership)
         self.local = LocalWatch(membership, processes, notebook, certificate_ends, notices, context)
-        self.history = BrickHistory(membership, ask)
+        self.history = BrickHistory(context, ask)
         self._delivery = Delivery(membership)
         self._pool = PoolWatch(membership, notebook, self._delivery.wake)
         gluster = GlusterEvents(membership, notebook, sunrpc, ask_clients, host)

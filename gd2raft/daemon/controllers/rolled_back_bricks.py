@@ -27,6 +27,11 @@ async def reconcile(context: FeatureContext) -> float | None:
     bricks, view = context.instance(Gate).bricks, context.view()
     before = suspect_copies.stored(view, context.peer_id)
     claims = view.brick_claims(context.peer_id)
+    if not before.bricks and not any(
+        local.rollback or (claim := claims.get(local.brick.path)) is None or claim.brick != id
+        for id, local in bricks.known.items()
+    ):
+        return None
     own = {claim.brick: path for path, claim in claims.items()}
     if bricks.known.keys() - own.keys():
         bricks.keep_only(set(own))

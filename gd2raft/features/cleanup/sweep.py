@@ -7,7 +7,7 @@ import contextlib
 import os
 import re
 import time
-from collections.abc import Sequence, Set
+from collections.abc import Sequence
 from pathlib import Path
 
 from gd2raft.core.glusterd.workdir import LOGDIR
@@ -24,12 +24,9 @@ LOG = re.compile(r"(.+\.log)([.-]\d+)?(\.gz)?")
 async def sweep(context: FeatureContext) -> float:
     await asyncio.sleep(SETTLE_S)  # Pid files go first, and many deletions share one pass.
     _remove_run_directories(context)
-    directory, used = context.mounts.logdir / "bricks", _logs_in_use(context)
-    if await asyncio.to_thread(_old_logs, directory, used, time.time()):
+    if await _unused_logs(context, time.time()):
         now = await context.instance(expiry.Clock).trusted_now()
-        old = (
-            await asyncio.to_thread(_old_logs, directory, _logs_in_use(context), now) if now else []
-        )
+        old = await _unused_logs(context, now) if now else []
         await expiry.record(context, "logs of former bricks", await asyncio.to_thread(_remove, old))
     return LOOK_S
 
@@ -52,13 +49,20 @@ def _logs_in_use(context: FeatureContext) -> set[str]:
     return {*map(os.path.basename, running), *map(brick_log_name, bricks)}
 
 
-def _old_logs(directory: Path, used: Set[str], now: float) -> list[Path]:
-    found = []
+async def _unused_logs(context: FeatureContext, now: float) -> list[Path]:
+    old = await asyncio.to_thread(_old_logs, context.mounts.logdir / "bricks", now)
+    used = _logs_in_use(context) if old else ()
+    return [file for file, name in old.items() if name not in used]
+
+
+def _old_logs(directory: Path, now: float) -> dict[Path, str]:
+    """Return the old files, each with the name that it had before its rotation."""
+    found = {}
     for file in sorted(directory.glob("*")):
         with contextlib.suppress(OSError):
             name = LOG.fullmatch(file.name)
-            if name and name[1] not in used and now - file.lstat().st_mtime > LOGS_KEPT_S:
-                found.append(file)
+            if name and now - file.lstat().st_mtime > LOGS_KEPT_S:
+                found[file] = name[1]
     return found
 
 
