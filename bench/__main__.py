@@ -113,7 +113,7 @@ BENCHMARKS = {
     ),
     "volumes": (
         "bench.resources.many_volumes",
-        "Compare a pool of 5,000 volumes with a pool of one volume.",
+        "Compare a pool of 2,000 volumes with a pool of 20.",
     ),
     "footprint": (
         "bench.resources.footprint",

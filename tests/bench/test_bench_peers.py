@@ -542,11 +542,20 @@ def measured(*command: str) -> dict:
 @pytest.mark.timeout(300)
 @long_only
 def test_the_pages_of_many_volumes_are_checked_and_timed(tmp_path: Path) -> None:
-    short = bench_with("resources.many_volumes", ROUNDS=1, ASKED=2, PAGE=2, SETTLED_S=0)
+    short = bench_with(
+        "resources.many_volumes",
+        ROUNDS=1,
+        ASKED=2,
+        PAGE=2,
+        SETTLED_S=0,
+        FEW=1,
+        COMMANDS=1,
+        IDLE_S=1,
+    )
     found = measured(*short, "volumes", "--volumes", "5", "--folder", str(tmp_path))
     assert min(found["volume info V, ms"]) > 0 and max(found["memory after it (RSS), MB"]) < 150
-    many, one = found["volume create, ms"]
-    assert found["many_over_one"] == {"create": many / one}
+    many, few = found["create, CPU ms"]
+    assert found["many_over_few"]["create"] == many / few
 
 
 def bench_with(module: str, scripts: Path | None = None, **constants: float) -> list[str]:
