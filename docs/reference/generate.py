@@ -12,6 +12,7 @@ import asyncio
 import json
 import runpy
 import sys
+import tomllib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, cast
@@ -41,6 +42,7 @@ def pages() -> dict[str, str]:
         "commands.md": commands(),
         "configuration.md": configuration(),
         "errors.md": errors(),
+        "glusterfs-faults.md": glusterfs_faults(),
         "health.md": health(),
         **{f"health/{code.name}.md": health_code(code) for code in codes()},
         "options.md": options(),
@@ -240,6 +242,30 @@ def _shown(value: Any) -> str:
     if isinstance(value, bool):
         return str(value).lower()
     return f"`{value}`" if value not in ("", None, "(null)") else ""
+
+
+def glusterfs_faults() -> str:
+    def link(path: str) -> str:
+        return f"[{Path(path).name}](../../{path})"
+
+    rows = [
+        (
+            f"[{fault['id']}]({fault['upstream']})" if "upstream" in fault else fault["id"],
+            fault["symptom"],
+            ", ".join(fault["seen"]) or "not recorded",
+            ", ".join(map(link, fault["code"])),
+            f"[yes](../../{fault['test'].partition('::')[0]})" if "test" in fault else "no",
+        )
+        for fault in tomllib.loads((HERE / "glusterfs-faults.toml").read_text())["fault"]
+    ]
+    parts = (
+        "# Workarounds for faults of GlusterFS",
+        "Review this list for each new version of GlusterFS, which can make a workaround "
+        "unnecessary or harmful. A test shows its fault without the workaround, so it fails once "
+        "GlusterFS is fixed. Add new entries to [glusterfs-faults.toml](glusterfs-faults.toml).",
+        _table(("fault", "symptom", "seen in", "workaround", "test"), rows),
+    )
+    return "\n\n".join(parts)
 
 
 def _table(head: tuple[str, ...], rows: Sequence[tuple[str, ...]]) -> str:
