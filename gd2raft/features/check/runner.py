@@ -15,7 +15,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.volumes import heal_blockers, jobs
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.core.wording import counted
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import (
     commands,
@@ -33,7 +33,7 @@ from gd2raft.features.check.scan.requests import Impossible
 from gd2raft.features.check.stages import Stages
 from gd2raft.observe import journal
 from gd2raft.store.interface import StoreError
-from gd2raft.tasks import cancel_tasks, start_supervised
+from gd2raft.tasks import cancel_tasks
 
 WATCH_S, SAVE_S, COMMIT_S, RETRY_S = 0.2, 3.0, 5.0, 1.0
 NEW_RUN_S, BRICK_PATIENCE_S, PEER_PATIENCE_S = 5.0, 30.0, 180.0
@@ -45,26 +45,16 @@ OFFSETS_MAX = 20
 log = structlog.get_logger("check")
 
 
-class Runner:
-    def __init__(self, context: FeatureContext) -> None:
-        self._context = context
-        self._tasks: dict[str, asyncio.Task[None]] = {}
-
-    async def reconcile(self) -> None:
-        context = self._context
-        self._tasks = {run: task for run, task in self._tasks.items() if not task.done()}
-        for run in records.all_runs(context.view()):
-            if run.is_running and run.peer_id == context.peer_id and run.id not in self._tasks:
-                work = partial(_carry_out, context, run.volume, run.id)
-                self._tasks[run.id] = start_supervised("volume check", work)
-
-    async def stop(self) -> None:
-        await cancel_tasks(*self._tasks.values())
+def _keys(context: FeatureContext, name: str) -> list[Key]:
+    """Keep a volume's key after its run has ended or was replaced, because a run stops by itself."""
+    view, me = context.view(), context.peer_id
+    run = records.run_of(view, name)
+    return [Key(name)] if run and (run.peer_id == me or name in view.bricks_of(me).volumes) else []
 
 
-async def _carry_out(context: FeatureContext, name: str, run_id: str) -> None:
-    run, volume = records.run_of(context.view(), name), context.view().volume(name)
-    if run is None or volume is None or run.id != run_id or not run.is_running:
+async def _carry_out(context: FeatureContext, key: Key) -> None:
+    run, volume = records.run_of(context.view(), key.subject), context.view().volume(key.subject)
+    if run is None or volume is None or run.peer_id != context.peer_id or not run.is_running:
         return
     count, earlier = run.progress.problem_count, []
     findings = await asyncio.to_thread(problem_lists.read, context, run.id, 0, count)
@@ -259,9 +249,6 @@ def _repair_after(check: Run) -> Run:
     return commands.as_repair(fresh)
 
 
-CONTROLLER = Controller(
-    name="volume checks",
-    reconcile=lambda context: context.instance(Runner).reconcile(),
-    watches=(records.RUNS,),
-    stop=lambda context: context.instance(Runner).stop(),
+CONTROLLER = KeyedController(
+    name="volume checks", keys=_keys, reconcile=_carry_out, watches=(records.RUNS,)
 )
