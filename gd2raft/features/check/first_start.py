@@ -13,9 +13,10 @@ import os
 import time
 
 from gd2raft.brick.tree import gfid_of
+from gd2raft.core import model
 from gd2raft.core.plan import CommandError
 from gd2raft.core.volumes.brick_layout import is_internal
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import commands, records
 
@@ -26,31 +27,42 @@ NAMES_MAX = 1000
 class FirstStart:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
-        self._due: dict[str, float] = {}
-        self._done: set[str] = set()
+        self._due: dict[Key, float] = {}
+        self._done: set[Key] = set()
+        self._starting = asyncio.Lock()
 
-    async def reconcile(self) -> float | None:
+    async def reconcile(self, key: Key) -> float | None:
         context, now = self._context, time.monotonic()
-        volumes = [v for v in context.started_volumes() if v.kind != "distribute"]
-        self._done.intersection_update(volume.id for volume in volumes)
-        unchecked = [
-            v
-            for v in volumes
-            if v.id not in self._done and not records.run_of(context.view(), v.name)
-        ]
-        self._due = {volume.id: self._due.get(volume.id, now + SETTLE_S) for volume in unchecked}
-        for volume in (each for each in unchecked if self._due[each.id] <= now):
-            with contextlib.suppress(CommandError, TimeoutError):
-                reads = (
-                    context.disks.run(b.path, _has_foreign_files, b.path, timeout_s=DISK_S)
-                    for b in context.bricks(volume)
-                )
-                if any(await asyncio.gather(*reads)):
-                    await context.run_command(
-                        commands.CHECK.name, commands.VolumeCheck(volume=volume.name), COMMAND_S
-                    )
-                self._done.add(volume.id)
-        return SETTLE_S if self._due.keys() - self._done else None
+        if key in self._done:
+            return None
+        if (left_s := self._due.setdefault(key, now + SETTLE_S) - now) > 0:
+            return left_s
+        reads = (
+            context.disks.run(brick.path, _has_foreign_files, brick.path, timeout_s=DISK_S)
+            for brick in _unchecked(context, key.subject)[key]
+        )
+        try:
+            if any(await asyncio.gather(*reads)):
+                async with self._starting:
+                    request = commands.VolumeCheck(volume=key.subject)
+                    await context.run_command(commands.CHECK.name, request, COMMAND_S)
+        except (CommandError, TimeoutError):
+            return SETTLE_S
+        self._done.add(key)
+        return None
+
+    def forget(self, key: Key) -> None:
+        self._due.pop(key, None)
+        self._done.discard(key)
+
+
+def _unchecked(context: FeatureContext, name: str) -> dict[Key, list[model.Brick]]:
+    """Return this peer's bricks of a started, redundant volume that has never been checked."""
+    volume = context.view().volume(name)
+    if not volume or volume.state is not model.VolumeState.STARTED or volume.kind == "distribute":
+        return {}
+    bricks = [] if records.run_of(context.view(), name) else context.bricks(volume)
+    return {Key(name, version=volume.id): bricks} if bricks else {}
 
 
 def _has_foreign_files(brick: str) -> bool:
@@ -60,8 +72,10 @@ def _has_foreign_files(brick: str) -> bool:
     return False
 
 
-CONTROLLER = Controller(
+CONTROLLER = KeyedController(
     name="check after the first start",
-    reconcile=lambda context: context.instance(FirstStart).reconcile(),
+    keys=_unchecked,
+    reconcile=lambda context, key: context.instance(FirstStart).reconcile(key),
     watches_own_volumes=True,
+    forget=lambda context, key: context.instance(FirstStart).forget(key),
 )
