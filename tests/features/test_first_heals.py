@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+from types import SimpleNamespace
+
 import pytest
+from memory_store import MemoryStore
+from msgspec.structs import replace
 from pool_kit import Pool
+from running_controllers import ControllerHost
 
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
@@ -61,3 +67,20 @@ def test_an_older_pool_or_a_misspelled_value_gets_no_automatic_repair(
     pool = started(level)
     pool.do("volume-set", volume="v", options={due_checks.AUTOMATIC_REPAIR: value})
     assert due_checks.may_repair(pool.view(), pool.view().volume("v")) == repairs
+
+
+def test_the_record_ends_after_a_quiet_time_that_an_emptied_brick_starts_over(monkeypatch) -> None:
+    clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
+    monkeypatch.setattr(first_heals, "time", clock)
+    leader, volume = ControllerHost("p", MemoryStore()), started().view().volume("v")
+    filling = {records.FILLING + "v": records.Filling(volume="v", bricks=(1,))}
+
+    async def body() -> None:
+        async with leader.running(first_heals.CONTROLLER):
+            for epoch, unfilled in ((0, (1,)), (1, (1,)), (1, ())):
+                stored = volume.with_bricks(lambda brick, epoch=epoch: replace(brick, epoch=epoch))
+                await leader.write({model.volume_key("v"): stored, **filling})
+                assert records.unfilled(leader.view(), "v") == unfilled
+                clock.now += due_checks.QUIET_S
+
+    asyncio.run(body())

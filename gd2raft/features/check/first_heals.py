@@ -15,7 +15,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Plan, Request, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import heal_blockers
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import due_checks, records
 from gd2raft.features.check.records import FILLING, Filling
@@ -68,32 +68,37 @@ def is_healed(view: model.View, volume: model.Volume) -> bool:
 class Watch:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
-        self._healed_since: dict[str, float] = {}
+        self._healed_since: dict[Key, float] = {}
 
-    async def reconcile(self) -> float | None:
-        context, now, before = self._context, time.monotonic(), self._healed_since
-        fillings, self._healed_since = model.read_all(context.view().reader, FILLING, Filling), {}
-        for filling in fillings:
-            view = plan.View(context.view().reader, context.view().cache)
-            if (volume := view.volume(filling.volume)) is None or not is_healed(view, volume):
-                continue
-            contents = repr([(brick.id, brick.epoch) for brick in volume.bricks()])
-            since = self._healed_since[contents] = before.get(contents, now)
-            if now >= since + due_checks.QUIET_S:
-                changes = (plan.delete(FILLING + volume.name),)
-                commit = plan.make_commit(view.reader, view.expectations, changes)
-                await context.store.commit(commit, timeout_s=COMMIT_S)
-        return LOOK_S if fillings else None
+    async def reconcile(self, key: Key) -> float:
+        context, now = self._context, time.monotonic()
+        view = plan.View(context.view().reader, context.view().cache)
+        if (volume := view.volume(key.subject)) is None or not is_healed(view, volume):
+            self.forget(key)
+        elif now >= self._healed_since.setdefault(key, now) + due_checks.QUIET_S:
+            changes = (plan.delete(FILLING + volume.name),)
+            commit = plan.make_commit(view.reader, view.expectations, changes)
+            await context.store.commit(commit, timeout_s=COMMIT_S)
+        return LOOK_S
 
-    async def stop(self) -> None:
-        self._healed_since = {}
+    def forget(self, key: Key) -> None:
+        self._healed_since.pop(key, None)
+
+
+def _keys(context: FeatureContext, name: str) -> list[Key]:
+    """Return a key that changes with the volume's bricks, so that the quiet time starts over."""
+    view = context.view()
+    if view.reader.get(FILLING + name) is None or (volume := view.volume(name)) is None:
+        return []
+    return [Key(name, version=tuple((brick.id, brick.epoch) for brick in volume.bricks()))]
 
 
 AMENDMENTS = dict.fromkeys(COMMANDS, note_new_bricks)
-CONTROLLER = Controller(
+CONTROLLER = KeyedController(
     name="first heals",
-    reconcile=lambda context: context.instance(Watch).reconcile(),
+    keys=_keys,
+    reconcile=lambda context, key: context.instance(Watch).reconcile(key),
     watches=(FILLING,),
     leader_only=True,
-    stop=lambda context: context.instance(Watch).stop(),
+    forget=lambda context, key: context.instance(Watch).forget(key),
 )
