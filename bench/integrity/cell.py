@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import shlex
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from pathlib import Path
 
 from bench.integrity import bricks, disks, limits
@@ -18,6 +19,7 @@ SETTLE_S, STANDSTILL_S = 300.0, 45.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5
 ANSWERED = " answered by:"
 OPEN_FILES, OPEN_FILES_WARNING = "OPEN_FILES_AT_RISK", "a new graph"
+DAMAGED = "VOLUME_DAMAGED"
 
 
 class Refused(Exception):
@@ -173,7 +175,7 @@ class Cell:
         """Wait until the volume is healthy or has the finding `until`, and return its findings."""
         pool, volume = pool or self.pool, volume or self.volume
         first_seen: dict[frozenset[Finding], float] = {}
-        began = time.monotonic()
+        began, advised = time.monotonic(), set[Finding]()
         while found := [f for f in pool.problems(volume) if f.code != self._outdated]:
             if until in (f.code for f in found):
                 break
@@ -181,8 +183,11 @@ class Cell:
             first_seen.setdefault(frozenset(found), now)
             since = max(first_seen.values())  # A count of files can pass the same value twice.
             if now > min(began + SETTLE_S, since + STANDSTILL_S):
-                remedies = self._set_times_again, self._keep_moved_copies
-                if now < began + SETTLE_S and any(remedy(volume, pool) for remedy in remedies):
+                if now < began + SETTLE_S and (
+                    self._set_times_again(volume, pool)
+                    or self._keep_moved_copies(volume, pool)
+                    or self._repair_as_advised(found, pool, advised)
+                ):
                     first_seen.clear()
                     continue
                 summary = "; ".join(f"{finding.code}: {finding.what}" for finding in found)
@@ -194,13 +199,15 @@ class Cell:
         """Follow health's advice for a heal that the fragments' times block, if there is one."""
         if limits.DISPERSED_TIME not in self.limits:
             return False
-        if paths := bricks.without_agreed_times(self.kind, pool.read_bricks(volume)):
-            self.limits_met[limits.DISPERSED_TIME.reason] = f"{paths[0]!r} could not be healed"
-            mount = pool.fresh_mount(volume)
-            for file in (f"{mount}/{path}" for path in paths):
-                pool.client.run(["touch", "-h", "-r", file, file])
-            pool.clients.unmount(mount)
-        return bool(paths)
+        touched, paths = False, bricks.without_agreed_times(self.kind, pool.read_bricks(volume))
+        mount = pool.fresh_mount(volume)
+        for path in paths:
+            file = f"{mount}/{path}"  # A name that too few bricks have needs a repair instead.
+            if not pool.client.run(["touch", "-h", "-r", file, file], check=False).returncode:
+                self.limits_met[limits.DISPERSED_TIME.reason] = f"{path!r} could not be healed"
+                touched = True
+        pool.clients.unmount(mount)
+        return touched
 
     def _keep_moved_copies(self, volume: str, pool: Pool) -> bool:
         """Follow the manual for a file that exists twice after an interrupted move."""
@@ -213,6 +220,16 @@ class Cell:
             self.attempt("volume", "repair", volume, f"/{path}", "--source", source, "--wait")
         return bool(targets)
 
+    def _repair_as_advised(self, found: list[Finding], pool: Pool, done: set[Finding]) -> bool:
+        """Run the command that a finding names after an outage, but only once for each finding."""
+        finding = next((f for f in found if f.code == DAMAGED and f not in done), None)
+        if finding is None or not self._had_outage:
+            return False
+        done.add(finding)
+        self.limits_met[limits.ADVISED_REPAIR] = f"`{finding.command}` for: {finding.what}"
+        pool.gd2(*shlex.split(finding.command)[1:], check=False)  # Health shows what it has left.
+        return True
+
     def judge_mount(
         self,
         what: str,
@@ -220,13 +237,14 @@ class Cell:
         recording: int | None = None,
         pool: Pool | None = None,
         options: Sequence[str] = (),
+        names: Collection[str] = (),
     ) -> Tree:
         """Compare a fresh mount with the model, and return what it shows."""
         path = (pool or self.pool).fresh_mount(volume or self.volume, *options)
         try:
             if options:  # They choose the bricks to read, so the mount has no redundancy.
                 self.pool.clients.until_connected(path)
-            found, faults = self.workload.inspect(path, recording)
+            found, faults = self.workload.inspect(path, recording, names)
         finally:
             self.pool.clients.unmount(path)
         self.require_none(f"a fresh mount of {what}", faults)
@@ -249,7 +267,8 @@ class Cell:
         self.settle(volume, pool)
         copies = pool.read_bricks(volume)
         what = f"{what}, which health calls healthy"
-        found = self.judge_mount(what, volume, recording, pool)
+        names = {path for copy in copies for path in copy.copies if not path.startswith(".")}
+        found = self.judge_mount(what, volume, recording, pool, names=names)
         self.require_none(f"the bricks of {what}", bricks.differences(self.kind, copies, found))
         return found
 

@@ -65,7 +65,10 @@ LEFT_LINK_FILE = "a file that is deleted during a shrink can leave an empty link
 SURPLUS_LINK = (
     "self-heal can leave an old name of a hard-linked file on the replica that was offline"
 )
+ADVISED_REPAIR = "an outage left a finding, and the cell ran the repair that the finding names"
+"""It excuses no difference. All data must be right after that command."""
 REASONS = (
+    ADVISED_REPAIR,
     DISPERSED_TIME.reason,
     REBALANCE,
     REPEATED_APPEND.reason,

@@ -79,6 +79,13 @@ OPERATIONS = {
         _outage("reset-brick", reshaping.reset_brick),
         _outage("maintenance", outages.maintenance),
         _outage("power-cut-one", outages.power_cut_one),
+        _outage(
+            "power-cut-series",
+            outages.power_cut_series,
+            needs_redundancy=True,
+            applications=(),
+            cells_per_pool=4,
+        ),
         _outage("power-cut-all", outages.power_cut_all),
         _outage("power-cut-rebalance", outages.power_cut_in_rebalance, cells_per_pool=1),
         Operation(

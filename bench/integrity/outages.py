@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
+import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 
 from bench.integrity import disks, limits, reshaping
 from bench.integrity.cell import Cell
 from bench.integrity.disks import Disk
-from bench.integrity.pool import PEERS
+from bench.integrity.pool import PEERS, POLL_S
 
 STALE = "BRICK_STALE"
 BACKUP_AGE_S = 3.0
@@ -17,6 +20,11 @@ CHANGES = 25
 """More than the workload has kinds of changes, so that each phase has all of them."""
 FILES_TO_MOVE = 200
 """With fewer files, a fast machine finishes a rebalance before its power can be cut."""
+UNSYNCED_S = 3.0
+"""A client has cleared its marks by then, and the kernel has not begun to write the data back."""
+HEAL_S = 25.0
+"""A slower heal is cut off, because the kernel writes its first files back after 30 seconds."""
+SERIES = 5
 
 
 def maintenance(cell: Cell) -> None:
@@ -28,14 +36,28 @@ def maintenance(cell: Cell) -> None:
 
 
 def power_cut_one(cell: Cell) -> None:
-    _cut_power(cell, [cell.victim])
-    _work_while_down(cell)
-    cell.together(lambda: cell.pool.boot([cell.victim]))
+    """Cut a peer's power, and cut it again as soon as its bricks have been healed."""
+    _write_back(cell, [cell.victim])
+    outage_with_reader(cell, CHANGES, waits_for_timeout=True)
+    outage_with_reader(cell, changes=3)
     _judge_unattended(cell)
 
 
+def power_cut_series(cell: Cell) -> None:
+    """Make such a pair of power cuts several times, on two peers in turn."""
+    cell.pool.stop_spinning(cell.volume)
+    for _ in range(SERIES):
+        _write_back(cell, [cell.victim])
+        outage_with_reader(cell, changes=3)
+        outage_with_reader(cell, changes=3)
+        cell.judge()
+        cell.victim, cell.partner = cell.partner, cell.victim
+
+
 def power_cut_all(cell: Cell) -> None:
+    _write_back(cell, range(PEERS))
     _cut_power(cell, range(PEERS))
+    cell.workload.sync_late()
     if cell.kind.data_bricks:
         cell.limits.append(limits.WRITE_HOLE)
     cell.workload.pause()
@@ -131,10 +153,65 @@ def _roll_back(cell: Cell, chosen: Sequence[Disk]) -> None:
     cell.judge()
 
 
-def _cut_power(cell: Cell, peers: Sequence[int]) -> None:
-    """Cut the power a few changes after the disks have last written everything back."""
+def outage_with_reader(cell: Cell, changes: int, *, waits_for_timeout: bool = False) -> None:
+    """Cut the victim's power, sync and change files without it, and read them as it returns."""
+    reader = cell.pool.fresh_mount(cell.volume)
+    _cut_power(cell, [cell.victim])
+    if not waits_for_timeout:
+        cell.together(lambda: cell.pool.reset_connections(cell.victim))
+    cell.workload.sync_late()
+    if cell.kind.redundant:
+        cell.workload.write_for_heal()
+        cell.workload.work(changes)
+    with _reading(cell, reader):
+        cell.together(lambda: cell.pool.boot([cell.victim]))
+        cell.workload.pause()
+        for mount in (reader, cell.mount):
+            cell.pool.clients.until_connected(mount)
+        _wait_for_heal(cell)
+    cell.pool.clients.unmount(reader)
+
+
+@contextlib.contextmanager
+def _reading(cell: Cell, mount: str) -> Iterator[None]:
+    """Compare the late files with the model throughout the block, and once more at its end."""
+    ended = threading.Event()
+
+    def read() -> list[str]:
+        faults = []
+        while not ended.wait(POLL_S):
+            faults += cell.workload.read_late(mount)
+        return sorted({*faults, *cell.workload.read_late(mount)})
+
+    with ThreadPoolExecutor(1) as thread:
+        result = thread.submit(read)
+        try:
+            yield
+        finally:
+            ended.set()
+    cell.require_none("a client that read while the peer returned", result.result())
+
+
+def _wait_for_heal(cell: Cell) -> None:
+    """Read the heal indices directly, because health also waits for the automatic check."""
+    places = map(cell.pool.locate, cell.pool.bricks_of(cell.volume))
+    indices = [cell.pool.hosts[at].path(f"{path}/.glusterfs/indices") for at, path in places]
+    deadline = time.monotonic() + HEAL_S
+    while time.monotonic() < deadline and any(any(i.glob("xattrop/[!x]*")) for i in indices):
+        time.sleep(POLL_S / 2)
+
+
+def _write_back(cell: Cell, peers: Sequence[int]) -> None:
     cell.workload.pause()
+    cell.workload.add_late_files()
     cell.together(lambda: cell.pool.write_back(peers, disks.BRICKS))
+
+
+def _cut_power(cell: Cell, peers: Sequence[int]) -> None:
+    """Cut the power after unsynced writes, and after other changes have committed the disk's log."""
+    cell.together(lambda: None)
+    cell.workload.write_unsynced()
+    time.sleep(UNSYNCED_S)
     cell.workload.run(flat_out=True)
     cell.workload.work(5)
     cell.together(lambda: cell.pool.cut_power(peers))

@@ -44,6 +44,7 @@ class Finding(NamedTuple):
     code: str
     subject: str
     what: str
+    command: str = ""
 
 
 def _succeeded(done: Done) -> Done:
@@ -240,7 +241,7 @@ class Pool(Site):
         if (health := self._ask_for_health()) is None:
             return [Finding("NO_ANSWER", "", "the daemon does not answer")]
         return [
-            Finding(finding["code"], finding["about"]["name"], finding["what"])
+            Finding(finding["code"], finding["about"]["name"], finding["what"], finding["command"])
             for finding in health["findings"] + health["muted"]
             if finding["severity"] in ("warning", "error")
             and finding["code"] not in NOT_ABOUT_DATA
@@ -295,6 +296,11 @@ class Pool(Site):
             self.hosts[at].run(["ss", "--kill", "--tcp", "state", "connected"], check=False)
             self.state_disks[at].cut_power()
             self.brick_disks[at].cut_power()
+
+    def reset_connections(self, to: int) -> None:
+        """Spare the other machines the wait for their connections to a dead peer to time out."""
+        for host in (*self.hosts, self.client):
+            host.run(["ss", "--kill", "--tcp", "dst", self.hosts[to].address], check=False)
 
     def boot(self, peers: Sequence[int], restored: Sequence[Disk] = ()) -> None:
         """Start the peers after a power cut. The `restored` disks are replaced by their backups."""

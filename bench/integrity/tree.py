@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import stat
+from collections.abc import Iterable
 from typing import NamedTuple
 
 ACL = "system.posix_acl_access"
@@ -38,6 +39,17 @@ def read_entry(path: str) -> Entry:
     names = sorted(name for name in os.listxattr(path) if name.startswith("user.") or name == ACL)
     attributes = tuple((name, os.getxattr(path, name)) for name in names)
     return Entry(status.st_ino, status.st_mode, owner, content, attributes, int(status.st_mtime))
+
+
+def read_by_name(root: str, paths: Iterable[str]) -> dict[str, bytes | str]:
+    """Return the content or the error of each path, without listing any directory."""
+    found: dict[str, bytes | str] = {}
+    for path in paths:
+        try:
+            found[path] = read_entry(f"{root}/{path}").content
+        except OSError as error:
+            found[path] = repr(error.strerror)
+    return found
 
 
 def read_tree(root: str, skip: tuple[str, ...] = ()) -> tuple[Tree, dict[str, str]]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from multiprocessing.managers import BaseManager
 from typing import NamedTuple
 
@@ -18,9 +18,10 @@ from bench.integrity.applications.base import Application, Promise
 from bench.integrity.applications.git import Git
 from bench.integrity.applications.postgres import Postgres
 from bench.integrity.applications.sqlite import Sqlite
-from bench.integrity.changes import Changes, Effect
+from bench.integrity.changes import Changes, Effect, Steps
+from bench.integrity.late_writes import LateWrites
 from bench.integrity.pacing import Paced, Stuck
-from bench.integrity.tree import Tree, read_tree
+from bench.integrity.tree import Tree, read_by_name, read_tree
 from bench.integrity.volume_types import VolumeType
 from bench.integrity.writer import Writer
 
@@ -54,7 +55,10 @@ class Workload:
         mixed, hot = (Changes(root, top, f"{seed}/{top}", kind) for top in ("mixed", "hot"))
         self._kind = kind
         self._mixed, self._hot = Writer(mixed, mixed.mixed, log), Writer(hot, hot.hot, log)
-        self._writers = (self._mixed, self._hot)
+        self._late_writes = LateWrites(root, "late", f"{seed}/late", kind)
+        self._late = Writer(self._late_writes, self._late_writes.write_for_heal, log)
+        self._unsynced: list[Steps] = []
+        self._writers = (self._mixed, self._hot, self._late)
         self._applications = [
             APPLICATIONS[name](root, log, programs.in_own_process()) for name in applications
         ]
@@ -63,7 +67,7 @@ class Workload:
         self._promised: list[Promise] = []
 
     def populate(self) -> None:
-        mixed, hot = self._writers
+        mixed, hot = self._mixed, self._hot
         if not (
             mixed.perform(mixed.changes.populate()) and hot.perform(hot.changes.populate_hot())
         ):
@@ -92,6 +96,28 @@ class Workload:
         """Create one file of this size. The workload must be paused."""
         if not self._mixed.perform(self._mixed.changes.create("", size)):
             raise Stuck(f"a file cannot be created: {self.totals().errors[-1:]}")
+
+    def add_late_files(self) -> None:
+        """Create the files for `write_unsynced`, unless they exist."""
+        if not self._late.perform(self._late_writes.populate()):
+            raise Stuck(f"a file cannot be created: {self._late.errors[-1:]}")
+
+    def write_unsynced(self) -> None:
+        self._unsynced = self._late_writes.write_unsynced()
+
+    def sync_late(self) -> None:
+        """Sync what `write_unsynced` wrote. If that fails, a file may have old or new bytes."""
+        while self._unsynced:
+            self._late.perform(self._unsynced.pop())
+
+    def write_for_heal(self) -> None:
+        self._late.change()
+
+    def read_late(self, root: str) -> list[str]:
+        """Return what is wrong with the late files on another mount."""
+        faults, errors = self._late_writes.read(root)
+        self._late.errors += errors
+        return faults
 
     def prune(self) -> None:
         """Keep the tree from growing in a long run. The workload must be paused."""
@@ -132,10 +158,22 @@ class Workload:
         self._recordings.append(Recording([w.stop_recording() for w in self._writers], promises))
         return len(self._recordings) - 1
 
-    def inspect(self, root: str, recording: int | None = None) -> tuple[Tree, list[str]]:
-        """Read a mount, and compare it with a recording or with the paused workload."""
+    def inspect(
+        self, root: str, recording: int | None = None, names: Collection[str] = ()
+    ) -> tuple[Tree, list[str]]:
+        """Read a mount, and compare it with a recording or with the paused workload.
+
+        The model's files and `names` are first opened by name, because a listing can heal them.
+        """
+        known = {path for writer in self._writers for path in writer.changes.tree}
+        unlisted = read_by_name(root, sorted(known.union(names)))
         found, errors = read_tree(root, HIDDEN)
         faults = [f"{path!r} cannot be read: {error}" for path, error in sorted(errors.items())]
+        faults += [
+            f"{path!r} gave {got if isinstance(got, str) else 'other bytes'} before it was listed"
+            for path, got in unlisted.items()
+            if path in found and got != found[path].content
+        ]
         tops = [w.changes.top for w in self._writers] + [a.name for a in self._applications]
         surplus = [path for path in found if path.partition("/")[0] not in tops]
         if recording is None:
