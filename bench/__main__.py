@@ -65,7 +65,7 @@ BENCHMARKS = {
     ),
     "wsync": (
         "bench.wsync.run",
-        "Measure what the bricks' mount option wsync costs clients.",
+        "Measure what the bricks' mount option wsync and synced fragments cost clients.",
     ),
     "check": (
         "bench.check.run",

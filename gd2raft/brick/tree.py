@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import re
 from collections.abc import Iterator
 
 from gd2raft.brick.inside_volume import inside
@@ -19,6 +20,7 @@ NAMES_IN_MEMORY = 50_000
 DEPTH_MAX = 2048
 GFID, GFID2PATH = "trusted.gfid", "trusted.gfid2path."
 GONE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
+_LEVEL = re.compile("[0-9a-f]{2}")
 _DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_NOATIME
 
 
@@ -91,6 +93,15 @@ def sorted_names(directory: int, after: str = "") -> Iterator[tuple[str, float, 
         if not limit:
             return
         after = names[-1]
+
+
+def handle_directories(brick: str, after: str) -> Iterator[str]:
+    """Yield the directories of handles after `after` in order, in the form "ca/3f"."""
+    top = f"{brick}/.glusterfs"
+    for first in sorted(filter(_LEVEL.fullmatch, os.listdir(top))):
+        names = os.listdir(f"{top}/{first}") if first >= after[:2] else ()
+        paths = (f"{first}/{second}" for second in filter(_LEVEL.fullmatch, names))
+        yield from sorted(path for path in paths if path > after)
 
 
 class Tree:

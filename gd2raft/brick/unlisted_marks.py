@@ -9,18 +9,16 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
 import time
-from collections.abc import Iterator
 from pathlib import Path
 
 from gd2raft.brick import heal_index
 from gd2raft.brick.marks import EC_DIRTY, against
+from gd2raft.brick.tree import handle_directories
 from gd2raft.core.volumes.brick_layout import UNLISTED_MARKS
 
 POSITION = UNLISTED_MARKS
 PART_S = 0.5
-_LEVEL = re.compile("[0-9a-f]{2}")
 
 
 def begin(brick: str) -> None:
@@ -34,7 +32,7 @@ def advance(brick: str, members: frozenset[str]) -> bool:
     position, deadline = Path(brick, POSITION), time.monotonic() + PART_S
     marks = {EC_DIRTY, *(against(member) for member in members)}
     with contextlib.suppress(OSError):
-        for directory in _directories(f"{brick}/.glusterfs", position.read_text()):
+        for directory in handle_directories(brick, position.read_text()):
             for gfid in os.listdir(f"{brick}/.glusterfs/{directory}"):
                 if heal_index.is_marked(brick, gfid, marks):
                     heal_index.add(brick, gfid)
@@ -43,10 +41,3 @@ def advance(brick: str, members: frozenset[str]) -> bool:
                 return True
         position.unlink()
     return os.path.lexists(position)
-
-
-def _directories(top: str, after: str) -> Iterator[str]:
-    for first in sorted(filter(_LEVEL.fullmatch, os.listdir(top))):
-        names = os.listdir(f"{top}/{first}") if first >= after[:2] else ()
-        paths = (f"{first}/{second}" for second in filter(_LEVEL.fullmatch, names))
-        yield from sorted(path for path in paths if path > after)

@@ -24,6 +24,7 @@ from gd2raft.core.plan import BadExtension, Command
 from gd2raft.core.pool import duties, feature_levels
 from gd2raft.core.volumes import known_damage
 from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
+from gd2raft.daemon.controllers import fragments
 from gd2raft.extension.checks import check_feature
 from gd2raft.extension.feature import Feature
 from gd2raft.gluster.built_in_queries import QUERIES
@@ -133,6 +134,7 @@ def _built_in() -> Feature:
             *QUERIES,
             DIRTY_ROOT,
             UNRECORDED,
+            fragments.VERSIONS,
             half_created.REMOVE,
             missing_links.MISSING,
             missed_writes.WRITTEN,

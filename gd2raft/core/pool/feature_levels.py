@@ -91,6 +91,7 @@ Feature = Literal[
     "shares",
     "share-groups",
     "paused-shares",
+    "held-fragments",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -181,6 +182,8 @@ FEATURES: Mapping[Feature, int] = {
     "share-groups": 8,
     # An older daemon would keep a stopped volume mounted, and let it be deleted under its shares.
     "paused-shares": 8,
+    # An older daemon would neither release its holds nor tell other peers when to release theirs.
+    "held-fragments": 8,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

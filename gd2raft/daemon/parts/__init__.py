@@ -28,7 +28,7 @@ from gd2raft.daemon.admission import built_in
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.admission.runner import AdmissionRunner
-from gd2raft.daemon.controllers import key_rotation, rolled_back_bricks, stale_volfiles
+from gd2raft.daemon.controllers import fragments, key_rotation, rolled_back_bricks, stale_volfiles
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.controllers.voter_survey import VoterSurvey
@@ -45,7 +45,7 @@ from gd2raft.daemon.registry import registry
 from gd2raft.daemon.rest_backend import DaemonApi
 from gd2raft.daemon.step_context import StepDependencies
 from gd2raft.devices.manager import MOUNTS, Storage
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import AnyController, Controller
 from gd2raft.gluster import tls_files
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.glusterd_files import keeper
@@ -182,7 +182,14 @@ class Parts:
 
     def _make_servers(self, config: Config, pool: PoolMembership) -> None:
         """Create the REST and ONC RPC servers, and the observer that they report from."""
-        self.machine = Machine(config, pool, self.local.processes, self.local.quorum, self.storage)
+        self.machine = Machine(
+            config,
+            pool,
+            self.local.processes,
+            self.local.quorum,
+            self.storage,
+            self.local.context.instance(fragments.Fragments),
+        )
         reach = Reach(pool, self.link.connections, self.link.names)
         self.network = NetworkChecks(
             pool,
@@ -288,9 +295,10 @@ class Parts:
     def _make_controllers(self) -> None:
         self.observer.local.on_look = lambda: self.controllers.wake(healing.NAME)
         healer = healing.Healing(self.local.context, self.observer.local)
-        own = (
+        own: tuple[AnyController, ...] = (
             Evacuation().controller(),
             rolled_back_bricks.CONTROLLER,
+            *fragments.CONTROLLERS,
             Controller(name=healing.NAME, reconcile=lambda _: healer.reconcile()),
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.local.gluster.certificates),

@@ -12,6 +12,7 @@ from gd2raft.config import Config
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.daemon.admission.graph_switch import GraphCheck
 from gd2raft.daemon.controllers import rolled_back_bricks
+from gd2raft.daemon.controllers.fragments import Fragments
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.parts.peers import PeerParts
 from gd2raft.daemon.registry import Registry
@@ -113,7 +114,12 @@ class GlusterParts:
         gate.bricks.on_verdict = lambda: self.context.wake(rolled_back_bricks.NAME)
         self.generations = Counter(self.context, gate.bricks, gate.exchange)
         self.queries.add(gate.exchange.query)
-        self.processes.admit_with(gate.admit)
+        self.processes.admit_with(self._admit)
+
+    async def _admit(self, brick_path: str) -> int:
+        port = await self.context.instance(Gate).admit(brick_path)
+        await self.context.instance(Fragments).before_start(brick_path)
+        return port
 
     async def _terminate(self, socket_path: str, brick_path: str, timeout_s: float) -> None:
         name = self.gluster.volfiles.names.name_of(brick_path)

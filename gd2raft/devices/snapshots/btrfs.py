@@ -23,6 +23,7 @@ from gd2raft.core.storage.disk_copies import Location
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, TimedOut, Words, run
 from gd2raft.devices.snapshots import btrfs_children
 from gd2raft.devices.snapshots.backend import Room, Unsuitable, Usage, check_room, room_in
+from gd2raft.durable_files import sync_file_system
 from gd2raft.mount_table import Mount
 from gd2raft.process.disk_calls import DISKS
 
@@ -87,7 +88,7 @@ class Btrfs:
     async def rename(self, location: Location, target: Location) -> None:
         def move(top: Path) -> None:
             (top / location.name).rename(top / target.name)
-            _commit(top)
+            sync_file_system(top)
 
         await _at_top(location, move)
 
@@ -95,7 +96,7 @@ class Btrfs:
         def destroy(top: Path) -> None:
             if (top / location.name).exists():
                 _in_parent(top / location.name, SNAP_DESTROY)
-                _commit(top)
+                sync_file_system(top)
 
         await _at_top(location, destroy)
 
@@ -189,12 +190,6 @@ def _in_parent(subvolume: Path, request: int, origin: int = 0) -> None:
     with _opened(subvolume.parent) as parent:
         arguments = struct.pack("q4088s", origin, os.fsencode(subvolume.name))
         fcntl.ioctl(parent, request, bytearray(arguments))
-
-
-def _commit(top: Path) -> None:
-    with _opened(top) as descriptor:
-        if ctypes.CDLL(None, use_errno=True).syncfs(descriptor):
-            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
 def uuid_of(directory: str) -> str:
