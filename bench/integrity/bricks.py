@@ -31,6 +31,7 @@ class Copy(NamedTuple):
     size: int | None
     """The size of the whole file, which a fragment or a first shard records in an attribute."""
     times: bytes = b""
+    version: bytes = b""
 
 
 class Brick(NamedTuple):
@@ -55,6 +56,7 @@ def read_brick(name: str, root: str) -> Brick:
             str(uuid.UUID(bytes=gfid)) if gfid else "",
             int.from_bytes(size, "big") if size else None,
             read("trusted.glusterfs.mdata"),
+            read("trusted.ec.version"),
         )
     return Brick(name, copies, errors, link_files)
 
@@ -115,11 +117,11 @@ def changed_after_move(kind: VolumeType, bricks: Sequence[Brick]) -> dict[str, s
 
 
 def without_agreed_times(kind: VolumeType, bricks: Sequence[Brick]) -> list[str]:
-    """Return the dispersed files of which too few fragments agree on the times for a heal."""
-    copies = [(path, copy.times) for brick in bricks for path, copy in brick.copies.items()]
+    """Return the dispersed files of which too few fragments of one version agree on the times."""
+    copies = [(path, c.times, c.version) for brick in bricks for path, c in brick.copies.items()]
     votes = Counter(each for each in copies if each[1])
-    agreed = {path for (path, _), count in votes.items() if count >= kind.data_bricks}
-    return sorted({path for path, _ in votes} - agreed)
+    agreed = {path for (path, *_), count in votes.items() if count >= kind.data_bricks}
+    return sorted({path for path, *_ in votes} - agreed)
 
 
 def _holders(sets: Sequence[Sequence[Brick]], path: str) -> list[Sequence[Brick]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import shlex
 import threading
 import time
@@ -19,7 +20,7 @@ SETTLE_S, STANDSTILL_S = 300.0, 45.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5
 ANSWERED = " answered by:"
 OPEN_FILES, OPEN_FILES_WARNING = "OPEN_FILES_AT_RISK", "a new graph"
-DAMAGED = "VOLUME_DAMAGED"
+DAMAGED, STUCK = "VOLUME_DAMAGED", "HEAL_STUCK"
 
 
 class Refused(Exception):
@@ -65,6 +66,14 @@ class Rendezvous:
         with self._state:
             self._parties -= 1
             self._state.notify_all()
+
+
+def _named_repairs(pool: Pool, finding: Finding) -> list[str]:
+    """Return the commands that the problems name, except those that leave a choice to a person."""
+    status = pool.rest("GET", f"/v1/volumes/{finding.subject}/check") or {"problems": []}
+    plans = " ".join(problem["plan"] for problem in status["problems"])
+    named = re.findall("`(gd2 volume repair .*?)`", plans, re.DOTALL)
+    return [f"{command} --wait" for command in named if "BRICK" not in command.split()]
 
 
 class Cell:
@@ -179,10 +188,16 @@ class Cell:
         while found := [f for f in pool.problems(volume) if f.code != self._outdated]:
             if until in (f.code for f in found):
                 break
+            is_final = {f.code for f in found} == {DAMAGED} and not self._had_moves
+            if is_final and self._repair_as_advised(found, pool, advised):
+                continue
             now = time.monotonic()
             first_seen.setdefault(frozenset(found), now)
             since = max(first_seen.values())  # A count of files can pass the same value twice.
-            if now > min(began + SETTLE_S, since + STANDSTILL_S):
+            if stuck := {f for f in found if f.code == STUCK} - advised:
+                advised |= stuck
+                self._set_times_again(volume, pool)
+            elif now > min(began + SETTLE_S, since + STANDSTILL_S):
                 if now < began + SETTLE_S and (
                     self._set_times_again(volume, pool)
                     or self._keep_moved_copies(volume, pool)
@@ -221,13 +236,17 @@ class Cell:
         return bool(targets)
 
     def _repair_as_advised(self, found: list[Finding], pool: Pool, done: set[Finding]) -> bool:
-        """Run the command that a finding names after an outage, but only once for each finding."""
+        """Run the commands that a finding names after an outage, but only once for each finding."""
         finding = next((f for f in found if f.code == DAMAGED and f not in done), None)
         if finding is None or not self._had_outage:
             return False
         done.add(finding)
-        self.limits_met[limits.ADVISED_REPAIR] = f"`{finding.command}` for: {finding.what}"
-        pool.gd2(*shlex.split(finding.command)[1:], check=False)  # Health shows what it has left.
+        commands, command = list[str](), finding.command
+        while command:
+            commands.append(command)
+            pool.gd2(*shlex.split(command)[1:], check=False)  # Health shows what it has left.
+            command = next((c for c in _named_repairs(pool, finding) if c not in commands), "")
+        self.limits_met[limits.ADVISED_REPAIR] = f"{finding.what}; ran {'; '.join(commands)}"
         return True
 
     def judge_mount(
