@@ -12,11 +12,12 @@ from kit.pool import MakePool
 from kit.waiting import until
 
 from bench.integrity import disks, limits, outages
-from bench.integrity.cell import Cell, Rendezvous
+from bench.integrity.cell import DAMAGED, Cell, Rendezvous
 from bench.integrity.pool import PEERS, pools
 from bench.integrity.volume_types import TYPES
 from gd2raft.brick.tree import gfid_of
-from gd2raft.core.volumes.brick_layout import HELD, handle_of
+from gd2raft.core.copies.entries import RANGE_BYTES
+from gd2raft.core.volumes.brick_layout import HELD, INDEX, handle_of, is_entry
 from gd2raft.daemon.controllers.fragments import NOT_DURABLE, OPTION
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
@@ -43,6 +44,46 @@ def test_files_that_are_older_than_the_protection_survive_a_power_cut(tmp_path: 
 
         cell.judge()
         assert limits.ADVISED_REPAIR not in cell.limits_met
+
+
+def test_the_stale_fragments_of_an_unprotected_brick_are_found_and_repaired_without_a_source(
+    tmp_path: Path,
+) -> None:
+    sizes = [600] * 4 + [3 * RANGE_BYTES]
+    wanted = {f"f{number}": os.urandom(size) for number, size in enumerate(sizes)}
+    with pools(tmp_path, [PEERS], disks.XFS) as (pool,):
+        pool.create(kind := TYPES["disperse21"], sets=1)
+        cell = Cell(kind, [pool], Rendezvous(1), victim=0)
+        pool.stop_spinning(cell.volume)
+        pool.gluster("volume", "set", cell.volume, OPTION, "off")
+        until(lambda: notices(cell) == PEERS, "health names the risk")
+        pool.clients.until_connected(mount := pool.fresh_mount(cell.volume))
+        root = pool.client.path(mount)
+        brick = pool.hosts[0].path(pool.locate(pool.bricks_of(cell.volume)[0])[1])
+        for name, content in wanted.items():
+            (root / name).write_bytes(os.urandom(len(content)))
+        pool.write_back([0], disks.BRICKS)
+        for name, content in wanted.items():
+            with (root / name).open("r+b") as file:
+                file.write(content)
+        until(lambda: not any(map(is_entry, os.listdir(brick / INDEX))), "no mark is left")
+        fragments = {name: (brick / name).read_bytes() for name in wanted}
+        pool.clients.unmount(mount)
+        pool.cut_power([0])
+        pool.reset_connections(0)
+        pool.brick_disks[0].remount()
+        lost = [name for name in wanted if (brick / name).read_bytes() != fragments[name]]
+        assert lost == list(wanted)
+
+        pool.boot([0])
+        assert DAMAGED in {finding.code for finding in cell.settle(until=DAMAGED)}
+        until(lambda: len(pool.problems(cell.volume)) == 1, "the check has ended", 90)
+        pool.gd2("volume", "repair", cell.volume, "--wait")
+        cell.settle()
+
+        assert [name for name in lost if (brick / name).read_bytes() != fragments[name]] == []
+        root = pool.client.path(pool.fresh_mount(cell.volume))
+        assert [name for name in wanted if (root / name).read_bytes() != wanted[name]] == []
 
 
 def test_unhealed_files_that_are_renamed_during_a_second_outage_keep_their_bytes(

@@ -92,6 +92,7 @@ Feature = Literal[
     "share-groups",
     "paused-shares",
     "held-fragments",
+    "recent-contents",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -184,6 +185,8 @@ FEATURES: Mapping[Feature, int] = {
     "paused-shares": 8,
     # An older daemon would neither release its holds nor tell other peers when to release theirs.
     "held-fragments": 8,
+    # An older daemon would not compare the contents of the files that changed before a crash.
+    "recent-contents": 8,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 
 import msgspec
 from msgspec.structs import replace
@@ -22,7 +23,7 @@ from gd2raft.features.check import automatic, commands, due_checks, records
 from gd2raft.gluster import crash_note
 from gd2raft.gluster.crash_note import Note
 
-RETRY_S = 1.0
+RETRY_S, RENEW_S = 1.0, 600.0
 SPREAD_S = 1.0
 """Health shows the note until the other peers have had this long to receive the report."""
 
@@ -41,11 +42,13 @@ class AfterCrash:
         due = crash_note.unchecked(context.view(), context.peer_id, note, crashed)
         await self._save(replace(note, due=due))
         volumes = filter(None, map(context.view().volume, due))
-        left = [volume.name for volume in volumes if not await self._report(volume)]
+        left = [volume.name for volume in volumes if not await self._report(volume, note)]
         if len(left) < len(due):
             await asyncio.sleep(SPREAD_S)
             await self._save(replace(note, due=tuple(left)))
-        return RETRY_S if left else None
+        with contextlib.suppress(OSError):
+            await asyncio.to_thread(os.utime, context.state_dir / crash_note.FILE)
+        return RETRY_S if left else RENEW_S
 
     async def is_unreported(self, volume: model.Volume) -> bool:
         """Return whether a check could take this peer's bricks for ones that kept running."""
@@ -61,11 +64,15 @@ class AfterCrash:
             await self._save(replace(self._note, boot=""))
             self._note = None
 
-    async def _report(self, volume: model.Volume) -> bool:
+    async def _report(self, volume: model.Volume, note: Note) -> bool:
         """Return False if the report has to be repeated."""
         context, view = self._context, self._context.view()
         if feature_levels.enabled(view, "automatic-checks"):
-            return await automatic.request(context, volume.name, "crash", context.peer_id)
+            compares = volume.kind == "disperse" and feature_levels.enabled(view, "recent-contents")
+            since = note.changed_since if compares else 0.0
+            return await automatic.request(
+                context, volume.name, "crash", context.peer_id, changed_since=since
+            )
         # During an upgrade, the pool can only run an ordinary check.
         if due_checks.obstacle(view, volume) or due_checks.is_healing(view, volume):
             return False

@@ -19,19 +19,23 @@ from gd2raft.features.check.records import Cause, Due
 COMMAND_S, COMMIT_S, RETRY_S, LOOK_S = 60.0, 10.0, 1.0, 10.0
 
 
-async def request(context: FeatureContext, name: str, cause: Cause, *crashed: str) -> bool:
+async def request(
+    context: FeatureContext, name: str, cause: Cause, *crashed: str, changed_since: float = 0.0
+) -> bool:
     """Ask for a check that begins after this moment. Return False if that must be repeated."""
     view = plan.View(context.view().reader, context.view().cache)
     if view.volume(name) is None:
         return True
     old = records.due_of(view, name)
     before = old.crashed if old else ()
+    times = (changed_since, old.changed_since if old else 0.0)
     due = Due(
         volume=name,
         id=str(uuid.uuid4()),
         cause="crash" if before else cause,
         since=old.since if old and before else time.time(),
         crashed=tuple(sorted({*before, *crashed})),
+        changed_since=min(filter(None, times), default=0.0),
     )
     changes = (plan.put(view, records.DUE + name, due),)
     commit = plan.make_commit(view.reader, view.expectations, changes)

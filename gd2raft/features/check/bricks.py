@@ -104,6 +104,11 @@ class Bricks:
     def name(self, brick: model.Brick) -> str:
         return brick_name(self.context.view(), brick)
 
+    def changed_since(self, brick: model.Brick) -> float:
+        """Return the time from which a check distrusts the contents of a brick's files, or 0."""
+        run = self._run
+        return run.changed_since if run.stage == "files" and brick.peer_id in run.crashed else 0.0
+
     def crashed_at(self, place: str) -> tuple[str, ...]:
         """Return the peers whose crashes may explain a problem. They explain no older one."""
         site = self.earlier.get(place)

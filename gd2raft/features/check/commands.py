@@ -227,6 +227,7 @@ def _new_run(
         absent=tuple(brick.id for brick in absent),
         due=due.id if due and not request.paths else "",
         crashed=due.crashed if due else (),
+        changed_since=due.changed_since if due else 0.0,
         earlier=earlier,
         checked=old.checked if old else 0.0,
         deep_checked=old.deep_checked if old else 0.0,

@@ -62,6 +62,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     then_repair: A repair begins when this check ends.
     cause: Why the daemon has started it. Such a run gives way to any other.
     due, crashed: The id and the crashed peers of the Due that it serves.
+    changed_since: That of the Due.
     stopping: Why the run must end early.
     absent: The ids of the bricks that are left out because they are offline.
     stage, phase, item, after: The stage, the phase of a repair, the index of the path, brick, step
@@ -87,6 +88,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     cause: Cause = ""
     due: str = ""
     crashed: tuple[str, ...] = ()
+    changed_since: float = 0.0
     stopping: str = ""
     absent: tuple[str, ...] = ()
     stage: Stage = "files"
@@ -168,6 +170,7 @@ class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """The need for a check. Each new cause changes `id`, so that no earlier run satisfies it.
 
     `crashed` has the ids of peers. `rounds` counts the checks that left something for another one.
+    Files that have changed on those peers after `changed_since` are compared by their contents.
     """
 
     volume: str
@@ -176,6 +179,7 @@ class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     since: float
     crashed: tuple[str, ...] = ()
     rounds: int = 0
+    changed_since: float = 0.0
 
 
 class Filling(model.Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -15,6 +15,7 @@ from collections.abc import (
 from functools import partial
 
 import msgspec
+from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.copies.entries import RANGE_BYTES, Entry, Look, is_within, position, shard_of
@@ -65,6 +66,7 @@ class Walk:
         self._examiner, self._bricks, self._deep = examiner, examiner.bricks, deep
         self._offsets, self._unreadable = offsets, unreadable
         self._moves: set[tuple[tuple[int, ...], str]] = set()
+        self._recent: set[str] = set()  # Even a quick check compares these files' contents.
 
     async def files(
         self, top: str, after: str = "", *, below: bool = False
@@ -98,10 +100,16 @@ class Walk:
     ) -> AsyncIterator[tuple[Window[model.Brick], Triage]]:
         start, sets = requests.ListPage(top=top, after=after, deep=self._deep), self._bricks.sets
         async for window in windows(self._page, self._bricks.online, start):
-            yield window, await asyncio.to_thread(sort_out, sets, window.entries, self._deep)
+            listed = window.entries
+            yield window, await asyncio.to_thread(sort_out, sets, listed, self._deep, self._recent)
+            if self._recent:
+                self._recent -= {entry.path for entries in listed.values() for entry in entries}
 
     async def _page(self, brick: model.Brick, wanted: requests.ListPage) -> requests.Page:
+        if not self._deep:
+            wanted = replace(wanted, changed_since=self._bricks.changed_since(brick))
         page = await self._bricks.ask(brick, wanted, requests.Page)
+        self._recent.update(page.entries[at].path for at in page.recent)
         for error in page.errors:
             self._unreadable(f"brick {self._bricks.name(brick)} cannot read {error}")
         await self._bricks.pace(brick, files=len(page.entries), size=page.bytes_read)
@@ -121,7 +129,8 @@ class Walk:
 
     def _options(self, path: str) -> Options:
         advance = partial(self._offsets.__setitem__, path)
-        return Options(deep=self._deep, offset=self._offsets.get(path, 0), advance=advance)
+        deep = self._deep or path in self._recent
+        return Options(deep=deep, offset=self._offsets.get(path, 0), advance=advance)
 
     async def _exam(self, subvol: BrickSet, path: str, *, contents: bool = True) -> FileExam | None:
         def attempt() -> Awaitable[FileExam]:
@@ -225,7 +234,12 @@ class Walk:
                 return
 
 
-def sort_out(sets: list[BrickSet], listed: Mapping[model.Brick, list[Entry]], deep: bool) -> Triage:
+def sort_out(
+    sets: list[BrickSet],
+    listed: Mapping[model.Brick, list[Entry]],
+    deep: bool,
+    recent: Collection[str],
+) -> Triage:
     triage = Triage([[] for _ in sets], [[] for _ in sets])
     spread: dict[str, dict[int, Entry]] = {}
     for subvol in sets:
@@ -235,11 +249,12 @@ def sort_out(sets: list[BrickSet], listed: Mapping[model.Brick, list[Entry]], de
                 copies.setdefault(entry.path, {})[at] = entry
         for path, entries in copies.items():
             first = spread.setdefault(path, {})[subvol.number] = next(iter(entries.values()))
-            if not look_alike(subvol.shape, entries, len(subvol.online)):
+            # A second look compares the contents of small files.
+            if path in recent or not look_alike(subvol.shape, entries, len(subvol.online)):
                 triage.differing[subvol.number].append(path)
             if any(entry.miscounted for entry in entries.values()):
                 triage.spread.append(path)
-            if deep and stat.S_ISREG(first.mode):
+            if (deep or path in recent) and stat.S_ISREG(first.mode):
                 triage.size += first.size * subvol.shape.fragments
                 if first.size > RANGE_BYTES:
                     triage.large[subvol.number].append(path)

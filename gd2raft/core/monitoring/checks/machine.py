@@ -113,8 +113,8 @@ FRAGMENTS_NOT_DURABLE = Code(
     "FRAGMENTS_NOT_DURABLE",
     Severity.INFO,
     "A brick of a dispersed volume does not sync its writes. After a power cut of its peer, clients "
-    "can read wrong bytes from recently written files until the automatic check has repaired them. "
-    "See [dispersed volumes](details/dispersed.md).",
+    "can read wrong bytes from recently written files until you have repaired them. "
+    "See [dispersed volumes](../reference/details/dispersed.md).",
     "Wait if the brick is being converted. Otherwise run `gd2 volume reset VOLUME "
     "user.sync-fragments`, and use XFS, ext4 or the mount option sync. If you accept the risk, keep "
     "applications stopped from the peer's return until the volume is healthy.",

@@ -73,15 +73,17 @@ class Reader:
             self._walk = self._from_top(wanted)
         entries, path_bytes, deadline = list[Entry](), 0, time.monotonic() + PAGE_S
         self._bytes_read, self._errors, self._next = 0, [], None
-        file_bytes = 0
+        file_bytes, recent = 0, list[int]()
         for entry in self._walk:
+            if is_recent := self._is_recent(entry, wanted.changed_since):
+                recent.append(len(entries))
             entries.append(entry)
-            file_bytes += entry.size if wanted.deep else 0
+            file_bytes += entry.size if wanted.deep or is_recent else 0
             path_bytes += len(entry.path)
             full = len(entries) >= PAGE_ENTRIES_MAX or path_bytes >= PAGE_PATH_BYTES_MAX
             full = full or file_bytes >= PAGE_FILE_BYTES_MAX
             if full or self._bytes_read >= PAGE_READ_BYTES_MAX or time.monotonic() > deadline:
-                self._next = ListPage(top=wanted.top, after=entry.path, deep=wanted.deep)
+                self._next = replace(wanted, after=entry.path)
                 break
         return Page(
             entries=entries,
@@ -89,7 +91,16 @@ class Reader:
             fraction=self._fraction if self._next else 1.0,
             bytes_read=self._bytes_read,
             errors=self._errors[:10],
+            recent=recent,
         )
+
+    def _is_recent(self, entry: Entry, since: float) -> bool:
+        if not (since and entry.is_regular):
+            return False
+        try:
+            return os.lstat(self._tree.handle(entry.gfid)).st_ctime >= since
+        except OSError:
+            return True
 
     def _from_top(self, wanted: ListPage) -> Walk:
         with self._tree.parent_of(wanted.top) as (directory, name):

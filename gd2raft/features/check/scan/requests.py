@@ -35,21 +35,29 @@ class Request(msgspec.Struct, frozen=True, kw_only=True, tag=True):
 
 
 class ListPage(Request, frozen=True, kw_only=True):
-    """Returns the Page of `top` and its contents that follows the path `after`."""
+    """Returns the Page of `top` and its contents that follows the path `after`.
+
+    Files that have changed after the time `changed_since` are listed as recent, unless it is 0.
+    """
 
     top: str = "/"
     after: str = ""
     deep: bool = False
+    changed_since: float = 0.0
 
 
 class Page(msgspec.Struct, frozen=True, kw_only=True):
-    """`more` means that further entries follow. `errors` describes what could not be read."""
+    """`more` means that further entries follow. `errors` describes what could not be read.
+
+    `recent` has the positions of the recent files in `entries`.
+    """
 
     entries: list[Entry] = []
     more: bool = False
     fraction: float = 0.0
     bytes_read: int = 0
     errors: list[str] = []
+    recent: list[int] = []
 
 
 class LookAt(Request, frozen=True, kw_only=True):
