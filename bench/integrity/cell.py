@@ -68,10 +68,14 @@ class Rendezvous:
             self._state.notify_all()
 
 
-def _named_repairs(pool: Pool, finding: Finding) -> list[str]:
-    """Return the commands that the problems name, except those that leave a choice to a person."""
+def _named_repairs(pool: Pool, finding: Finding, fragments: str) -> list[str]:
+    """Return the commands that the problems name, except those that leave a choice to a person.
+
+    `fragments` has the bricks to choose if the fragments of a file contradict each other.
+    """
     status = pool.rest("GET", f"/v1/volumes/{finding.subject}/check") or {"problems": []}
     plans = " ".join(problem["plan"] for problem in status["problems"])
+    plans = re.sub("BRICK(,BRICK)+", fragments or "BRICK", plans)
     named = re.findall("`(gd2 volume repair .*?)`", plans, re.DOTALL)
     return [f"{command} --wait" for command in named if "BRICK" not in command.split()]
 
@@ -242,10 +246,14 @@ class Cell:
             return False
         done.add(finding)
         commands, command = list[str](), finding.command
+        # Nobody can know the right fragments of a torn stripe, so any choice must pass the judge.
+        count = self.kind.data_bricks if limits.WRITE_HOLE in self.limits else 0
+        fragments = ",".join(pool.bricks_of(finding.subject)[:count])
         while command:
             commands.append(command)
             pool.gd2(*shlex.split(command)[1:], check=False)  # Health shows what it has left.
-            command = next((c for c in _named_repairs(pool, finding) if c not in commands), "")
+            named = _named_repairs(pool, finding, fragments)
+            command = next((c for c in named if c not in commands), "")
         self.limits_met[limits.ADVISED_REPAIR] = f"{finding.what}; ran {'; '.join(commands)}"
         return True
 
