@@ -21,6 +21,7 @@ from bench.georep.sites import GLUSTERD
 from bench.integrity import results
 from bench.integrity.operations import OPERATIONS
 from bench.integrity.results import FAILED, REFUSED, Result, Run
+from bench.integrity.versus import run as versus
 from bench.integrity.volume_types import TYPES
 from bench.peers.against import environment_of
 from bench.rig import namespaces, theirs
@@ -33,39 +34,62 @@ PACKAGES = ("acl", "btrfs-progs", "git", "postgresql")
 """What the rows need on another release of Debian, apart from GlusterFS."""
 
 
+def _rows_and_columns(cells: Sequence[str]) -> list[list[str]]:
+    return [list(dict.fromkeys(name.split("/")[part] for name in cells)) for part in (0, 1)]
+
+
 def parse(words: Sequence[str]) -> argparse.Namespace:
+    mode = argparse.ArgumentParser(prog="bench integrity", add_help=False)
+    mode.add_argument(
+        "--versus",
+        choices=[GLUSTERD],
+        help="run the same faults under both daemons and compare the harm; --help then lists them",
+    )
+    compares = mode.parse_known_args(words)[0].versus
+    cells = versus.CELLS if compares else CELLS
+    operations, types = _rows_and_columns(cells)
     parser = argparse.ArgumentParser(
         prog="bench integrity",
         description="Run operations under a workload, and compare the data with a model.",
-        epilog=f"Operations: {', '.join(OPERATIONS)}. Volume types: {', '.join(TYPES)}.",
+        epilog=f"Operations: {', '.join(operations)}. Volume types: {', '.join(types)}.",
+        parents=[mode],
     )
     add = parser.add_argument
     add("names", nargs="*", metavar="OPERATION/TYPE", help="run only these cells")
-    add("--operations", type=arguments.some_of(OPERATIONS), help="run only these, with commas")
-    add("--types", type=arguments.some_of(TYPES), help="run only these, with commas")
+    add("--operations", type=arguments.some_of(operations), help="run only these, with commas")
+    add("--types", type=arguments.some_of(types), help="run only these, with commas")
     add("--cells", type=arguments.count, metavar="N", help="run a sample of N cells")
     arguments.seed(parser, "decides the workloads, the disturbed peer and the sample")
-    add("--jobs", type=arguments.count, default=JOBS, help=f"rows at once (default here: {JOBS})")
     add("--against", metavar="VERSION", help="judge a release, a commit or `glusterd` instead")
-    add(
-        "--incomplete",
-        type=arguments.some_of(OPERATIONS),
-        default="",
-        metavar="OPERATIONS",
-        help="show the failures of these operations, but count them apart from `failed`",
-    )
+    if compares:
+        add("--records", type=Path, metavar="FILE", help="store attempts there, and resume from it")
+        add("--rounds", type=arguments.count, metavar="N", help="stop after N pairs of pools")
+    else:
+        add(
+            "--jobs",
+            type=arguments.count,
+            default=JOBS,
+            help=f"rows at once (default here: {JOBS})",
+        )
+        add(
+            "--incomplete",
+            type=arguments.some_of(OPERATIONS),
+            default="",
+            metavar="OPERATIONS",
+            help="show the failures of these operations, but count them apart from `failed`",
+        )
     add("--keep", action="store_true", help="also keep the logs of rows that pass")
     add(
         "--render",
         nargs="+",
         type=Path,
         metavar="FILE",
-        help="run nothing, and report the saved output of runs with --json as one table",
+        help="run nothing, and report the saved output of runs with --json, or stored attempts",
     )
     debian.add_option(parser)
     arguments.output(parser)
     options = parser.parse_args(words)
-    if unknown := [name for name in options.names if name not in CELLS]:
+    if unknown := [name for name in options.names if name not in cells]:
         parser.error(f"there is no cell {unknown[0]!r}; --help lists operations and volume types")
     if not choose(options):
         parser.error("no cell matches all the filters")
@@ -73,10 +97,12 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
 
 
 def choose(options: argparse.Namespace) -> list[str]:
-    operations = arguments.chosen(OPERATIONS, options.operations, None)
-    types = arguments.chosen(TYPES, options.types, None)
+    known = versus.CELLS if options.versus else CELLS
+    rows, columns = _rows_and_columns(known)
+    operations = arguments.chosen(rows, options.operations, None)
+    types = arguments.chosen(columns, options.types, None)
     wanted = {f"{operation}/{kind}" for operation in operations for kind in types}
-    cells = [name for name in CELLS if name in wanted and name in (options.names or CELLS)]
+    cells = [name for name in known if name in wanted and name in (options.names or known)]
     sample = random.Random(options.seed).sample(cells, min(options.cells or len(cells), len(cells)))
     return [name for name in cells if name in sample]
 
@@ -161,6 +187,8 @@ def _run(options: argparse.Namespace) -> Run:
 def main(words: list[str]) -> int:
     options = parse(words)
     debian.restart_in(options.debian, ["integrity", *words], PACKAGES)
+    if options.versus:
+        return versus.main(options, choose(options))
     runs = [Run.load(path) for path in options.render] if options.render else [_run(options)]
     print()
     report.show(results.table(runs))

@@ -1,0 +1,122 @@
+"""The faults, which are the rows of the table. Nobody runs a command after a fault."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from bench.georep.sites import GLUSTERD
+from bench.integrity import disks
+from bench.integrity.pool import PEERS, Pool
+from bench.integrity.versus.scene import MOUNTING_PEERS, Scene
+from bench.integrity.volume_types import VolumeType
+from bench.rig.namespaces import Host
+
+BREAKS_S = ((5, 11), (12, 25))
+OLD_FILES = 32
+"""Each client has this many, so that a first heal takes a while."""
+# To add a replica, every glusterd writes the same file in /tmp, which the machines share.
+_PRIVATE_TMP = """
+mount --mkdir -t tmpfs tmpfs /run/tmp
+mount --mkdir --rbind "$0" "/run/tmp/${0#/tmp/}"
+mount --move /run/tmp /tmp
+"""
+
+
+def break_all(scene: Scene) -> None:
+    """Take all ports of the switch down, while a client on a peer holds the lock."""
+    _break_twice(scene, scene.pool.rig.hosts, scene.random.randrange(MOUNTING_PEERS))
+
+
+def break_one(scene: Scene) -> None:
+    """Cut off the peer whose client holds the lock."""
+    victim = scene.random.randrange(MOUNTING_PEERS)
+    _break_twice(scene, [scene.pool.hosts[victim]], victim)
+
+
+def _break_twice(scene: Scene, hosts: Sequence[Host], holder: int) -> None:
+    scene.set_up()
+    scene.work(holder=holder)
+    for limits_s in BREAKS_S:
+        scene.break_network(hosts, scene.random.randint(*limits_s))
+        scene.work()
+
+
+def power_cut_twice(scene: Scene) -> None:
+    """Cut the lock holder's power under load, continue without it, and cut it again after its boot."""
+    victim = scene.random.randrange(MOUNTING_PEERS)
+    scene.set_up()
+    scene.work(holder=victim)
+    scene.cut_power([victim])
+    scene.work(8)
+    scene.pool.boot([victim])
+    scene.work()
+    scene.cut_power_after_renames([victim])
+    scene.pool.boot([victim])
+
+
+def staggered(scene: Scene) -> None:
+    """Cut the power of two peers. The first one, which is in every set, syncs before it follows."""
+    scene.set_up()
+    scene.work(6)
+    scene.cut_power_after_renames(range(1, PEERS))
+    scene.pool.write_back([0], disks.BRICKS)
+    scene.cut_power([0])
+    scene.pool.boot(range(PEERS))
+
+
+def first_heal(scene: Scene) -> None:
+    """Cut the power of a peer from which new bricks are being filled."""
+    pool = scene.pool
+    for host in pool.hosts if pool.daemon == GLUSTERD else ():
+        host.run(["sh", "-ec", _PRIVATE_TMP, host.directory])
+    new: dict[VolumeType, list[str]] = {}
+    scene.set_up(lambda kind: new.update({kind: _create_incomplete(pool, kind)}), OLD_FILES)
+    scene.work()
+    scene.pause()
+    pool.write_back(range(PEERS), disks.BRICKS)
+    scene.each_volume(lambda kind: _complete(pool, kind, new[kind]))
+    scene.each_volume(scene.until_connected)
+    scene.cut_power_after_renames([0])
+    for kind, bricks in new.items():
+        at, path = pool.locate(bricks[0])
+        files = pool.hosts[at].path(path).glob("client*/**/old*")
+        scene.notes[kind.name].append(
+            f"a new brick had {len(list(files))} of {3 * OLD_FILES} old names"
+        )
+    pool.boot([0])
+
+
+def _create_incomplete(pool: Pool, kind: VolumeType) -> list[str]:
+    """Create a volume that lacks copies or will have a brick replaced. Return the new bricks."""
+    if kind.data_bricks:
+        pool.create(kind, kind.sets)
+        return pool.new_bricks(kind.name, range(1, 2), "new")
+    bricks = pool.new_bricks(kind.name, range(kind.width * kind.sets))
+    first = ["replica", "2", *bricks[:2]] if kind.arbiter else bricks[:: kind.width]
+    pool.gd2("volume", "create", kind.name, *first, "force")
+    pool.gluster("volume", "start", kind.name)
+    return [brick for brick in bricks if brick not in first]
+
+
+def _complete(pool: Pool, kind: VolumeType, new: Sequence[str]) -> None:
+    if kind.data_bricks:
+        old = pool.bricks_of(kind.name)[1]
+        pool.gluster("volume", "replace-brick", kind.name, old, *new, "commit", "force")
+    else:
+        pool.gluster("volume", "add-brick", kind.name, *kind.arguments.split(), *new, "force")
+
+
+class Fault(NamedTuple):
+    run: Callable[[Scene], None]
+    file_system: str = disks.XFS_WITHOUT_WSYNC
+
+
+FAULTS = {
+    "break-all": Fault(break_all),
+    "break-one": Fault(break_one),
+    "power-cut-twice": Fault(power_cut_twice),
+    "staggered": Fault(staggered),
+    "staggered-btrfs": Fault(staggered, disks.BTRFS),
+    "first-heal": Fault(first_heal),
+}

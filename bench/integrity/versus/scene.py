@@ -1,0 +1,153 @@
+"""One pool with a volume of each type, on which everything happens to all volumes at once."""
+
+from __future__ import annotations
+
+import contextlib
+import random
+import subprocess
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+
+from bench.georep import machine
+from bench.georep.sites import GD2RAFT
+from bench.integrity import disks, volume_types
+from bench.integrity.cell import SETTLE_S
+from bench.integrity.pool import PEERS, Finding, Mounter, Pool
+from bench.integrity.versus.clients import Clients
+from bench.integrity.volume_types import VolumeType
+from bench.rig.namespaces import Host
+from bench.rig.sides import NotDone, wait_for
+
+_KNOWN = volume_types.TYPES | {"replica2x2": VolumeType("replica2x2", "replica 2", 2, sets=2)}
+TYPES = {n: _KNOWN[n] for n in ("replica2", "replica3", "arbiter", "replica2x2", "disperse21")}
+MOUNTING_PEERS = 2
+"""The first two clients are on the first two peers. The third has a machine of its own."""
+POLL_S, STANDSTILL_S = 4.0, 30.0
+
+
+def _until_connected(root: str, kind: VolumeType) -> None:
+    def is_connected() -> bool:
+        script = 'cat "$0"/.meta/graphs/active/*-client-*/private'
+        done = subprocess.run(["sh", "-c", script, root], capture_output=True, text=True)
+        return done.stdout.splitlines().count("connected = 1") == kind.width * kind.sets
+
+    wait_for(f"a mount of {kind.name} reaches all bricks", is_connected, every=0.3)
+
+
+class Scene:
+    def __init__(
+        self, pool: Pool, types: Sequence[str], seed: str, new_clients: Callable[..., Clients]
+    ) -> None:
+        self.pool, self.types = pool, [TYPES[name] for name in types]
+        self.random = random.Random(seed)
+        self.clients: dict[str, Clients] = {}
+        self.notes: dict[str, list[str]] = {name: [] for name in types}
+        self._seed, self._new_clients = seed, new_clients
+        self._roots: dict[str, list[str]] = {}
+        self._mounters = [*map(Mounter, pool.hosts[:MOUNTING_PEERS]), pool.clients]
+
+    def each_volume(self, action: Callable[[VolumeType], object]) -> None:
+        threads = ThreadPoolExecutor(len(self.types))
+        try:
+            list(threads.map(action, self.types))
+        finally:  # After an error, a thread can be blocked until the pool is gone.
+            threads.shutdown(wait=False)
+
+    def everywhere(self, action: Callable[[Clients], object]) -> None:
+        self.each_volume(lambda kind: action(self.clients[kind.name]))
+
+    def set_up(
+        self, create: Callable[[VolumeType], None] | None = None, old_files: int = 8
+    ) -> None:
+        """Create, mount and fill the volumes, and write everything to the disks."""
+        for kind in self.types:
+            if create:
+                create(kind)
+            else:
+                self.pool.create(kind, kind.sets)
+        self.each_volume(lambda kind: self._start_clients(kind, old_files))
+        self.pool.write_back(range(PEERS), disks.BRICKS)
+
+    def _start_clients(self, kind: VolumeType, old_files: int) -> None:
+        roots = self._roots[kind.name] = []
+        for mounter in self._mounters:
+            mounter.until_connected(path := mounter.mount(self.pool.hosts, kind.name))
+            roots.append(str(mounter.host.path(path)))
+        journal = str(self.pool.rig.directory / f"{kind.name}.journal")
+        self.clients[kind.name] = self._new_clients(roots, self._seed, journal, kind, old_files)
+
+    def work(self, turns: int = 3, holder: int | None = None) -> None:
+        """Let the clients run, and return after some changes while they continue."""
+        self.everywhere(lambda clients: clients.run(holder))
+        self.everywhere(lambda clients: clients.work(turns))
+
+    def pause(self) -> None:
+        self.everywhere(lambda clients: clients.pause())
+
+    def cut_power_after_renames(self, peers: Sequence[int]) -> None:
+        """Cut the power at the worst moment, when changes of names are only in memory.
+
+        The daemons and healers die first. gd2raft syncs a stamp on its bricks every few seconds,
+        which also stores the renames, so the outcome would otherwise be a matter of luck.
+        """
+        self.pause()
+        for host in (self.pool.hosts[at] for at in peers):
+            healers = [pid for pid, argv in host.processes().items() if "glustershd" in argv]
+            machine.kill(host, self.pool.daemon_pids(host) + healers)
+        self.everywhere(lambda clients: clients.change_names())
+        self.cut_power(peers)
+
+    def until_connected(self, kind: VolumeType) -> None:
+        """Wait until the clients use all bricks, which they can find only through the daemons."""
+        for root in self._roots[kind.name]:
+            _until_connected(root, kind)
+
+    def break_network(self, hosts: Sequence[Host], seconds: int) -> None:
+        for host in hosts:
+            self.pool.rig.unplug(host)
+        time.sleep(seconds)
+        for host in hosts:
+            self.pool.rig.plug(host)
+        for notes in self.notes.values():
+            notes.append(f"a break of {seconds} s")
+
+    def cut_power(self, peers: Sequence[int]) -> None:
+        self.everywhere(lambda clients: clients.lose([at for at in peers if at < MOUNTING_PEERS]))
+        self.pool.cut_power(peers)
+
+    def judge(self, volume: str) -> dict[str, list[str]]:
+        """Read a sample at once, and everything when the daemon has done what it does unasked."""
+        clients = self.clients[volume]
+        clients.pause()
+        clients.sample(self._fresh_mount(volume))
+        if left := self._settle(volume):
+            self.notes[volume].append(
+                f"still reported: {', '.join(sorted({f.code for f in left}))}"
+            )
+        return clients.harm(self._fresh_mount(volume))
+
+    def _fresh_mount(self, volume: str) -> str:
+        root = str(self.pool.client.path(self.pool.fresh_mount(volume)))
+        with contextlib.suppress(NotDone):  # A brick that stays offline is part of the outcome.
+            _until_connected(root, TYPES[volume])
+        return root
+
+    def _settle(self, volume: str) -> list[Finding]:
+        """Wait until the volume is healthy or its findings stop changing, and return them."""
+        first_seen: dict[frozenset[Finding], float] = {}
+        deadline = time.monotonic() + SETTLE_S
+        while found := self.pool.problems(volume):
+            first_seen.setdefault(frozenset(found), now := time.monotonic())
+            if self._is_being_checked(volume):
+                first_seen[frozenset(found)] = now
+            if now > min(deadline, max(first_seen.values()) + STANDSTILL_S):
+                break
+            time.sleep(POLL_S)
+        return found
+
+    def _is_being_checked(self, volume: str) -> bool:
+        if self.pool.daemon != GD2RAFT:
+            return False
+        check = self.pool.rest("GET", f"/v1/volumes/{volume}/check")
+        return bool(check) and check["result"] == "running"

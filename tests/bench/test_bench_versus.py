@@ -1,0 +1,108 @@
+"""`bench integrity --versus glusterd`: its verdicts, its clients, and a real network break."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from bench.common import report
+from bench.georep.sites import GD2RAFT, GLUSTERD
+from bench.integrity import run
+from bench.integrity.versus import records
+from bench.integrity.versus.clients import Clients
+from bench.integrity.versus.records import BYTES, CALLS, LOCKS, NAMES, SPOILED, Attempt, Cell
+from bench.integrity.versus.run import PUBLISHED, tables
+from bench.integrity.versus.scene import TYPES
+
+VERSUS = ("--versus", "glusterd", "--json")
+
+
+def attempts(daemon: str, counts: Sequence[int], kind: str = NAMES) -> list[Attempt]:
+    clean = Attempt(commit="abc", seed=1, fault="staggered", volume_type="arbiter", daemon=daemon)
+    return [replace(clean, harm={kind: count} if count else {}) for count in counts]
+
+
+@pytest.mark.fast
+@pytest.mark.parametrize(
+    ("ours", "theirs", "verdict"),
+    [
+        ([0], [0], "same"),
+        ([4], [3], "same"),
+        ([0], [1], "better"),
+        ([0], [], "undecided"),
+        ([50], [1], "undecided"),
+        ([1, 0, 0, 0, 0], [0] * 5, "undecided"),
+        ([1, 0, 0, 0, 0, 0], [0] * 6, "same"),
+        ([1, 0, 0, 0, 0, 1], [0] * 6, "WORSE"),
+        ([1, 0, 0, 0, 0, 1], [0, 1, 0, 0, 0, 0], "same"),
+        ([1, 1, 1, 1, 1, 0], [0, 9, 0, 0, 0, 0], "WORSE"),
+        ([50] * 6, [1] * 6, "WORSE"),
+    ],
+)
+def test_a_suspect_cell_is_decided_by_five_repeats(
+    ours: list[int], theirs: list[int], verdict: str
+) -> None:
+    cell = Cell("", attempts(GD2RAFT, ours) + attempts(GLUSTERD, theirs))
+    assert cell.verdict() == verdict
+    assert cell.needs(GLUSTERD) == (verdict == "undecided")
+
+
+@pytest.mark.fast
+def test_harm_under_glusterd_excuses_neither_another_kind_nor_a_spoiled_file() -> None:
+    other_kind = attempts(GD2RAFT, [1] * 6) + attempts(GLUSTERD, [9] * 6, CALLS)
+    spoiled = attempts(GD2RAFT, [1], SPOILED) + attempts(GLUSTERD, [9], SPOILED)
+    assert [Cell("", each).verdict() for each in (other_kind, spoiled)] == ["WORSE", "FAILED"]
+
+
+@pytest.mark.fast
+def test_unfinished_attempts_are_shown_and_do_not_pass(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    stored = [replace(each, unfinished="it hung") for each in attempts(GD2RAFT, [0] * 3)]
+    assert not Cell("", stored).needs(GD2RAFT)
+    records.append(tmp_path / "attempts", stored + attempts(GLUSTERD, [2]))
+    assert run.main([*VERSUS, "--render", str(tmp_path / "attempts")]) == 1
+    output = capsys.readouterr().out
+    assert "gd2raft: harm ? ? ?" in output and "glusterd: lost names 2" in output
+    wanted = {"cells": 1, "worse": 0, "better": 0, "undecided": 1, "seed": 1}
+    assert wanted.items() <= json.loads(output.splitlines()[-1]).items()
+
+
+@pytest.mark.fast
+def test_the_published_tables_follow_from_the_stored_attempts() -> None:
+    assert tables(records.load(PUBLISHED)) in report.PAGE.read_text()
+
+
+@pytest.mark.root
+def test_the_clients_notice_each_kind_of_harm(tmp_path: Path) -> None:
+    """A local directory grants a lock twice to one process, unlike two mounts."""
+    (root := tmp_path / "root").mkdir()
+    clients = Clients([str(root)] * 2, "1", os.devnull, TYPES["replica2"], old_files=4)
+    assert clients.harm(str(root)) == {}
+    clients.run(holder=0)
+    clients.work(2)
+    clients.pause()
+    (root / "client0/a/old0").unlink()
+    (root / "client1/a/old0").write_bytes(bytes(5000))
+    (root / "contest/ledger").write_bytes(b"")
+    harm = clients.harm(str(root))
+    assert [len(harm[kind]) for kind in (NAMES, BYTES, SPOILED)] == [1, 2, 2] and harm[LOCKS]
+
+
+@pytest.mark.real
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("release", ["", pytest.param("1.0.0", marks=pytest.mark.long)])
+def test_a_network_break_only_pauses_two_copies_except_under_1_0_0(
+    tmp_path: Path, release: str
+) -> None:
+    options = ["--seed", "1", "--rounds", "1", "--records", str(tmp_path / "attempts")]
+    run.main(
+        [*VERSUS, "break-all/replica2", *options, *(["--against", release] if release else [])]
+    )
+    (ours,) = (each for each in records.load(tmp_path / "attempts") if each.daemon == GD2RAFT)
+    assert ours.changes and bool(ours.harm) == bool(release), ours
