@@ -116,8 +116,5 @@ def awaiting_remount(changed: Collection[str]) -> str:
     return warning if CLIENT_TIMEOUT in changed else ""
 
 
-are_useful = retired.are_useful
-
-
 def __getattr__(name: str) -> object:
     return retired.lookup(__name__, name)
