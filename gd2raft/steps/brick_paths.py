@@ -5,12 +5,13 @@ The functions block, so call them in a thread.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import errno
 import os
 import shlex
 import stat
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -18,13 +19,15 @@ from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.paths import overlap, within
 from gd2raft.core.volumes import shared_storage
 from gd2raft.core.volumes.peer_bricks import BrickIndex
-from gd2raft.mount_table import mount_points
+from gd2raft.mount_table import mount_points, mounts
 from gd2raft.process import container_storage
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps.step import DiskAway, StepFailed
 
 VOLUME_ID = "trusted.glusterfs.volume-id"
 GFID = "trusted.gfid"
 PROBE = "trusted.glusterfs.test"
+OTHER_DISK_S = 3.0
 CROWDED = 64
 """Above this many bricks in one directory, a new brick is compared with them by name."""
 STATE_DIRECTORIES = ((("peer.json", "auth"), "gd2raft"), (("glusterd.info", "peers"), "glusterd"))
@@ -113,9 +116,40 @@ def suspects(path: str, index: BrickIndex) -> Iterator[str]:
 def overlapped(path: str, others: Iterable[str]) -> str | None:
     """Return the first of `others` that is the same directory as `path`, or above or below it.
 
-    Symbolic links and bind mounts are taken into account. A peer may have thousands of bricks in
-    one parent directory, so each parent is examined only once.
+    Symbolic links and bind mounts are taken into account, except on another disk that hangs. Call
+    this in a thread.
     """
+    if not (others := list(others)):
+        return None
+    real, devices = os.path.realpath(path), {each.point: each.device for each in mounts()}
+    by_mount: dict[str, list[str]] = {}
+    for other in others:
+        by_mount.setdefault(_mount_point(other, devices), []).append(other)
+    own = devices.get(_mount_point(real, devices))
+    if all(devices.get(point) == own for point in by_mount):
+        return _overlapped(path, others)
+
+    async def on_mount(point: str, paths: list[str]) -> str | None:
+        timeout_s = None if devices.get(point) == own else OTHER_DISK_S
+        try:
+            return await DISKS.run(point, _overlapped, path, paths, timeout_s=timeout_s)
+        except TimeoutError:
+            return next((other for other in paths if overlap(real, other)), None)
+
+    async def on_all() -> list[str | None]:
+        return await asyncio.gather(*(on_mount(*each) for each in by_mount.items()))
+
+    return next(filter(None, asyncio.run(on_all())), None)
+
+
+def _mount_point(path: str, points: Container[str]) -> str:
+    while path and path not in points:
+        path = path.rpartition("/")[0]
+    return path or "/"
+
+
+def _overlapped(path: str, others: Iterable[str]) -> str | None:
+    """A peer may have thousands of bricks in one directory, so each parent is examined only once."""
     real, mine = os.path.realpath(path), names(path)
     known, directories = mine[0] | mine[1], dict[str, _ParentDirectory]()
     for other in others:

@@ -58,6 +58,7 @@ ONLY_LOOK = {
     ("mark_pending_heal.py", "_connected"),
     ("brick_check.py", "_check_mark"),
     ("brick_emptied.py", "search"),
+    ("brick_paths.py", "_overlapped"),
     ("brick_leave.py", "_listed"),
     ("replica_mark.py", "_begun"),
     ("notes.py", "work"),  # of finished transactions
@@ -75,6 +76,27 @@ def test_a_step_leaves_no_thread_behind_that_may_still_write_while_its_undo_runs
             elif ast.unparse(call.func).lower().endswith("disks.run"):
                 left.add((path.name, ast.unparse(call.args[1])))
     assert left == ONLY_LOOK, "others use gd2raft.steps.threads.in_thread"
+
+
+SHARED_THREADS = re.compile(r"to_thread\(|run_in_executor\(None")
+
+
+def test_the_code_that_watches_bricks_does_not_use_the_shared_threads() -> None:
+    packages = ("observe", "healing", "gluster/evidence")
+    files = (path for name in packages for path in (ROOT / "gd2raft" / name).rglob("*.py"))
+    assert [str(path) for path in files if SHARED_THREADS.search(path.read_text())] == []
+
+
+def test_no_function_puts_a_deadline_around_a_shared_thread() -> None:
+    deadline, found = re.compile(r"asyncio\.(timeout|wait_for)|asyncio\.wait\(.*timeout="), []
+    for path in (ROOT / "gd2raft").rglob("*.py"):
+        text = path.read_text()
+        is_suspect = SHARED_THREADS.search(text) and deadline.search(text)
+        for node in ast.walk(ast.parse(text)) if is_suspect else ():
+            code = ast.unparse(node) if isinstance(node, ast.AsyncFunctionDef) else ""
+            if SHARED_THREADS.search(code) and deadline.search(code):
+                found.append(f"{path}:{node.lineno}")
+    assert found == [], "a call that can hang belongs in gd2raft.process.disk_calls"
 
 
 def test_the_top_level_has_only_the_agreed_entries():

@@ -83,7 +83,8 @@ class PrimaryPeer:
         self._clean_at[name] = time.monotonic() + CLEAN_S
         if (now := await context.instance(expiry.Clock).trusted_now()) is not None:
             local = monitors.runnable(context, name)
-            removed = await asyncio.to_thread(remove_old_changelogs, local, now)
+            # A volume is the place, because the sessions and bricks are compared in one call.
+            removed = await context.disks.run(name, remove_old_changelogs, local, now)
             await expiry.record(context, "changelogs", removed)
             await ended_sessions.clean(context, ended_sessions.volumes(context, name), now)
         return CLEAN_S

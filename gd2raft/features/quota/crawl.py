@@ -32,6 +32,7 @@ from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.usage import CLIENT_PID, used_of
 from gd2raft.gluster.services import Volfiles
 from gd2raft.gluster.volgen_input import describer_of
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
 
 VOLFILE_PREFIX = "client_per_brick/"
@@ -160,7 +161,7 @@ class Crawls:
             await _until_brick_knows(root, on=not clean)
             stop = threading.Event()
             try:
-                return await asyncio.to_thread(visit, root, stop, clean)
+                return await DISKS.run(brick.path, visit, root, stop, clean)
             finally:
                 stop.set()
 
@@ -199,7 +200,7 @@ async def _until_brick_knows(root: Path, *, on: bool) -> None:
     """
     try:
         async with asyncio.timeout(MOUNT_S):
-            while (await asyncio.to_thread(_counts, root, on)) is not on:  # noqa: ASYNC110
+            while (await DISKS.run(root, _counts, root, on)) is not on:  # noqa: ASYNC110
                 await asyncio.sleep(POLL_S)
     except TimeoutError:
         raise OSError(
