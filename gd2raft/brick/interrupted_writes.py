@@ -21,6 +21,7 @@ from gd2raft.brick.marks import against
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, is_entry
 
 ENTRIES_MAX = 1000
+"""Limits the work for a heal backlog. `find` always reads the whole dirty index."""
 ABANDONED_S = 60.0
 """A client removes its mark a second after its last write, so an older mark is a dead client's."""
 _LEFT_OVER = 0
@@ -36,7 +37,7 @@ def note_start(brick: str) -> None:
 def find(brick: str, members: frozenset[str], *, running: bool) -> Iterator[str]:
     """Yield the gfids of marked files that no change in progress explains, some of them twice."""
     marks = {against(name) for name in (*members, "dirty")}
-    for entry in _entries(brick) if members else ():
+    for entry in _entries(brick, dirty_max=None) if members else ():
         if not heal_index.is_marked(brick, entry.name, marks):
             continue
         with contextlib.suppress(OSError):  # The file has just been healed or deleted.
@@ -51,7 +52,7 @@ def listed(brick: str) -> Iterator[str]:
     return (entry.name for entry in _entries(brick))
 
 
-def _entries(brick: str) -> Iterator[os.DirEntry[str]]:
-    for index in (DIRTY_INDEX, INDEX):
+def _entries(brick: str, dirty_max: int | None = ENTRIES_MAX) -> Iterator[os.DirEntry[str]]:
+    for index, most in ((DIRTY_INDEX, dirty_max), (INDEX, ENTRIES_MAX)):
         with contextlib.suppress(OSError), os.scandir(f"{brick}/{index}") as entries:
-            yield from itertools.islice((e for e in entries if is_entry(e.name)), ENTRIES_MAX)
+            yield from itertools.islice((e for e in entries if is_entry(e.name)), most)

@@ -402,10 +402,10 @@ BRICK_PASSWORD = StepKind(
     "brick.password", BrickPassword, undoable=True, timeout_s=15, traceless=True
 )
 BRICK_REDUNDANT = StepKind(
-    "brick.redundant", BrickRedundant, undoable=True, timeout_s=60, traceless=True
+    "brick.redundant", BrickRedundant, undoable=True, timeout_s=110, traceless=True
 )
 BRICK_RECOVERABLE = StepKind(
-    "brick.recoverable", BrickRecoverable, undoable=True, timeout_s=60, traceless=True
+    "brick.recoverable", BrickRecoverable, undoable=True, timeout_s=110, traceless=True
 )
 COMPARE_BRICKS = StepKind(
     "brick.compare",

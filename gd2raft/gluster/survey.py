@@ -8,48 +8,59 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
+from functools import partial
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from gd2raft.core import model
-from gd2raft.core.volumes import brick_survey, suspect_copies
+from gd2raft.core.unknown import Incomplete
+from gd2raft.core.volumes import brick_survey
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_survey import BrickReport, Survey
-from gd2raft.core.volumes.heal_sources import Found, Marks
-from gd2raft.core.volumes.rating import Fault
+from gd2raft.core.volumes.rating import Fault, Unconfirmed
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence.brick_reports import BRICK_COPIES, Subvolumes
-from gd2raft.queries.built_in import HEAL_MARKS
+from gd2raft.gluster.marks_search import MarksSearch, Page, is_cut_short
 from gd2raft.queries.kind import Sender
 from gd2raft.rest.call import Call
+from gd2raft.tasks import loop_time
 
 QUERY_S = 12.0
 SURVEY_S = 20.0
 """Volumes that have not been examined after this time count as unknown."""
 VOLUMES_AT_ONCE, ATTEMPTS = 8, 3
-IN_FLIGHT_S = 0.2
-"""The time that a write gets to reach all bricks of a disperse set."""
+SEARCH_S = 12.0
+"""No further page of a heal backlog is read once a survey has taken this long."""
 
 
 class Surveyor(NamedTuple):
-    """Surveys the pool on behalf of a REST request or of the daemon itself."""
+    """Surveys the pool on behalf of a REST request or of the daemon itself.
+
+    `first_fault` ends the search of a heal backlog once a brick in question has a fault, and leaves
+    the other bricks unknown. It suits a caller that keeps asking whether bricks are healed.
+    """
 
     view: Callable[[], model.View]
     online: Callable[[], Collection[str]]
     sender: Sender
     voters: Sequence[str]
+    first_fault: bool = False
 
     @classmethod
-    def of_call(cls, call: Call) -> Surveyor:
-        return cls(call.view, call.api.online, call, call.api.cluster_status()["voters"])
+    def of_call(cls, call: Call, *, first_fault: bool = False) -> Surveyor:
+        return cls(
+            call.view, call.api.online, call, call.api.cluster_status()["voters"], first_fault
+        )
 
     @classmethod
-    def of_daemon(cls, context: FeatureContext) -> Surveyor:
+    def of_daemon(cls, context: FeatureContext, *, first_fault: bool = False) -> Surveyor:
         status = context.store.status()
         # A learner's log names the voters only once they have changed. In etcd, none is a peer.
         voters = [v for v in status.voters or (status.leader,) if context.view().peer(v)]
-        return cls(context.view, context.online, context, voters)
+        return cls(context.view, context.online, context, voters, first_fault)
 
     async def around_peers(self, peer_ids: AbstractSet[str]) -> Survey:
         """Examine every subvolume of a started volume that has a brick on one of the peers."""
@@ -72,10 +83,11 @@ class Surveyor(NamedTuple):
     ) -> Survey:
         """Examine the subvolumes that contain one of the bricks."""
         survey, slots = Survey(voters=tuple(self.voters)), asyncio.Semaphore(VOLUMES_AT_ONCE)
+        deadline = loop_time() + SEARCH_S
 
         async def examine(volume: model.Volume, revision: int) -> None:
             async with slots:
-                survey.faults.update(await self._faults(volume, sets_with(volume, brick_ids)))
+                survey.faults.update(await self._faults(volume, brick_ids, deadline))
                 survey.volumes[volume.name] = revision
 
         view = self.view()
@@ -106,48 +118,48 @@ class Surveyor(NamedTuple):
         why = f"cannot be examined, because peer {name} is offline"
         return Fault(Copy.UNKNOWN, why, passing=expected_back)
 
-    async def _faults(self, volume: model.Volume, numbers: list[int]) -> dict[str, Fault]:
+    async def _faults(
+        self, volume: model.Volume, brick_ids: AbstractSet[str], deadline: float
+    ) -> dict[str, Fault]:
+        numbers = sets_with(volume, brick_ids)
         peers = sorted({b.peer_id for number in numbers for b in volume.subvols[number].bricks})
         reports, silent = await self.reports(volume, numbers, peers)
 
         async def of_set(number: int) -> dict[str, Fault]:
             subvol = volume.subvols[number]
             own = {b.id: reports[b.id] for b in subvol.bricks if b.id in reports}
-            later = await self._marks_again(volume, number, brick_survey.marks_of(own))
-            return brick_survey.subvolume_faults(volume, subvol, own, silent, later)
+            search = MarksSearch(self.view, self.sender, volume, number)
+            rate = partial(_faults_in, volume, subvol, own, silent)
+            sample, faults = brick_survey.marks_of(own), dict[str, Fault]()
+            if not any(map(is_cut_short, sample.values())):
+                return rate(await search.page_of(sample))
+            async for page in search.pages(deadline):
+                if isinstance(page, Incomplete):
+                    return _unknown(subvol, page.why) | faults
+                faults = rate(page) | faults
+                if self.first_fault and faults.keys() & brick_ids:
+                    return _unknown(subvol, "its set has a heal backlog") | faults
+            return faults
 
         parts = await asyncio.gather(*map(of_set, numbers))
         return {brick: fault for part in parts for brick, fault in part.items()}
 
-    async def marks(self, volume: model.Volume, number: int, *, wait: bool) -> tuple[Found, Found]:
-        """Read the heal marks of one set twice. The bricks need not be running.
 
-        Without `wait`, writes in flight may count as missing data.
-        """
-        first = await self._read_marks(volume, number, [], volume.subvols[number].bricks)
-        return first, await self._marks_again(volume, number, first, wait=wait)
+def _faults_in(
+    volume: model.Volume,
+    subvol: model.Subvolume,
+    reports: Mapping[str, BrickReport],
+    silent: Mapping[str, Fault],
+    page: Page,
+) -> dict[str, Fault]:
+    first, later = page
+    reports = {brick: replace(report, marks=first.get(brick)) for brick, report in reports.items()}
+    return brick_survey.subvolume_faults(volume, subvol, reports, silent, later)
 
-    async def _marks_again(
-        self, volume: model.Volume, number: int, first: Found, *, wait: bool = True
-    ) -> Found:
-        """Read from every brick of a disperse set the fragments that any of them has listed."""
-        gfids = sorted({gfid for marks in first.values() for gfid in marks.versions})
-        if not gfids:
-            return first
-        await asyncio.sleep(IN_FLIGHT_S if wait else 0)
-        answered = [brick for brick in volume.subvols[number].bricks if brick.id in first]
-        return await self._read_marks(volume, number, gfids, answered)
 
-    async def _read_marks(
-        self, volume: model.Volume, number: int, gfids: list[str], bricks: Sequence[model.Brick]
-    ) -> Found:
-        peers = sorted({brick.peer_id for brick in bricks})
-        replies = await HEAL_MARKS.send(
-            self.sender, volume, {"set": number, "gfids": gfids}, peers=peers, timeout_s=QUERY_S
-        )
-        found = replies.merged()
-        stale = {brick.id for brick, _ in suspect_copies.of_volume(self.view(), volume)}
-        return found | dict.fromkeys(stale & found.keys(), Marks(lost=True, stale=True))
+def _unknown(subvol: model.Subvolume, why: str) -> dict[str, Fault]:
+    fault = Unconfirmed(Copy.UNKNOWN, f"may be stale, as {why}", passing=True)
+    return {brick.id: fault for brick in subvol.bricks}
 
 
 def sets_with(volume: model.Volume, brick_ids: AbstractSet[str]) -> list[int]:

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from gd2raft.brick import heal_index, interrupted_writes, marks, unlisted_marks
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
-from gd2raft.process.disk_errors import failure_of
+from gd2raft.process.disk_errors import FAILURES, failure_of
 
 FULL_SHARE = 0.90
 SPACE_SHARE = 0.88
@@ -103,10 +103,11 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
         percent, inodes = percent_if_full(brick.path, before)
         if brick.members and percent < EXHAUSTED_PERCENT <= before.percent:
             unlisted_marks.begin(brick.path)
-    except OSError:
-        return before._replace(due={}, failure="")
-    searches = percent < EXHAUSTED_PERCENT and unlisted_marks.advance(brick.path, brick.members)
-    names = _index_of(brick)
+        searches = percent < EXHAUSTED_PERCENT and unlisted_marks.advance(brick.path, brick.members)
+        names = _index_of(brick)
+    except OSError as error:  # An index that cannot be read is not an empty one.
+        failure = os.strerror(error.errno) if error.errno in FAILURES else ""
+        return before._replace(due={}, failure=failure)
     busy = before.heals and brick.lists_writes and all(_is_only_written(brick, n) for n in names)
     busy_since = min(now, before.busy_since) if busy else math.inf
     if now - busy_since > BUSY_S:
@@ -208,5 +209,5 @@ def _index_of(brick: WatchedBrick) -> list[str]:
     """Return the first gfids in the brick's index of changes that other bricks have missed."""
     try:
         return list(itertools.islice(heal_index.pending(brick.path, brick.members), INDEX_READ_MAX))
-    except OSError:
+    except FileNotFoundError:
         return []

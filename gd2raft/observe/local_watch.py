@@ -139,7 +139,7 @@ class LocalWatch:
                 self._membership.view(), self._heals_since(bricks)
             ).items()
         }
-        self._search.watch(frozenset(brick.path for _, brick, _ in self._pending()))
+        self._search.watch(frozenset(brick.path for _, brick in self._pending()))
         self._links.watch({b.path: self._processes.status(b.path).pid for _, b in bricks})
         self._hangs.watch([brick for _, brick in bricks])
         self._files.watch(
@@ -156,7 +156,7 @@ class LocalWatch:
         self.on_look()
 
     def _pending(self) -> list[Pending]:
-        return [(v, brick, list(disk.due)) for v, brick, disk in self.unhealed() if disk.heals]
+        return [(v, brick) for v, brick, disk in self.unhealed() if disk.heals]
 
     def _heals_since(self, bricks: list[tuple[model.Volume, model.Brick]]) -> dict[str, float]:
         """Return when each volume's pending heals began. Earlier split-brains are resolved."""

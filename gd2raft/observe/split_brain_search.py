@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import re
 import stat
 import uuid
 from collections.abc import Callable, Mapping, Sequence
@@ -20,20 +21,24 @@ from gd2raft.brick import marks
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import suspect_copies
-from gd2raft.core.volumes.brick_layout import handle_of
+from gd2raft.core.volumes.brick_layout import INDEX, handle_of
 from gd2raft.feature_context import FeatureContext
-from gd2raft.process.disk_calls import DISKS
+from gd2raft.process.disk_calls import DISKS, Budget
 from gd2raft.queries.kind import QueryKind
-from gd2raft.tasks import wait_event
+from gd2raft.tasks import loop_time, wait_event
 
 ASK_S = 10.0
 FIRST_S, INTERVAL_S_MAX = 2.0, 60.0
 """The interval doubles for as long as files are pending heal."""
+PAGE_FILES, ROUND_S = 1000, 2.0
+"""A round examines pages of a brick's index for this long, and the next round continues there."""
+LISTING = Budget("split-brain search", 1)
+_GFID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 Blame = tuple[frozenset[str], frozenset[str]]
 """The ids of the bricks that a copy marks as lacking its data, and as lacking its metadata."""
-Pending = tuple[model.Volume, model.Brick, Sequence[str]]
-"""A brick of this peer, and the gfids that are pending heal on it."""
+Pending = tuple[model.Volume, model.Brick]
+"""A brick of this peer that has files pending heal."""
 
 
 class Wanted(msgspec.Struct, frozen=True):
@@ -92,6 +97,11 @@ def _read(path: str, gfids: Sequence[uuid.UUID], names: Mapping[str, str]) -> di
     return found
 
 
+def _indexed(path: str) -> list[str]:
+    """Leave out the index's base file, and whatever another program has put there."""
+    return list(filter(_GFID.fullmatch, os.listdir(f"{path}/{INDEX}")))
+
+
 class SplitBrainSearch:
     """Searches while files are pending heal, and calls `on_change` when `found` changes."""
 
@@ -100,6 +110,7 @@ class SplitBrainSearch:
         self._context = context
         self._on_change = on_change
         self._paths: frozenset[str] = frozenset()
+        self._unexamined: dict[str, list[str]] = {}
         self._wake = asyncio.Event()
 
     def watch(self, paths: frozenset[str]) -> None:
@@ -107,6 +118,7 @@ class SplitBrainSearch:
         if paths != self._paths:
             self._paths = paths
             self.found = {path: self.found[path] for path in self.found.keys() & paths}
+            self._unexamined = {p: left for p, left in self._unexamined.items() if p in paths}
             self._wake.set()
 
     async def run(self, pending: Callable[[], Sequence[Pending]]) -> None:
@@ -116,11 +128,29 @@ class SplitBrainSearch:
             interval_s = FIRST_S if self._wake.is_set() else min(2 * interval_s, INTERVAL_S_MAX)
             self._wake.clear()
             await asyncio.sleep(FIRST_S)  # Self-heal repairs most files sooner.
-            for volume, brick, gfids in pending():
-                found = await self._search(volume, brick, gfids)
-                if found is not None and found != self.found.get(brick.path, frozenset()):
-                    self.found[brick.path] = found
-                    self._on_change()
+            for volume, brick in pending():
+                with contextlib.suppress(OSError):  # Health reports a disk that fails or hangs.
+                    await self.advance(volume, brick)
+
+    async def advance(self, volume: model.Volume, brick: model.Brick) -> None:
+        """Examine the files that were in split-brain before, and then the next ones in the index."""
+        path, deadline = brick.path, loop_time() + ROUND_S
+        known = self.found.get(path, frozenset())
+        if (found := await self._search(volume, brick, sorted(known))) is None:
+            return
+        if not (left := self._unexamined.get(path)):
+            left = await DISKS.run(path, _indexed, path, timeout_s=ASK_S, budget=LISTING)
+            self._unexamined[path] = left
+        while left and len(found) < PAGE_FILES:
+            if (more := await self._search(volume, brick, left[-PAGE_FILES:])) is None:
+                break
+            found |= more
+            del left[-PAGE_FILES:]
+            if loop_time() >= deadline:
+                break
+        if found != known:
+            self.found[path] = found
+            self._on_change()
 
     async def _search(
         self, volume: model.Volume, brick: model.Brick, gfids: Sequence[str]
@@ -132,11 +162,10 @@ class SplitBrainSearch:
             return None
         if any(suspect_copies.find(view, each) is not None for each in subvol.bricks):
             return None  # The marks of a rolled-back brick describe the past.
+        if not gfids:
+            return frozenset()
         peers = sorted({each.peer_id for each in subvol.bricks})
-        try:
-            wanted = Wanted(number, [uuid.UUID(gfid) for gfid in gfids])
-        except ValueError:  # Another program has put a file into the index.
-            return None
+        wanted = Wanted(number, [uuid.UUID(gfid) for gfid in gfids])
         replies = await QUERY.send(self._context, volume, wanted, peers=peers, timeout_s=ASK_S)
         if replies.failures:  # An older peer lacks the query.
             return None

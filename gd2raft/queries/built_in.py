@@ -91,11 +91,13 @@ class MarksWanted(TypedDict):
 
     `gfids` selects the fragments, and defaults to the root and the first entries of the index.
     `bricks` gives the ids of the bricks to look for on the peer's disks, and defaults to its own.
+    Queries with the same `search` id read successive pages of the index.
     """
 
     set: int
     gfids: NotRequired[list[str]]
     bricks: NotRequired[list[str]]
+    search: NotRequired[str]
 
 
 class ListingWanted(TypedDict):

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from gd2raft.commands.step_kinds import BRICK_EMPTIED, BrickEmptied
 from gd2raft.core import model
+from gd2raft.core.unknown import Incomplete
 from gd2raft.core.volumes import jobs
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps.brick_paths import explained
@@ -24,7 +25,7 @@ from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing
 from gd2raft.steps.threads import in_thread
 
 PASSES_MAX = 5
-"""A file that this many passes cannot find by name is in the trash, or is being deleted."""
+"""After this many passes, it stays unknown whether a file without a visible name is in use."""
 MOUNT_S = 10.0
 CLIENT_PID = -4
 """The special client pid that GlusterFS exempts from root-squash."""
@@ -38,9 +39,16 @@ async def do(context: StepContext, arguments: BrickEmptied) -> Facts:
     cancelled = threading.Event()
     try:
         with explained(arguments.path):
-            found, half_moved = await DISKS.run(arguments.path, search, arguments.path, cancelled)
+            result = await DISKS.run(arguments.path, search, arguments.path, cancelled)
     finally:
         cancelled.set()
+    if isinstance(result, Incomplete):
+        raise StepFailed(
+            f"it is unknown whether brick {arguments.path} still holds files, because {result.why}",
+            hint="stop the programs that rename directories, and try again. Using force would drop "
+            "such a file from the volume.",
+        )
+    found, half_moved = result
     if found is None and half_moved:
         found = await _first_only_here(context, arguments, half_moved)
     if found is not None:
@@ -54,7 +62,9 @@ async def do(context: StepContext, arguments: BrickEmptied) -> Facts:
     return {}
 
 
-def search(brick: str, cancelled: threading.Event) -> tuple[str | None, list[str]]:
+def search(
+    brick: str, cancelled: threading.Event
+) -> tuple[str | None, list[str]] | Incomplete[None]:
     """Search the whole brick for remaining files, ignoring link files. Raises OSError.
 
     Return the first ordinary file found, or None, and the files seen before it whose migration was
@@ -71,15 +81,24 @@ def search(brick: str, cancelled: threading.Event) -> tuple[str | None, list[str
             if not linked:
                 return name, list(half_moved.values())
             half_moved[info.st_ino] = name
-        if not _has_other_handles(brick, half_moved, cancelled):
-            break
-    return None, list(half_moved.values())
+        if (unseen := _other_handle(brick, half_moved, cancelled)) is None:
+            return None, list(half_moved.values())
+    return Incomplete(None, f"{PASSES_MAX} searches have not found the name of the file {unseen}")
 
 
-def _has_other_handles(brick: str, inodes: Collection[int], cancelled: threading.Event) -> bool:
-    """Return whether a file other than these has a handle. A directory's handle has one link."""
-    handles = _files([f"{brick}/.glusterfs/{number:02x}" for number in range(256)], cancelled)
-    return any(info.st_nlink > 1 and info.st_ino not in inodes for _, info, _ in _data(handles))
+def _other_handle(brick: str, inodes: Collection[int], cancelled: threading.Event) -> str | None:
+    """Return the handle of a file that is none of these, and is not in the trash or being deleted.
+
+    A directory's handle has one link.
+    """
+    handles = {f"{brick}/.glusterfs/{number:02x}" for number in range(256)}
+    internal = {str(each) for each in Path(brick, ".glusterfs").glob("*")} - handles
+    discarded = _files([f"{brick}/.trashcan", *internal], cancelled)
+    known = {*inodes, *(entry.inode() for entry in discarded)}
+    found = _data(_files([*handles], cancelled))
+    return next(
+        (e.path for e, info, _ in found if info.st_nlink > 1 and info.st_ino not in known), None
+    )
 
 
 def _data(

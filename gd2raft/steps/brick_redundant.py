@@ -6,7 +6,6 @@ They verify that the bricks that stay in a set have all the data of the bricks t
 from __future__ import annotations
 
 import asyncio
-import time
 from functools import partial
 
 from gd2raft.commands.brick_change import reset_commit
@@ -18,17 +17,21 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
+from gd2raft.core.unknown import Incomplete
 from gd2raft.core.volumes import removal, suspect_copies
-from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost
+from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost, staying
 from gd2raft.core.volumes.rating import Unconfirmed
 from gd2raft.core.volumes.removal import Need
-from gd2raft.gluster.survey import Surveyor
+from gd2raft.gluster.marks_search import MarksSearch
 from gd2raft.healing.passes import hurry
 from gd2raft.queries.built_in import HEAL_MARKS, MarksWanted
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.tasks import loop_time
 
 HEAL_S, POLL_S = 10.0, 0.5
 """Time allowed for self-heal. A script that resets bricks in turn leaves it little to do."""
+SEARCH_S = 80.0
+"""No further page of a heal backlog is read after this time, so that the client gets an answer."""
 
 
 async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
@@ -39,10 +42,14 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
         context, volume, arguments
     ):
         return {}
-    deadline = time.monotonic() + HEAL_S
+    began = loop_time()
     while True:
-        last = volume.state is not model.VolumeState.STARTED or time.monotonic() > deadline
-        need, found = await _need(context, volume, number, arguments.leaving, confirm=last)
+        last = volume.state is not model.VolumeState.STARTED or loop_time() >= began + HEAL_S
+        search = MarksSearch(context.view, context.features, volume, number, wait=last)
+        result = await _need(search, arguments.leaving, began + SEARCH_S)
+        if isinstance(result, Incomplete):
+            raise _refusal_for_unknown(context.view(), volume, arguments, result.why)
+        need, found = result
         if not need.behind:
             return {}
         if need.lasting:
@@ -68,17 +75,36 @@ async def _successor_has_them(
 
 
 async def _need(
-    context: StepContext, volume: model.Volume, number: int, leaving: list[str], *, confirm: bool
-) -> tuple[Need, Found]:
-    """Return why set `number` still needs the `leaving` bricks, and the marks found.
+    search: MarksSearch, leaving: list[str], deadline: float
+) -> tuple[Need, Found] | Incomplete[None]:
+    """Return why the set still needs the `leaving` bricks, and the marks that show it.
 
-    With `confirm`, wait for in-flight writes to fragments. This is not done on
-    every poll, because self-heal could finish the sampled files meanwhile and still have others
-    left.
+    Only the last poll waits for writes in flight, because self-heal could meanwhile finish a listed
+    directory, whose files are not listed yet.
     """
-    marks = await Surveyor.of_daemon(context.features).marks(volume, number, wait=confirm)
-    subvol = volume.subvols[number]
-    return removal.need_for(context.view(), volume, subvol, leaving, marks), marks[1]
+    subvol = search.volume.subvols[search.number]
+    # What a remaining replica lists is not lost with the leaving ones.
+    replicated = subvol.type is model.SubvolumeType.REPLICATE
+    ignored = [brick.id for brick in staying(subvol, leaving) if replicated]
+    async for page in search.pages(deadline, ignored):
+        if isinstance(page, Incomplete):
+            return page
+        if (need := removal.need_for(search.view(), search.volume, subvol, leaving, page)).behind:
+            return need, page[1]
+    return Need([], {}, {}), {}
+
+
+def _refusal_for_unknown(
+    view: model.View, volume: model.Volume, arguments: BrickRedundant, why: str
+) -> StepFailed:
+    names = ", ".join(brick_name(view, b) for b in volume.bricks() if b.id in arguments.leaving)
+    accept = _accept(volume.name, with_peer=isinstance(arguments, BrickRecoverable))
+    return StepFailed(
+        f"it is unknown whether volume {volume.name} still needs {names}, because {why}",
+        hint=f"repeat this command after `gd2 volume heal {volume.name} --wait`. Going ahead now "
+        "loses the files that too few other bricks have. To accept that, as you must if the disk "
+        f"has failed permanently, {accept}",
+    )
 
 
 def _refusal_for_damage(

@@ -43,7 +43,8 @@ async def do(context: StepContext, arguments: MarkReplica) -> Facts:
 async def _is_heal_source(context: StepContext, arguments: MarkReplaced) -> bool:
     """Return whether the lost peer's brick has survived with changes that other bricks lack.
 
-    Marking the other bricks as sources for it would then put the root in split-brain.
+    Marking the other bricks as sources for it would then put the root in split-brain. An index
+    that is too long to be read at once may list such changes too.
     """
     volume = context.view().volume(arguments.volume)
     assert volume is not None, "the volume is locked"
@@ -51,7 +52,7 @@ async def _is_heal_source(context: StepContext, arguments: MarkReplaced) -> bool
         if bricks := [b.id for b in subvol.bricks if volume.pending_name(b) in arguments.clients]:
             wanted, peers = MarksWanted(set=number, bricks=bricks), [arguments.successor]
             replies = await HEAL_MARKS.send(context.features, volume, wanted, peers=peers)
-            return any(marks.pending for marks in replies.merged().values())
+            return any(marks.pending or marks.more for marks in replies.merged().values())
     return False
 
 

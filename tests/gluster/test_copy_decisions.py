@@ -27,6 +27,7 @@ from gd2raft.daemon.registry import registry
 from gd2raft.features.check import records as checks
 from gd2raft.features.snapshot import admission
 from gd2raft.features.snapshot.commands import create
+from gd2raft.gluster.marks_search import MarksSearch
 from gd2raft.gluster.survey import Surveyor
 from gd2raft.rest.backend import Answered
 from gd2raft.steps import brick_redundant
@@ -153,7 +154,7 @@ async def decisions(kind: str, state: str) -> tuple[str, str]:
     await pool.fill()
     view, volume = pool.view(), pool.volume
     faults = await Surveyor.of_daemon(pool).faults(volume, {"a"})
-    need, _ = await brick_redundant._need(pool, volume, 0, ["a"], confirm=True)
+    need, _ = await brick_redundant._need(MarksSearch(pool.view, pool, volume, 0), ["a"], 0)
     planning = SimpleNamespace(glance=view, online=pool.online())
     down, stale = create._incomplete(planning, volume, await admission._survey(pool, volume))
     found = {

@@ -166,3 +166,10 @@ def test_a_dirty_file_counts_only_after_a_crash(
 
     os.setxattr(handle, "trusted.afr.dirty", bytes(12))
     assert look_at(brick, Disk(), 0.0) == Disk()
+
+
+def test_an_index_that_cannot_be_read_does_not_end_a_heal(tmp_path: Path) -> None:
+    (tmp_path / INDEX).parent.mkdir(parents=True)
+    (tmp_path / INDEX).symlink_to(tmp_path / INDEX)
+    brick = WatchedBrick(str(tmp_path), "v", {}, True, False, MEMBERS)
+    assert look_at(brick, Disk(heals=True), 0.0).heals

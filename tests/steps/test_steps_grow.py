@@ -101,6 +101,27 @@ def test_a_file_in_the_trash_does_not_block_the_removal(brick: Path) -> None:
     assert look(brick) is None
 
 
+def test_a_file_that_is_being_deleted_does_not_block_the_removal(brick: Path) -> None:
+    (brick / ".glusterfs/landfill").mkdir()
+    os.link(brick / ".glusterfs/00/gfid", brick / ".glusterfs/landfill/deleted")
+    assert look(brick) is None
+
+
+def test_a_file_that_escapes_every_pass_leaves_the_result_unknown(
+    brick: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    os.link(brick / ".glusterfs/00/gfid", brick / "dir/left")
+    scandir = os.scandir
+
+    def rename_first(path):
+        if Path(path).name.startswith("dir"):
+            os.rename(path, f"{path}x")
+        return scandir(path)
+
+    monkeypatch.setattr(os, "scandir", rename_first)
+    assert "00/gfid" in search(str(brick), threading.Event()).why
+
+
 def view_with_self_heal() -> SimpleNamespace:
     return SimpleNamespace(volume=lambda _: SimpleNamespace(options={}))
 

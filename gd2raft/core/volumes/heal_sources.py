@@ -28,6 +28,9 @@ class Marks(msgspec.Struct, frozen=True):
     `stale` means that the brick counts as lost because it was rolled back. `interrupted` and
     `index_incomplete` are explained in rating.Evidence, and daemons up to 0.9.0 do not report them.
     Nor do they report `online`, which means that the brick's process serves clients.
+
+    `more` means that the rest of the index has not been read, and gluster/marks_search.py handles
+    that. Daemons up to 1.0.0 do not report it.
     """
 
     lost: bool = False
@@ -37,6 +40,7 @@ class Marks(msgspec.Struct, frozen=True):
     interrupted: bool = False
     index_incomplete: bool = False
     online: bool = False
+    more: bool | None = None
 
 
 Found = Mapping[str, Marks]

@@ -75,7 +75,8 @@ class Evacuation:
         for subvol in volume.subvols:
             if all(brick.id != space.brick for brick in subvol.bricks):
                 continue
-            faults = await Surveyor.of_daemon(context).faults(volume, {space.brick})
+            surveyor = Surveyor.of_daemon(context, first_fault=True)
+            faults = await surveyor.faults(volume, {space.brick})
             if is_whole(subvol, space.brick, faults):
                 healed = msgspec.structs.replace(space, filling=False)
                 await _update(context, key, item.modified, healed)

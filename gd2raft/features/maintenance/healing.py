@@ -51,7 +51,7 @@ class Healing:
         if not self._is_due():
             self._clean, self._last = 0, []
             return None
-        survey = await Surveyor.of_daemon(context).around_peers({context.peer_id})
+        survey = await Surveyor.of_daemon(context, first_fault=True).around_peers({context.peer_id})
         left = list(unhealed(context.view(), survey, context.peer_id))
         self._clean = 0 if left else self._clean + 1
         if self._clean >= CLEAN_SURVEYS:

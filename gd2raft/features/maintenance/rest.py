@@ -202,7 +202,7 @@ async def _heals(call: Call, peer: model.Peer) -> list[Pending]:
     if peer.id not in call.api.online():
         do = "Start the peer and its daemon."
         return [Pending(what=f"peer {peer.name} is offline", waiting_helps=False, do=do)]
-    survey = await Surveyor.of_call(call).around_peers({peer.id})
+    survey = await Surveyor.of_call(call, first_fault=True).around_peers({peer.id})
     view, found = call.view(), []
     codes = codes_around(view, volumes := started_volumes(view, [peer.id]))
     for volume in volumes:

@@ -1,17 +1,19 @@
 """Reads self-heal's markers directly from the bricks' disks, so the bricks may be down.
 
 The markers of a brick that was rolled back describe the past, so such a brick counts as lost.
+One query reads one page of the index. gluster/marks_search.py reads them all.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import itertools
 import os
 import time
 import uuid
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -29,7 +31,38 @@ from gd2raft.queries.built_in import MarksWanted
 SEARCH_S, DISK_S = 4.0, 8.0
 INDEX_PASSES = 4
 FRAGMENTS_MAX = 200
+"""The size of the only page of a query that belongs to no search."""
+MESSAGE_FRAGMENTS_MAX = 40_000
+"""Each brick reports on the pages of all bricks of its set, and one peer may have them all."""
+ABANDONED_S = 30.0
 GONE = (FileNotFoundError, NotADirectoryError)
+
+
+@dataclass
+class _Search:
+    """The entries of an index that have not been read, and the replicas that the others accuse."""
+
+    unread: Iterator[str]
+    accused: set[str] = field(default_factory=set)
+    expiry: asyncio.TimerHandle | None = None
+
+
+class Searches:
+    """The searches that other peers are paging through. A forgotten one starts again."""
+
+    def __init__(self, _context: FeatureContext) -> None:
+        self._known: dict[tuple[str, str], _Search] = {}
+
+    def take(self, name: str, brick: str) -> _Search:
+        search = self._known.pop((name, brick), None) or _Search(_indexed(brick))
+        if search.expiry is not None:
+            search.expiry.cancel()
+        return search
+
+    def keep(self, name: str, brick: str, search: _Search) -> None:
+        self._known[name, brick] = search
+        loop = asyncio.get_running_loop()
+        search.expiry = loop.call_later(ABANDONED_S, self._known.pop, (name, brick), None)
 
 
 async def read(
@@ -38,14 +71,20 @@ async def read(
     """Return the markers of each brick of a subvolume whose disk responds."""
     subvol = volume.subvols[arguments["set"]]
     gfids = [str(uuid.UUID(gfid)) for gfid in arguments.get("gfids", ())]
+    name, searches = arguments.get("search", ""), context.instance(Searches)
+    page = max(FRAGMENTS_MAX, MESSAGE_FRAGMENTS_MAX // len(subvol.bricks) ** 2 if name else 0)
     found: dict[str, Marks] = {}
 
     async def one(brick: model.Brick) -> None:
         with contextlib.suppress(TimeoutError):
             running = bool(context.processes.status(brick.path).pid)
-            seen = await DISKS.run(
-                brick.path, _marks, volume, subvol, brick.path, gfids, running, timeout_s=DISK_S
-            )
+            search = searches.take(name, brick.path)
+            work = partial(_marks, volume, subvol, brick, running, gfids or search, page)
+            seen = await DISKS.run(brick.path, work, timeout_s=DISK_S)
+            if name and seen.more:
+                searches.keep(name, brick.path, search)
+            elif seen.more:  # A daemon up to 1.0.0 understands only this field.
+                seen = replace(seen, index_incomplete=True)
             async with asyncio.timeout(DISK_S):
                 own = brick.peer_id == context.peer_id
                 if own and not seen.lost and await context.instance(Gate).is_stale(volume, brick):
@@ -62,34 +101,52 @@ async def read(
 
 
 def _marks(
-    volume: model.Volume, subvol: model.Subvolume, path: str, gfids: list[str], running: bool
+    volume: model.Volume,
+    subvol: model.Subvolume,
+    brick: model.Brick,
+    running: bool,
+    wanted: list[str] | _Search,
+    page: int,
 ) -> Marks:
+    path = brick.path
     try:
         if os.getxattr(path, "trusted.glusterfs.volume-id") != uuid.UUID(volume.id).bytes:
             return Marks(lost=True)
         searching = os.path.lexists(f"{path}/{UNLISTED_MARKS}")  # This must precede the index.
-        if subvol.type is model.SubvolumeType.REPLICATE:
-            members = {brick.id: volume.pending_name(brick) for brick in subvol.bricks}
-            pending = _pending(path, members)
+        if isinstance(wanted, list):
+            found = Marks(versions=_versions(path, wanted), more=False)
+        elif subvol.type is model.SubvolumeType.REPLICATE:
+            members = {each.id: volume.pending_name(each) for each in subvol.bricks}
+            found = _replica_page(brick, members, wanted)
             files = interrupted_writes.find(path, frozenset(members.values()), running=running)
-            interrupted = not pending and any(files)
-            return Marks(pending=pending, interrupted=interrupted, index_incomplete=searching)
-        versions = _versions(path, gfids or itertools.islice(_indexed(path), FRAGMENTS_MAX))
-        return Marks(versions=versions, index_incomplete=searching)
+            found = replace(found, interrupted=not (found.pending or found.more) and any(files))
+        else:
+            found = _fragment_page(path, wanted, page)
+        return replace(found, index_incomplete=searching)
     except OSError:
         return Marks(lost=True)
 
 
-def _pending(brick: str, members: Mapping[str, str]) -> list[str]:
-    found: set[str] = set()
+def _replica_page(brick: model.Brick, members: Mapping[str, str], search: _Search) -> Marks:
     deadline = time.monotonic() + SEARCH_S
-    for gfid in _indexed(brick):
+    for gfid in search.unread:
         with contextlib.suppress(*GONE):
-            accused = marks.read(file_of(brick, gfid))
-            found |= {other for other, name in members.items() if name in accused}
-        if len(found) >= len(members) - 1 or time.monotonic() > deadline:
+            accused = marks.read(file_of(brick.path, gfid))
+            search.accused |= {other for other, name in members.items() if name in accused}
+        if search.accused >= members.keys() - {brick.id}:
             break
-    return sorted(found)
+        if time.monotonic() > deadline:
+            return Marks(pending=sorted(search.accused), more=True)
+    return Marks(pending=sorted(search.accused), more=False)
+
+
+def _fragment_page(brick: str, search: _Search, size: int) -> Marks:
+    found, deadline = dict[str, Version](), time.monotonic() + SEARCH_S
+    for gfid in search.unread:
+        found |= _versions(brick, [gfid])
+        if len(found) >= size or time.monotonic() > deadline:
+            return Marks(versions=found, more=True)
+    return Marks(versions=found, more=False)
 
 
 def _versions(brick: str, gfids: Iterable[str]) -> dict[str, Version]:
@@ -106,13 +163,13 @@ def _indexed(brick: str) -> Iterator[str]:
     """Yield the root gfid and the gfids in the brick's index.
 
     The index is read several times, because healing a directory clears its marker and adds its
-    children to the index.
+    children to the index. It is not kept open between pages, so the disk can be unmounted.
     """
     yield ROOT_GFID
     seen = {ROOT_GFID}
     for _ in range(INDEX_PASSES):
-        with contextlib.suppress(FileNotFoundError), os.scandir(f"{brick}/{INDEX}") as entries:
-            for entry in entries:
-                if entry.name not in seen and is_entry(entry.name):
-                    seen.add(entry.name)
-                    yield entry.name
+        with contextlib.suppress(FileNotFoundError):
+            for name in os.listdir(f"{brick}/{INDEX}"):
+                if name not in seen and is_entry(name):
+                    seen.add(name)
+                    yield name
