@@ -26,10 +26,12 @@ Descriptors = dict[str, frozenset[str]]
 """The numbers of a brick's descriptors, by the GFID of their file."""
 
 
-def of_brick(pid: int, brick: str) -> Descriptors:
-    """Return the descriptors that a client's page cache can affect."""
+def of_brick(pid: int, brick: str, files_max: int | None = None) -> Descriptors:
+    """Return the descriptors that a client's page cache can affect, of at most `files_max` files."""
     root, found = os.path.realpath(brick), dict[str, set[str]]()
     for number, target in procfs.open_files(pid).items():
+        if len(found) == files_max:
+            break
         with contextlib.suppress(OSError, ValueError):  # It was closed, or is the brick's own.
             if target.startswith(f"{root}/") and _can_be_cached_twice(pid, number):
                 gfid = os.getxattr(link(pid, number), "trusted.gfid")

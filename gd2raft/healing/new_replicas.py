@@ -25,6 +25,7 @@ from gd2raft.brick import marks, pending_marks
 from gd2raft.brick.inside_volume import inside
 from gd2raft.core import model
 from gd2raft.core.copies.entries import DIRTY
+from gd2raft.core.unknown import at_least
 from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.core.wording import counted
@@ -54,7 +55,7 @@ async def prepare(context: FeatureContext, volume: model.Volume, brick: model.Br
                 )
     try:
         async with asyncio.timeout(PREPARE_S):
-            if files := (await open_files.survey(context, volume)).open.files.values():
+            if files := at_least(await open_files.survey(context, volume)).files.values():
                 await _create(context, volume, brick, [file.path for file in files])
     except (MountFailed, TimeoutError) as error:
         log.warning(

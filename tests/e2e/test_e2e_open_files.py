@@ -17,6 +17,7 @@ from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.waiting import pause, until
 
 from bench.common.browser import open_page
+from gd2raft.core.volumes.open_files import FILES_MAX
 from gd2raft.features.open_files.evidence import CLOSED_S, SETTLE_S
 
 pytestmark = pytest.mark.real
@@ -30,6 +31,7 @@ SET_OPTION = """
     .then((m) => m.act("/v1/volumes/v/options", { options: { "performance.io-cache": "on" } }))
     .then(() => question, () => question);
 """
+NO_TIME = "import gd2raft.gluster.evidence.open_files as o; o.BRICK_S = o.ALL_FILES_S = 0"
 AS_THE_DAEMON = """
 from gd2raft.daemon.rest_backend import DaemonApi
 usual = DaemonApi.run
@@ -188,6 +190,41 @@ def test_a_protected_volume_refuses_scripts_but_a_person_can_confirm(
         until(lambda: BOTH in at_risk(peer), "health names the files")
     until(lambda: not at_risk(peer), "the finding is gone")
     assert not peer.gd2_done("volume", "reset", "v", NEW_GRAPH[3]).err
+
+
+def test_a_survey_that_runs_out_of_time_warns_and_refuses_on_a_protected_volume(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1)
+    peer = pool[0]
+    peer.altered(NO_TIME, after_imports=True)
+    pool.start().made("v", options={"user.protect-open-files": "on"})
+    with contextlib.closing(Counter(pool.mount("v").path / "counter")):
+        refused = peer.gd2(*NEW_GRAPH)
+        assert refused.code and "unknown which files are open" in refused.prose
+        peer.gd2_done("volume", "set", "v", "user.protect-open-files", "off")
+        assert "unknown which files are open" in peer.gd2_done(*NEW_GRAPH).prose
+        until(lambda: "an unknown number of files" in at_risk(peer), "health warns")
+        peer.altered("pass")
+        peer.restart()
+        until(lambda: "1 file (/counter)" in at_risk(peer), "health names the file")
+    until(lambda: not at_risk(peer), "the finding is gone")
+
+
+def test_the_finding_lasts_for_a_file_that_did_not_fit_into_its_list(make_pool: MakePool) -> None:
+    pool = make_pool(1).start()
+    pool.made("v")
+    peer, mount = pool[0], pool.mount("v")
+    with contextlib.ExitStack() as last:
+        with contextlib.ExitStack() as others:
+            for number in range(FILES_MAX + 20):
+                others.enter_context((mount.path / str(number)).open("w"))
+            last.enter_context((mount.path / "database").open("w"))
+            assert f"{FILES_MAX} files or more" in peer.gd2_done(*NEW_GRAPH).prose
+            until(lambda: at_risk(peer), "health warns")
+            await_switch(mount)
+        until(lambda: "1 file (/database)" in at_risk(peer), "health names the last file")
+    until(lambda: not at_risk(peer), "the finding is gone")
 
 
 def test_the_daemon_does_not_change_a_graph_by_itself_while_files_are_open(

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from gd2raft.core.unknown import Incomplete
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.open_files import OpenFile, OpenFiles, merged, unnamed
 from gd2raft.features.open_files.evidence import CLOSED_S, UNSEEN_S, Evidence
@@ -15,7 +16,7 @@ from gd2raft.gluster.evidence.open_files import BrickUse, Survey
 
 pytestmark = pytest.mark.fast
 
-NOWHERE = Survey(OpenFiles(mounts=("client",)), complete=True)
+NOWHERE = OpenFiles(mounts=("client",))
 
 
 def brick(*numbers: str, pid: int = 1, port: int = 1) -> BrickUse:
@@ -50,11 +51,11 @@ def test_descriptors_that_a_client_or_a_brick_has_replaced_prove_nothing() -> No
 
 def test_a_file_that_went_with_a_connection_must_stay_closed_on_all_bricks() -> None:
     looks = (brick("7"), brick(port=2))
-    elsewhere = Survey(OpenFiles(files={"db": OpenFile("")}, mounts=("client",)), complete=True)
+    elsewhere = OpenFiles(files={"db": OpenFile("")}, mounts=("client",))
     assert closed_within(CLOSED_S, after(*looks), NOWHERE)
     assert not closed_within(CLOSED_S / 2, after(*looks), NOWHERE)
     assert not closed_within(UNSEEN_S, after(*looks), elsewhere)
-    assert not closed_within(UNSEEN_S, after(*looks), NOWHERE._replace(complete=False))
+    assert not closed_within(UNSEEN_S, after(*looks), Incomplete(NOWHERE, "a brick is silent"))
 
 
 def test_a_close_counts_even_before_the_file_is_in_the_stored_list() -> None:
@@ -69,7 +70,7 @@ def test_after_a_restart_of_the_brick_an_idle_mount_gets_time_to_reopen_the_file
     looks = (brick("7"), brick(pid=2))
     assert not closed_within(CLOSED_S, after(*looks), NOWHERE)
     assert closed_within(UNSEEN_S, after(*looks), NOWHERE)
-    assert closed_within(CLOSED_S, after(*looks), Survey(OpenFiles(), complete=True))
+    assert closed_within(CLOSED_S, after(*looks), OpenFiles())
 
 
 def test_a_known_path_outlasts_a_report_that_lacks_it() -> None:

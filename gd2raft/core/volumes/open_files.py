@@ -7,20 +7,23 @@ Descriptors from before and after the switch then overwrite each other's changes
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 
 from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict
 from gd2raft.core.pool import feature_levels
+from gd2raft.core.unknown import Incomplete, at_least
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted, listed
 
 PROTECT = "user.protect-open-files"
 LAZY_OPEN = "performance.lazy-open"
 FILES_MAX = 500
-"""The most files of a volume that are reported or followed."""
+"""The most files of a volume that are listed."""
+OTHERS = "others:"
+"""With a peer's id, the key of an entry that stands for the unlisted files on that peer's bricks."""
 NAMED_MAX = 5
 
 
@@ -51,16 +54,28 @@ class OpenFiles(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     files: dict[str, OpenFile] = {}
     mounts: tuple[str, ...] = ()
 
+    @property
+    def named(self) -> dict[str, OpenFile]:
+        return {gfid: file for gfid, file in self.files.items() if not gfid.startswith(OTHERS)}
+
+    def with_others(self, peer_id: str) -> OpenFiles:
+        return replace(self, files=self.files | {OTHERS + peer_id: OpenFile("unlisted files")})
+
+    def without(self, keys: Container[str]) -> OpenFiles:
+        return replace(self, files={k: file for k, file in self.files.items() if k not in keys})
+
     def describe(self) -> str:
         """
         >>> OpenFiles(files={"1": OpenFile("/db", ("sqlite3 on n1",))}, mounts=("n1",)).describe()
         '1 file (/db) through the mounts on n1, used by sqlite3 on n1'
         """
-        paths = listed(sorted(file.path for file in self.files.values()), NAMED_MAX)
+        if not (named := self.named):
+            return "an unknown number of files"
+        paths = listed(sorted(file.path for file in named.values()), NAMED_MAX)
         programs = sorted({name for file in self.files.values() for name in file.programs})
-        more = " or more" if len(self.files) >= FILES_MAX else ""
+        more = " or more" if len(named) >= FILES_MAX or named != self.files else ""
         return (
-            f"{counted(len(self.files), 'file')}{more} ({paths}) through the mounts on "
+            f"{counted(len(named), 'file')}{more} ({paths}) through the mounts on "
             + listed(self.mounts, NAMED_MAX)
             + (f", used by {listed(programs, NAMED_MAX)}" if programs else "")
         )
@@ -71,13 +86,13 @@ def unnamed(gfid: str) -> str:
     return f"<gfid:{gfid}>"
 
 
-def merged(parts: Iterable[OpenFiles]) -> OpenFiles:
+def merged(parts: Iterable[OpenFiles], files_max: int = FILES_MAX) -> OpenFiles:
     files: dict[str, OpenFile] = {}
     mounts: set[str] = set()
     for part in parts:
         mounts.update(part.mounts)
         for gfid, file in part.files.items():
-            if gfid in files or len(files) < FILES_MAX:
+            if gfid in files or len(files) < files_max or gfid.startswith(OTHERS):
                 known = files.get(gfid, file)
                 programs = sorted({*file.programs, *known.programs})
                 path = known.path if file.path == unnamed(gfid) else file.path
@@ -98,10 +113,12 @@ def is_protected(volume: model.Volume) -> bool:
 
 
 def judge(
-    volumes: Mapping[str, model.Volume], found: Mapping[str, OpenFiles], consent: Consent
+    volumes: Mapping[str, model.Volume],
+    found: Mapping[str, OpenFiles | Incomplete[OpenFiles]],
+    consent: Consent,
 ) -> list[str]:
     """Return the warnings for the open files of these volumes, or raise Conflict."""
-    risks = {name: _risk(name, files) for name, files in found.items() if files.files}
+    risks = {name: risk for name, files in found.items() if (risk := _risk(name, files))}
     stop = "stop the programs that use these files, and repeat the command"
     if risks and consent is Consent.ASK:
         raise Conflict(listed(list(risks.values()), NAMED_MAX, "; "), hint=stop, code="open-files")
@@ -116,8 +133,14 @@ def judge(
     return [f"{risk}; restart the programs that use them" for risk in risks.values()]
 
 
-def _risk(volume: str, files: OpenFiles) -> str:
+def _risk(volume: str, found: OpenFiles | Incomplete[OpenFiles]) -> str:
+    if at_least(found).files:
+        which = at_least(found).describe()
+    elif isinstance(found, Incomplete):
+        which = f"it is unknown which files are open, because {found.why}"
+    else:
+        return ""
     return (
         f"this command gives the mounts of volume {volume} a new graph, after which open files can "
-        f"lose changes: {files.describe()}"
+        f"lose changes: {which}"
     )

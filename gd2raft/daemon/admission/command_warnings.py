@@ -26,6 +26,7 @@ from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.findings import catalog
 from gd2raft.core.security import exposure, removed_acls, volume_tls
+from gd2raft.core.unknown import at_least
 from gd2raft.core.volumes import tcp_timeouts
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.volumes.open_files import PROTECT
@@ -147,7 +148,8 @@ async def _before_removal(
     volume = context.view().volume(request.volume)
     if volume is None or not _is_started(volume):
         return []
-    if not (found := (await survey(context, volume)).open).files:
+    # This is only advice. The commit searches the bricks itself.
+    if not (found := at_least(await survey(context, volume))).files:
         return []
     return [
         "files that are being written will not move, and the commit is refused until they have; "

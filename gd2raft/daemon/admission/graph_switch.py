@@ -19,6 +19,7 @@ from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import Ids, Plan, Request, View
 from gd2raft.core.storage import devices
+from gd2raft.core.unknown import Incomplete
 from gd2raft.core.volumes import open_files
 from gd2raft.core.volumes.availability import can_spare, usable
 from gd2raft.core.volumes.open_files import Consent, OpenFiles
@@ -28,7 +29,7 @@ from gd2raft.daemon.registry import Registry
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.brick_readiness import AGAIN_S
 from gd2raft.gluster.client_graph import Switch, switches
-from gd2raft.gluster.evidence.open_files import survey
+from gd2raft.gluster.evidence.open_files import Survey, survey
 from gd2raft.gluster.mount_readiness import without_port
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.process import installed
@@ -40,6 +41,7 @@ WAIT_S = 10.0
 ELECTION_S = 2.0
 """The wait without a quorum. The command will be refused after that, so do not delay it further."""
 SURVEYS_S, SURVEYS_AT_ONCE = 10.0, 16
+NOT_SURVEYED = Incomplete(OpenFiles(), "the volume could not be examined in time")
 ERRORS = "operations on their files may fail"
 SPLIT_BRAIN = (
     "let self-heal finish before stopping another daemon or brick, or the copies will diverge"
@@ -143,12 +145,12 @@ async def check_open_files(
 ) -> list[str]:
     """Return a warning for each volume with a new graph and open files, or raise Conflict."""
     volumes = {switch.before.name: switch.before for switch in found if switch.new_graph}
-    files: dict[str, OpenFiles] = {}
+    files: dict[str, Survey] = dict.fromkeys(volumes, NOT_SURVEYED)
     few = asyncio.Semaphore(SURVEYS_AT_ONCE)
 
     async def look(volume: model.Volume) -> None:
         async with few:
-            files[volume.name] = (await survey(context, volume)).open
+            files[volume.name] = await survey(context, volume)
 
     with contextlib.suppress(TimeoutError):
         await asyncio.wait_for(asyncio.gather(*map(look, volumes.values())), SURVEYS_S)

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core.pool import feature_levels
+from gd2raft.core.unknown import Incomplete
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence.open_files import survey
@@ -17,7 +18,7 @@ async def _prepare(context: FeatureContext, request: VolumeReplaceBrick) -> Volu
     if volume is None or not feature_levels.enabled(view, "brick-aliases"):
         return request
     found = await survey(context, volume, among=[])
-    return replace(request, unmounted=found.complete and not found.open.mounts)
+    return replace(request, unmounted=not isinstance(found, Incomplete) and not found.mounts)
 
 
 ENTRY = Admission(requests=(VolumeReplaceBrick,), prepare=_prepare)

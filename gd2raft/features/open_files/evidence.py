@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 
+from gd2raft.core.unknown import Incomplete
 from gd2raft.gluster.evidence.open_files import BrickUse, Survey
 
 SETTLE_S = 1.0
@@ -35,9 +36,10 @@ class Evidence:
     def __init__(self) -> None:
         self._bricks: dict[str, _Brick] = {}
         self._vanished: set[str] = set()  # A brick that kept running no longer has them.
-        self._unlisted: set[str] = (
-            set()
-        )  # Found here at the switch, and not yet in the stored list.
+        self.unlisted: set[str] = set()
+        """Files that were open here at the switch, and are not in the stored list."""
+        self.knows_unlisted = False
+        """False after a restart of the daemon, or if the look at the switch was incomplete."""
         self._absent_since: dict[str, float] = {}
         self.closed: set[str] = set()
         self.is_settled = False
@@ -45,12 +47,12 @@ class Evidence:
     def begin(self, uses: Iterable[BrickUse], found: Collection[str], now: float) -> None:
         """Take in the look at a switch. Another peer may store its files before this one does."""
         self.see(uses, found, now)
-        self._unlisted = set(found)
+        self.unlisted = set(found)
 
     def see(self, uses: Iterable[BrickUse], listed: Collection[str], now: float) -> None:
         """Take in a look at this peer's bricks."""
-        self._unlisted.difference_update(listed)
-        files = self._unlisted.union(listed)
+        self.unlisted.difference_update(listed)
+        files = self.unlisted.union(listed)
         self._bricks = {use.path: self._follow(use, files, now) for use in uses}
         self._vanished = self._vanished.intersection(files) - self.held()
         self.is_settled = all(now - b.connected_since >= SETTLE_S for b in self._bricks.values())
@@ -82,12 +84,12 @@ class Evidence:
 
     def hear(self, survey: Survey | None, files: Collection[str], now: float) -> None:
         """Take in a survey of all bricks, or None if there was none in this round."""
-        if survey is None or not survey.complete:
+        if survey is None or isinstance(survey, Incomplete):
             self._absent_since.clear()
             return
-        absent = (gfid for gfid in files if gfid not in survey.open.files)
+        absent = (gfid for gfid in files if gfid not in survey.files)
         self._absent_since = {gfid: self._absent_since.get(gfid, now) for gfid in absent}
         for gfid, since in self._absent_since.items():
-            is_likely = gfid in self._vanished or not survey.open.mounts
+            is_likely = gfid in self._vanished or not survey.mounts
             if now - since >= (CLOSED_S if is_likely else UNSEEN_S):
                 self.closed.add(gfid)

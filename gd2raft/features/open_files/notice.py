@@ -11,7 +11,8 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.volumes.open_files import OpenFiles, merged
+from gd2raft.core.unknown import Incomplete, at_least
+from gd2raft.core.volumes.open_files import FILES_MAX, OpenFiles, merged
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.open_files import changes
@@ -28,11 +29,18 @@ class _Graph(NamedTuple):
     topology: int
 
 
+class _Found(NamedTuple):
+    """`gfids` also has the files that do not fit into `named`. It is None if they are unknown."""
+
+    named: OpenFiles
+    gfids: set[str] | None
+
+
 class Notice:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
         self._graphs: dict[str, _Graph] = {}
-        self._unsaved: dict[str, OpenFiles] = {}
+        self._unsaved: dict[str, _Found] = {}
 
     async def reconcile(self, name: str) -> float | None:
         view = self._context.view()
@@ -40,7 +48,7 @@ class Notice:
         if volume and self._has_switched(volume) and feature_levels.enabled(view, "open-files"):
             await self._collect(volume)
         if (found := self._unsaved.get(name)) is not None:
-            if not await changes.update(self._context, name, functools.partial(_add, found)):
+            if not await changes.update(self._context, name, functools.partial(self._add, found)):
                 return RETRY_S
             del self._unsaved[name]
         return None
@@ -59,15 +67,20 @@ class Notice:
         return old is not None and old.topology != new.topology
 
     async def _collect(self, volume: model.Volume) -> None:
-        uses = await open_files.look(self._context, volume)
-        found = await open_files.named(self._context, volume, uses)
-        if found.files:
-            self._context.instance(Release).begin(volume.name, uses, found)
-            self._unsaved[volume.name] = _add(found, self._unsaved.get(volume.name, found))
+        looked = await open_files.look(self._context, volume)
+        uses, is_complete = at_least(looked), not isinstance(looked, Incomplete)
+        named = await open_files.named(self._context, volume, uses)
+        beyond = (list(use.descriptors)[FILES_MAX:] for use in uses if use.connections)
+        if (gfids := set(named.files).union(*beyond)) or not is_complete:
+            self._context.instance(Release).begin(volume.name, uses, gfids, is_complete)
+            if (earlier := self._unsaved.get(volume.name)) is not None:
+                named = merged([earlier.named, named])
+            self._unsaved[volume.name] = _Found(named, gfids if is_complete else None)
 
-
-def _add(found: OpenFiles, known: OpenFiles) -> OpenFiles:
-    return merged([known, found])
+    def _add(self, found: _Found, known: OpenFiles) -> OpenFiles:
+        files = merged([known, found.named])
+        has_all = found.gfids is not None and found.gfids <= files.files.keys()
+        return files if has_all else files.with_others(self._context.peer_id)
 
 
 def _keys(context: FeatureContext, name: str) -> list[Key]:

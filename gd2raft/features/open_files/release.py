@@ -1,16 +1,19 @@
 """Removes files from a volume's stored list once they have been closed.
 
 A restarted program reopens its files within moments, so each close on a brick triggers a look.
+
+The list is limited. A peer whose files do not all fit follows the others in memory, and keeps one
+entry for them in the list. If it does not know which they are, it takes all files that are open now.
 """
 
 from __future__ import annotations
 
 import asyncio
-
-from msgspec.structs import replace
+import contextlib
 
 from gd2raft.core import model
-from gd2raft.core.volumes.open_files import OpenFiles
+from gd2raft.core.unknown import Incomplete, at_least
+from gd2raft.core.volumes.open_files import FILES_MAX, OTHERS, OpenFiles, merged
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.open_files import changes, records
@@ -24,6 +27,8 @@ QUIET_S = 5.0
 """The interval between looks while nothing is closed."""
 REST_FACTOR = 4
 """After a look, rest this many times as long, because a busy program closes files all the time."""
+SURVEYED_MAX = 20_000
+"""The most files that one survey asks about. The others follow when these have been closed."""
 
 
 class Release:
@@ -34,10 +39,13 @@ class Release:
         self._surveyed_at: dict[str, float] = {}
         self._watch: CloseWatch | None = None
 
-    def begin(self, volume: str, uses: list[open_files.BrickUse], found: OpenFiles) -> None:
+    def begin(
+        self, volume: str, uses: list[open_files.BrickUse], found: set[str], is_complete: bool
+    ) -> None:
         """Start from the look that was taken at a switch. Earlier closes no longer prove anything."""
         self._evidence[volume] = self._begun[volume] = evidence = Evidence()
-        evidence.begin(uses, found.files, loop_time())
+        evidence.begin(uses, found, loop_time())
+        evidence.knows_unlisted = is_complete
         self._context.wake(NAME, volume)
 
     async def reconcile(self, name: str) -> float | None:
@@ -59,33 +67,75 @@ class Release:
             self._watch = None
 
     async def _follow(self, volume: model.Volume, listed: OpenFiles) -> None:
-        evidence, files = self._evidence[volume.name], listed.files
-        uses = await open_files.look(self._context, volume)
-        evidence.see(uses, files, loop_time())
-        self._watch_closes(uses, listed)
-        missing = files.keys() - evidence.held() - evidence.closed
-        if not missing or not (evidence.suspects_a_close or self._is_first(volume)):
+        evidence, own = self._evidence[volume.name], OTHERS + self._context.peer_id
+        uses = at_least(await open_files.look(self._context, volume))
+        evidence.see(uses, listed.named, loop_time())
+        if own in listed.files and not evidence.knows_unlisted:
+            await self._find_unlisted(volume, evidence, uses)
+        unlisted = evidence.unlisted - listed.files.keys() if own in listed.files else set()
+        await self._watch_closes(uses, listed)
+        await self._survey(volume, evidence, unlisted.union(listed.named))
+        fitting = unlisted if len(unlisted) + len(listed.files) <= FILES_MAX else set()
+        named = await open_files.named(self._context, volume, [_only(u, fitting) for u in uses])
+
+        def updated(now: OpenFiles) -> OpenFiles:
+            if evidence is not self._evidence[volume.name]:  # There has been another switch.
+                return now
+            now = (merged([now, named]) if named.files else now).without(evidence.closed)
+            if evidence.knows_unlisted and evidence.unlisted - evidence.closed <= now.files.keys():
+                return now.without({own})
+            return now
+
+        if await changes.update(self._context, volume.name, updated):
+            evidence.unlisted -= evidence.closed
+            evidence.closed.clear()
+        await self._inherit(volume, evidence, listed)
+
+    async def _find_unlisted(
+        self, volume: model.Volume, evidence: Evidence, uses: list[open_files.BrickUse]
+    ) -> None:
+        if {use.path for use in uses} >= {brick.path for brick in self._context.bricks(volume)}:
+            evidence.unlisted |= {g for use in uses if use.connections for g in use.descriptors}
+            evidence.knows_unlisted = True
+        else:  # The other bricks can still show that no file is open.
+            survey = await open_files.survey(self._context, volume)
+            evidence.knows_unlisted = not isinstance(survey, Incomplete) and not survey.files
+
+    async def _inherit(self, volume: model.Volume, evidence: Evidence, listed: OpenFiles) -> None:
+        """Hand the unlisted files of peers that have left the volume to this peer."""
+        present = {OTHERS + peer_id for peer_id in volume.peer_ids()}
+        if (left := listed.files.keys() - listed.named.keys() - present) and self._is_first(volume):
+            me, evidence.knows_unlisted = self._context.peer_id, False
+            await changes.update(
+                self._context, volume.name, lambda now: now.without(left).with_others(me)
+            )
+
+    async def _survey(self, volume: model.Volume, evidence: Evidence, files: set[str]) -> None:
+        """Ask the other bricks about the files that are not open on this peer's."""
+        missing = sorted(files - evidence.held() - evidence.closed)[:SURVEYED_MAX]
+        is_own = evidence.suspects_a_close or not evidence.unlisted.isdisjoint(missing)
+        if not missing or not (is_own or self._is_first(volume)):
             evidence.hear(None, files, loop_time())
         elif loop_time() - self._surveyed_at.get(volume.name, 0.0) >= SETTLE_S:
             self._surveyed_at[volume.name] = loop_time()
-            survey = await open_files.survey(self._context, volume, sorted(missing))
+            survey = await open_files.survey(self._context, volume, missing)
             evidence.hear(survey, missing, loop_time())
-
-        def without_closed(now: OpenFiles) -> OpenFiles:
-            closed = self._evidence[volume.name].closed  # Another switch may have reset it.
-            return replace(now, files={g: f for g, f in now.files.items() if g not in closed})
-
-        if await changes.update(self._context, volume.name, without_closed):
-            evidence.closed.clear()
 
     def _is_first(self, volume: model.Volume) -> bool:
         """Return whether this peer is the one that looks for files which no brick saw closing."""
         online = self._context.online()
         return next((p for p in volume.peer_ids() if p in online), "") == self._context.peer_id
 
-    def _watch_closes(self, uses: list[open_files.BrickUse], listed: OpenFiles) -> None:
-        self._watch = self._watch or CloseWatch(lambda: self._context.wake(NAME))
-        self._watch.watch(link for use in uses for link in use.links(listed.files).values())
+    async def _watch_closes(self, uses: list[open_files.BrickUse], listed: OpenFiles) -> None:
+        watch = self._watch = self._watch or CloseWatch(lambda: self._context.wake(NAME))
+        for use in uses:
+            links = use.links(listed.files).values()
+            with contextlib.suppress(TimeoutError):
+                await self._context.disks.run(use.path, watch.watch, links, timeout_s=QUIET_S)
+
+
+def _only(use: open_files.BrickUse, gfids: set[str]) -> open_files.BrickUse:
+    return use._replace(descriptors={g: use.descriptors[g] for g in gfids & use.descriptors.keys()})
 
 
 def _keys(context: FeatureContext, name: str) -> list[Key]:

@@ -12,9 +12,19 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
+from gd2raft.core.findings import brick_name
+from gd2raft.core.unknown import Incomplete, at_least
 from gd2raft.core.volumes.availability import usable
-from gd2raft.core.volumes.open_files import FILES_MAX, OpenFile, OpenFiles, merged, unnamed
+from gd2raft.core.volumes.open_files import (
+    FILES_MAX,
+    NAMED_MAX,
+    OpenFile,
+    OpenFiles,
+    merged,
+    unnamed,
+)
 from gd2raft.core.volumes.volume_services import is_service
+from gd2raft.core.wording import listed
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import descriptors
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
@@ -22,6 +32,8 @@ from gd2raft.process.disk_calls import DISKS
 from gd2raft.sunrpc.brickop import StatusOf
 
 BRICK_S, SURVEY_S = 2.0, 5.0
+ALL_FILES_S = 30.0
+"""The deadline for a look at all open files of a brick. No command waits for that."""
 WITHOUT_KERNEL = ("gfapi", "gd2raft")
 """Clients with these name prefixes have no page cache. A mount can have any other name."""
 
@@ -53,31 +65,42 @@ class Found(msgspec.Struct, frozen=True):
     bricks: list[str]
 
 
-class Survey(NamedTuple):
-    """`complete` means that enough bricks of every set were examined to have seen each file."""
-
-    open: OpenFiles
-    complete: bool
+Survey = OpenFiles | Incomplete[OpenFiles]
+"""It is complete if enough bricks of every set were examined to have seen each file."""
 
 
 async def survey(
     context: FeatureContext, volume: model.Volume, among: list[str] | None = None
 ) -> Survey:
     """Query all peers of the volume."""
-    replies = (await QUERY.send(context, volume, Wanted(among), timeout_s=SURVEY_S)).values
+    timeout_s = SURVEY_S + ALL_FILES_S * bool(among)
+    replies = (await QUERY.send(context, volume, Wanted(among), timeout_s=timeout_s)).values
     seen = {(peer, path) for peer, found in replies.items() for path in found.bricks}
-    silent = {brick.id for brick in volume.bricks() if (brick.peer_id, brick.path) not in seen}
-    return Survey(merged(found.open for found in replies.values()), usable(volume, silent))
+    silent = [brick for brick in volume.bricks() if (brick.peer_id, brick.path) not in seen]
+    files = merged((found.open for found in replies.values()), len(among or ()) or FILES_MAX)
+    if usable(volume, {brick.id for brick in silent}):
+        return files
+    names = listed([brick_name(context.view(), brick) for brick in silent], NAMED_MAX)
+    return Incomplete(files, f"these bricks are offline or did not list them in time: {names}")
 
 
-async def look(context: FeatureContext, volume: model.Volume) -> list[BrickUse]:
+async def look(
+    context: FeatureContext, volume: model.Volume, files_max: int | None = None
+) -> list[BrickUse] | Incomplete[list[BrickUse]]:
     """Examine the volume's bricks on this peer, including those that were just removed from it."""
     paths = context.view().brick_index(context.peer_id).by_volume.get(volume.name, ())
-    uses = await asyncio.gather(*(_look_at(context, volume, path) for path in paths))
-    return [use for use in uses if use is not None]
+    online = {path for path in paths if context.processes.status(path).online}
+    looks = await asyncio.gather(*(_look_at(context, volume, path, files_max) for path in paths))
+    uses = [use for use in looks if use is not None]
+    for path in online - {use.path for use in uses}:
+        if context.processes.status(path).online:
+            return Incomplete(uses, f"brick {path} did not list its open files in time")
+    return uses
 
 
-async def _look_at(context: FeatureContext, volume: model.Volume, path: str) -> BrickUse | None:
+async def _look_at(
+    context: FeatureContext, volume: model.Volume, path: str, files_max: int | None
+) -> BrickUse | None:
     """Read the descriptors first, so that a disconnect which has closed one is always seen."""
     pid, claim = (
         context.processes.status(path).pid,
@@ -85,12 +108,15 @@ async def _look_at(context: FeatureContext, volume: model.Volume, path: str) -> 
     )
     if not pid or claim is None:
         return None
+    timeout_s = ALL_FILES_S if files_max is None else BRICK_S
     try:
-        found = await DISKS.run(path, descriptors.of_brick, pid, path, timeout_s=BRICK_S)
+        found = await DISKS.run(
+            path, descriptors.of_brick, pid, path, files_max, timeout_s=timeout_s
+        )
         reply = await context.operate(
             path,
             lambda client: client.status(volume.name, claim.alias or path, StatusOf.CLIENTS),
-            BRICK_S,
+            timeout_s,
             down="the brick is not online",
         )
     except (QueryFailed, TimeoutError):
@@ -142,10 +168,13 @@ def _addresses(uses: Iterable[BrickUse]) -> tuple[str, ...]:
 
 
 async def _answer(context: FeatureContext, volume: model.Volume, wanted: Wanted) -> Found:
-    uses = await look(context, volume)
+    """A brick that is left out of the answer makes the sender's survey incomplete."""
     if wanted.among is None:
-        found = await named(context, volume, uses)
+        uses = at_least(await look(context, volume, FILES_MAX))
+        if not (found := await named(context, volume, uses)).files:  # The first may all be shards.
+            uses = [use for use in uses if not use.connections or len(use.descriptors) < FILES_MAX]
     else:
+        uses = at_least(await look(context, volume, None if wanted.among else 0))
         held = {gfid for use in uses if use.connections for gfid in use.descriptors}
         files = dict.fromkeys(held.intersection(wanted.among), OpenFile(""))
         found = OpenFiles(files=files, mounts=_addresses(uses))
