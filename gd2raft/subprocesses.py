@@ -53,7 +53,7 @@ async def start(
 
 async def finish(
     process: asyncio.subprocess.Process,
-    timeout_s: float,
+    timeout_s: float | None,
     *,
     feed: bytes = b"",
     bytes_max: int | None = None,

@@ -101,9 +101,13 @@ class MarksWanted(TypedDict):
 
 
 class ListingWanted(TypedDict):
-    """`of` is "" for all entries, "info-summary" or "split-brain-info"."""
+    """`of` is "" for all entries, "info-summary" or "split-brain-info".
+
+    With `to_end`, glfsheal has no deadline for as long as it makes progress.
+    """
 
     of: str
+    to_end: NotRequired[bool]
 
 
 class PendingEntry(TypedDict):
@@ -138,6 +142,7 @@ class HealListing(TypedDict):
 
 class GlfshealArguments(TypedDict):
     words: list[str]
+    to_end: NotRequired[bool]
 
 
 class GlfshealResult(TypedDict):

@@ -217,7 +217,7 @@ def _success(endpoint: Endpoint, status: int, schema_of: Json) -> Json:
         headers["ETag"] = _plain_header("The revision at which the object was last changed.")
     if endpoint.status == 201:
         headers["Location"] = _plain_header("Path of the new object.")
-    if endpoint.statuses:
+    if endpoint.statuses and all(p.name != "run" for p in endpoint.parameters):
         headers["Location"] = _plain_header("Path of the job.")
     if any(p.name == "limit" for p in endpoint.parameters):
         headers["X-Gluster-Next-Cursor"] = _plain_header(

@@ -260,9 +260,10 @@ def test_a_timed_out_heal_info_gives_partial_results_and_names_the_silent_bricks
     first, second, third = answer.json
     assert (first["connected"], first["total-entries"], first["status"]) == (
         False,
-        7,
-        "the scan timed out",
+        None,
+        "the scan timed out (entries in its heal index: 7)",
     )
+    assert [brick["scanned"] for brick in answer.json] == [False, True, False]
     assert (second["connected"], second["total-entries"]) == (True, 1)
     assert (third["total-entries"], third["status"]) == (
         None,

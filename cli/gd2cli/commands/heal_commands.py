@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.commands.repair_commands import brick_of
-from gd2cli.commands.waiting import WAIT, check_waitable, until_healed
+from gd2cli.commands.waiting import WAIT, check_waitable, until_answered, until_healed
 from gd2cli.output.tables import Cell, Paint, table
 from gd2cli.output.volume_text import begun_text, brick_name
 from gd2cli.problems import clean
@@ -81,7 +81,8 @@ def info(session: Session, name: str, rest: list[str]) -> None:
     nothing_more(rest)
     of = INFOS[check_word(what, INFOS, USAGE)]
     text = summary_text if what == "summary" else entries_text
-    session.report("volumes", name, of, "heal-info", text=text)
+    answer = until_answered(session, partial(session.get, "volumes", name, of, "heal-info"))
+    session.show(answer, lambda bricks: text(bricks, session.paint))
 
 
 def entries_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
@@ -112,7 +113,7 @@ def summary_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
     rows = [
         [
             f"Brick {b['name']}",
-            Cell("Y", "good") if b["connected"] else Cell("N", "bad"),
+            connected(b),
             *(known(b[key]) for key in keys),
         ]
         for b in bricks
@@ -128,6 +129,12 @@ def summary_text(bricks: list[dict[str, Any]], paint: Paint) -> str:
         ],
         paint,
     )
+
+
+def connected(brick: dict[str, Any]) -> Cell:
+    if not brick.get("scanned", True):
+        return Cell("-", "warn")
+    return Cell("Y", "good") if brick["connected"] else Cell("N", "bad")
 
 
 def known(count: int | None) -> str:
@@ -169,7 +176,8 @@ def split_brain(session: Session, name: str, rest: list[str]) -> None:
         raise WordError(
             "bigger-file FILE, latest-mtime FILE or source-brick BRICK [FILE] is needed", USAGE
         )
-    answer = session.write("POST", "volumes", name, "split-brain", operation, body=body)
+    send = partial(session.write, "POST", "volumes", name, "split-brain", operation, body=body)
+    answer = until_answered(session, send)
     session.show(
         answer, lambda settled: clean_lines(settled["message"]) or f"volume heal: {name}: done"
     )

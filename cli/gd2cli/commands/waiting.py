@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.output.check_text import progress_text
@@ -82,6 +82,23 @@ class Poll:
             raise Problem(
                 "stopped waiting, and the work continues in the background", exit_code=INTERRUPTED
             ) from None
+
+
+def until_answered(session: Session, send: Callable[..., Response]) -> Response:
+    """Repeat a request while the daemon is working on it. The daemon stops when this wait ends."""
+    deadline = time.monotonic() + (session.settings.timeout_s or math.inf)
+    try:
+        while (answer := send(query={"run": session.client.request_id})).status == 202:
+            if time.monotonic() > deadline:
+                raise Problem(
+                    "the work did not finish within the timeout",
+                    hint="repeat the command without --timeout to let it run to its end",
+                )
+    except Problem as problem:
+        if problem.code != "unknown-parameter":
+            raise
+        return send()  # A daemon up to 1.0.0 has a fixed deadline.
+    return answer
 
 
 def until_job_ends(session: Session, job_id: str) -> Response:

@@ -7,12 +7,15 @@ file and therefore needs neither glusterd nor its socket.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import shutil
+import signal
 import tempfile
 from collections.abc import Iterator
 from glob import glob
+from pathlib import Path
 
 import msgspec
 
@@ -31,23 +34,27 @@ from gd2raft.queries.built_in import (
     ListingWanted,
     PendingOnBrick,
 )
+from gd2raft.tasks import cancel_tasks
 
 PLACES = tuple(f"{place}/glfsheal" for place in LIBEXEC_PLACES)
 LOG_DIRECTORY = "/var/log/glusterfs"
 """The log directory that is compiled into glfsheal."""
 MEND_DISK = "free space on that disk or remount it read-write, or run the command on another peer"
 TIMEOUT_S = 20.0
-OUTPUT_BYTES_MAX = 8 << 20
+OUTPUT_BYTES_MAX = 24 << 20
+IDLE_WRITES_MAX, IDLE_LOOKS_MAX = 20, 6
+"""A glfsheal that waits for a hung brick sends only a few pings between two looks."""
 
 
 async def info(
     context: FeatureContext, volume: model.Volume, arguments: ListingWanted
 ) -> HealListing:
     """Return the entries that need healing on each brick."""
-    of = arguments["of"]
-    code, text = await run(context.volfile(volume), volume, [of] if of else [])
+    of, to_end = arguments["of"], arguments.get("to_end", False)
+    code, text = await run(context.volfile(volume), volume, [of] if of else [], to_end=to_end)
     late = code is None
-    bricks = report_of(
+    bricks = await asyncio.to_thread(
+        report_of,
         text.rpartition("\n")[0] if late else text,
         listed=SPLIT_BRAIN if of == "split-brain-info" else PENDING,
     )
@@ -66,11 +73,11 @@ async def settle(
     context: FeatureContext, volume: model.Volume, arguments: GlfshealArguments
 ) -> GlfshealResult:
     """Resolve a split-brain by running glfsheal with these arguments."""
-    code, text = await run(context.volfile(volume), volume, arguments["words"])
+    to_end = arguments.get("to_end", False)
+    code, text = await run(context.volfile(volume), volume, arguments["words"], to_end=to_end)
     if code is None:
-        raise QueryFailed(
-            f"glfsheal did not finish within {TIMEOUT_S:g} s; check that enough bricks are online"
-        )
+        what = "stopped making progress" if to_end else f"did not finish within {TIMEOUT_S:g} s"
+        raise QueryFailed(f"glfsheal {what}; check that enough bricks are online")
     return {"done": code == 0, "message": text.strip()}
 
 
@@ -89,7 +96,9 @@ async def pending(graph: str, volume: model.Volume) -> int:
     return int(max(counts))
 
 
-async def run(graph: str, volume: model.Volume, words: list[str]) -> tuple[int | None, str]:
+async def run(
+    graph: str, volume: model.Volume, words: list[str], *, to_end: bool = False
+) -> tuple[int | None, str]:
     """Run glfsheal and return its exit code (None on timeout) and output. Raises QueryFailed."""
     program = next((found for place in PLACES for found in sorted(glob(place))), None)
     if program is None:
@@ -102,7 +111,8 @@ async def run(graph: str, volume: model.Volume, words: list[str]) -> tuple[int |
             f"glfsheal cannot run because it cannot write its log in {LOG_DIRECTORY}", MEND_DISK
         )
     with _volfile(graph) as volfile:
-        return await _run([*by_lines(), program, volume.name, *words, "volfile-path", volfile])
+        command = [*by_lines(), program, volume.name, *words, "volfile-path", volfile]
+        return await _run(command, to_end)
 
 
 @contextlib.contextmanager
@@ -128,13 +138,35 @@ def by_lines() -> list[str]:
     return ["stdbuf", "-oL"] if shutil.which("stdbuf") else []
 
 
-async def _run(command: list[str]) -> tuple[int | None, str]:
+async def _run(command: list[str], to_end: bool) -> tuple[int | None, str]:
     process = await subprocesses.start(command, merge_errors=True)
+    watch = asyncio.create_task(_kill_when_idle(process)) if to_end else None
     try:
-        outcome = await subprocesses.finish(process, TIMEOUT_S, bytes_max=OUTPUT_BYTES_MAX)
+        outcome = await subprocesses.finish(
+            process, None if to_end else TIMEOUT_S, bytes_max=OUTPUT_BYTES_MAX
+        )
     except subprocesses.TooMuchOutput:
         raise QueryFailed(
             f"glfsheal lists more than {OUTPUT_BYTES_MAX >> 20} MiB of entries; request the "
-            "summary instead"
+            "summary instead, or run `gluster volume heal VOLUME info` on a peer"
         ) from None
-    return outcome.code, outcome.output
+    finally:
+        await cancel_tasks(watch)
+    was_killed = outcome.code is None or outcome.code < 0
+    return None if was_killed else outcome.code, outcome.output
+
+
+async def _kill_when_idle(process: asyncio.subprocess.Process) -> None:
+    """Kill glfsheal once it has been idle for as long as it has worked, or for IDLE_LOOKS_MAX."""
+    busy = idle = writes = 0
+    with contextlib.suppress(OSError):  # It has exited, or the kernel does not count its writes.
+        while busy + idle < 2 or idle < min(busy, IDLE_LOOKS_MAX):
+            await asyncio.sleep(TIMEOUT_S / 2)
+            before, writes = writes, _writes_of(process.pid)
+            busy, idle = (busy + 1, 0) if writes - before > IDLE_WRITES_MAX else (busy, idle + 1)
+        os.killpg(process.pid, signal.SIGKILL)
+
+
+def _writes_of(pid: int) -> int:
+    words = Path(f"/proc/{pid}/io").read_text().split()
+    return int(words[words.index("syscw:") + 1])

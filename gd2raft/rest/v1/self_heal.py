@@ -6,7 +6,7 @@ These routes do not change the pool's state.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Literal
 
 import msgspec
@@ -19,7 +19,7 @@ from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS, HealBlocker
 from gd2raft.queries import built_in
 from gd2raft.queries.built_in import PendingOnBrick
 from gd2raft.queries.kind import A, QueryKind, R
-from gd2raft.rest import schemas
+from gd2raft.rest import long_requests, schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
 from gd2raft.rest.peer_queries import by_brick, of_brick
@@ -60,6 +60,9 @@ class BrickHealInfo(schemas.Shape, frozen=True, kw_only=True):
     """The heal status of a brick.
 
     A count is null if the brick is not connected or if the requested report does not include it.
+    `scanned` is false if the listing ended before it had finished this brick. Its counts are then
+    null, `entries` has only what was found until then, and `connected` is false although the brick
+    may be running.
     """
 
     name: str
@@ -71,6 +74,7 @@ class BrickHealInfo(schemas.Shape, frozen=True, kw_only=True):
     split_brain: int | None = None
     possibly_healing: int | None = None
     entries: list[HealEntry] = []
+    scanned: bool = True
 
 
 class HealCount(schemas.Shape, frozen=True, kw_only=True):
@@ -142,14 +146,16 @@ def healable(call: Call) -> model.Volume:
     "heal-info-of",
     list[BrickHealInfo],
     path_values={"what": tuple(filter(None, INFO_OPS))},
-    parameters=PAGED,
+    parameters=(*PAGED, long_requests.RUN),
+    statuses=(202,),
     errors=(400, 404, 500),
 )
 @ROUTES.read(
     "GET /v1/volumes/{volume}/heal-info",
     "heal-info",
     list[BrickHealInfo],
-    parameters=PAGED,
+    parameters=(*PAGED, long_requests.RUN),
+    statuses=(202,),
     errors=(400, 404, 500),
 )
 async def get_info(call: Call) -> Reply:
@@ -162,21 +168,22 @@ async def get_info(call: Call) -> Reply:
             hint="use info, info-summary or split-brain-info",
             code="bad-parameter",
         )
-    found = await glfsheal(
-        call, volume, built_in.HEAL_INFO, built_in.ListingWanted(of=INFO_OPS[wanted])
-    )
+    return await long_requests.answer(call, lambda: _listing(call, volume, INFO_OPS[wanted]), [])
+
+
+async def _listing(call: Call, volume: model.Volume, of: str) -> Reply:
+    wanted = built_in.ListingWanted(of=of)
+    if long_requests.is_long(call):
+        wanted["to_end"] = True
+    found = await glfsheal(call, volume, built_in.HEAL_INFO, wanted)
     if not found.get("late"):
         return page_of_entries(call, volume, found["bricks"])
     bricks, silent = await completed(call, volume, {b["brick"]: b for b in found["bricks"]})
-    warning = (
-        f"these bricks could not be scanned in time: {', '.join(silent)}; their counts include "
-        "only the entries that they have marked as pending themselves"
-    )
-    return page_of_entries(call, volume, bricks, warning)
+    return page_of_entries(call, volume, bricks, silent)
 
 
 def page_of_entries(
-    call: Call, volume: model.Volume, bricks: list[PendingOnBrick], *warnings: str
+    call: Call, volume: model.Volume, bricks: list[PendingOnBrick], unscanned: Sequence[str] = ()
 ) -> Reply:
     """Return one page of entries. Every page includes all bricks and their counts."""
     entries = [(number, entry) for number, b in enumerate(bricks) for entry in b["entries"]]
@@ -186,15 +193,17 @@ def page_of_entries(
         shown[number]["entries"].append(entry)
     hosts = schemas.hosts_of_volume(call.view(), volume)
     owners = {f"{hosts.get(b.id, '')}:{b.path}": b.peer_id for b in volume.bricks()}
-    return Reply(body=[brick_info(b, owners) for b in shown], headers=headers, warnings=warnings)
+    body = [brick_info(brick, owners, brick["brick"] not in unscanned) for brick in shown]
+    warning = f"these bricks could not be scanned in time: {', '.join(unscanned)}; their counts are unknown"
+    return Reply(body=body, headers=headers, warnings=(warning,) if unscanned else ())
 
 
 async def completed(
     call: Call, volume: model.Volume, listed: Mapping[str, PendingOnBrick]
 ) -> tuple[list[PendingOnBrick], list[str]]:
-    """Fill in each brick that glfsheal did not report with the brick's own pending count.
+    """Add the bricks that glfsheal did not finish, with the size of their index in the status.
 
-    Returns all bricks and the names of those that were filled in.
+    Returns all bricks and the names of those that were added.
     """
     counts = await built_in.HEAL_COUNT.send(call, volume, {}, timeout_s=COUNT_S)
     hosts = schemas.hosts_of_volume(call.view(), volume)
@@ -208,14 +217,14 @@ async def completed(
             continue
         known = of_brick(counts, brick)
         why = "the scan timed out" if name == stuck else "not scanned before the timeout"
-        status = f"{why} ({known['error']})" if known.get("error") else why
+        detail = known.get("error") or f"entries in its heal index: {known.get('entries')}"
         entries = listed[name]["entries"] if name in listed else []
         bricks.append(
             {
                 "brick": name,
                 "connected": False,
-                "status": status,
-                "total-entries": known.get("entries"),
+                "status": f"{why} ({detail})",
+                "total-entries": None,
                 "entries": entries,
             }
         )
@@ -223,7 +232,7 @@ async def completed(
     return bricks, silent
 
 
-def brick_info(found: PendingOnBrick, owners: Mapping[str, str]) -> BrickHealInfo:
+def brick_info(found: PendingOnBrick, owners: Mapping[str, str], scanned: bool) -> BrickHealInfo:
     return BrickHealInfo(
         name=found["brick"],
         host_id=owners.get(found["brick"], ""),
@@ -234,6 +243,7 @@ def brick_info(found: PendingOnBrick, owners: Mapping[str, str]) -> BrickHealInf
         split_brain=found.get("split-brain"),
         possibly_healing=found.get("possibly-healing"),
         entries=msgspec.convert(found["entries"], list[HealEntry]),
+        scanned=scanned,
     )
 
 

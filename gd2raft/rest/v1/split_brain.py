@@ -7,8 +7,8 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.core.security.inputs import VolumeText
-from gd2raft.queries.built_in import HEAL_SETTLE, MODIFIED, GlfshealArguments
-from gd2raft.rest import schemas
+from gd2raft.queries.built_in import HEAL_SETTLE, MODIFIED, GlfshealArguments, GlfshealResult
+from gd2raft.rest import long_requests, schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import TIMEOUT, Routes
@@ -43,7 +43,8 @@ class Settled(schemas.Shape, frozen=True, kw_only=True):
     Settled,
     role="operator",
     request=SplitBrainRequest,
-    parameters=(TIMEOUT,),
+    parameters=(TIMEOUT, long_requests.RUN),
+    statuses=(202,),
     not_in_body=("volume", "operation"),
     path_values={"operation": SETTLES},
     errors=(400, 404, 500),
@@ -61,13 +62,23 @@ async def settle(call: Call) -> Reply:
     if request.filename.startswith("<gfid:"):  # This is how heal info lists it.
         request = msgspec.structs.replace(request, filename=request.filename.strip("<>"))
     await call.look_up(request.hostname)
+    return await long_requests.answer(
+        call, lambda: _settle(call, volume, request), Settled(message="")
+    )
+
+
+async def _settle(call: Call, volume: model.Volume, request: SplitBrainRequest) -> Reply:
+    async def run(words: list[str]) -> GlfshealResult:
+        arguments = GlfshealArguments(words=words)
+        if long_requests.is_long(call):
+            arguments["to_end"] = True
+        return await glfsheal(call, volume, HEAL_SETTLE, arguments)
+
     words = words_of(call, volume, request)
     newest = await newest_copy(call, volume, request) if words[0] == "latest-mtime" else None
-    found = await glfsheal(call, volume, HEAL_SETTLE, GlfshealArguments(words=words))
+    found = await run(words)
     if newest is not None and not found["done"] and "No difference in mtime" in found["message"]:
-        found = await glfsheal(
-            call, volume, HEAL_SETTLE, GlfshealArguments(words=words_of(call, volume, newest))
-        )
+        found = await run(words_of(call, volume, newest))
     if not found["done"]:
         raise Failed(
             f"not healed: {found['message'][:1000]}",
