@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from pathlib import Path
 
@@ -39,7 +40,7 @@ def test_a_backlog_does_not_hide_the_file_that_has_no_fragment_to_spare(
         each.altered(SMALL_PAGES, after_imports=True)
     peer = pool.start().form()[0]
     no_heal = {"cluster.disperse-self-heal-daemon": "off", "disperse.background-heals": "0"}
-    layout = {"peers": (0, 0, 0, 1, 2, 2), "disperse": 6, "disperse_redundancy": 2}
+    layout = {"peers": (0, 1, 2, 0, 2, 2), "disperse": 6, "disperse_redundancy": 2}
     made = pool.made("v", options=NO_SPINNING | no_heal, **layout)["subvols"][0]["bricks"]
     bricks = [f"{brick['host']}:{brick['path']}" for brick in made]
     mount = pool.mount("v")
@@ -63,7 +64,7 @@ def test_a_backlog_does_not_hide_the_file_that_has_no_fragment_to_spare(
     until(lambda: reasons() == ["heal-source"], "only the heal keeps the peer from stopping")
     entering = peer.gd2("peer", "maintenance", pool[1].address, "enter")
     assert entering.code and bricks[4] in entering.prose
-    replace = ("volume", "replace-brick", "v", bricks[3], f"{bricks[3]}-new", "commit", "force")
+    replace = ("volume", "replace-brick", "v", bricks[1], f"{bricks[1]}-new", "commit", "force")
     assert peer.gd2(*replace).code
     assert (pool.mount("v").path / "ledger").read_bytes() == b"new"
     peer.gd2_done("volume", "replace-brick", "v", bricks[5], f"{bricks[5]}-new", "commit", "force")
@@ -89,3 +90,33 @@ def test_heal_info_outlasts_its_deadline_or_shows_unknown_counts(make_pool: Make
     info = ("volume", "heal", "v", "info")
     assert peer.gd2_done(*info, "split-brain").out.count("Number of entries: 0") == 2
     assert "Number of entries: 21" in peer.gd2_done(*info).out
+
+
+def test_a_check_that_ends_at_its_limit_vouches_for_no_brick(make_pool: MakePool) -> None:
+    pool = make_pool(1)
+    peer = pool[0]
+    peer.altered(
+        "import gd2raft.features.check.stages as s; s.PROBLEMS_MAX = 2", after_imports=True
+    )
+    pool.start().made("v", peers=(0, 0), replica=2, options=NO_SPINNING)
+    mount, second = pool.mount("v"), peer.brick_directory("v-1")
+    reaches_all(mount.path, "probe", [peer.brick_directory("v"), second])
+    for name in "abc":
+        (mount.path / name).touch(0o644)
+    mount.detach()
+    peer.gd2_done("volume", "heal", "v", "--wait")
+
+    def check_with_mode(mode: int, *paths: str) -> str:
+        for name in "abc":
+            (second / name).chmod(mode)
+        ran = peer.gd2("--json", "volume", "check", "v", *paths, "--wait")
+        return str(json.loads(ran.out)["result"])
+
+    remove = ("volume", "remove-brick", "v", "replica", "1", peer.brick("v"), "force")
+    assert check_with_mode(0o600) == "inconsistent"
+    refused = peer.gd2(*remove)
+    assert refused.code and "limit of problems" in refused.prose and "accept-loss" in refused.prose
+    check_with_mode(0o644, "/a", "/b", "/c")
+    assert "limit of problems" in peer.gd2(*remove).prose
+    assert check_with_mode(0o644) == "consistent"
+    peer.gd2_done(*remove)

@@ -15,6 +15,13 @@ class Contents(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     emptied_at: float = 0.0
 
 
+class CutShort(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The check with the id `run` has ended at its limit of problems."""
+
+    run: str
+    deep: bool = False
+
+
 class SetDamage(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """The problems that concern the data or the existence of files in one set.
 
@@ -22,6 +29,7 @@ class SetDamage(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     damaged: The ids of those that may lack a file or its right data.
     spreading, holders: The ids of the bricks that core/volumes/known_damage.py describes.
     path: The first of the files.
+    cut_short: Marks an entry without members, which says that any brick may have further damage.
     """
 
     members: tuple[Contents, ...]
@@ -30,6 +38,7 @@ class SetDamage(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     holders: tuple[str, ...] = ()
     problems: int = 0
     path: str = ""
+    cut_short: CutShort | None = None
 
 
 class DamageSummary(model.Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -18,7 +18,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.core.volumes.known_damage import Damage, DamageSource
 from gd2raft.features.check import records
-from gd2raft.features.check.damage_records import Contents, DamageSummary, SetDamage
+from gd2raft.features.check.damage_records import Contents, CutShort, DamageSummary, SetDamage
 from gd2raft.features.check.records import Earlier, Run
 
 SPREADING_KINDS = ("contents", "fragment")
@@ -113,6 +113,24 @@ def _recorded(sets: _Sets, run: Run | Earlier) -> tuple[SetDamage, ...]:
     return (*summary.sets, *(replace(d, members=tuple(map(before_end, d.members))) for d in found))
 
 
+def cut_short(run: Run) -> Run:
+    """Note that a check leaves files unexamined, because it has found too many problems."""
+    cut = CutShort(run=run.id, deep=run.progress.deep)
+    entry = SetDamage(members=(), damaged=(), cut_short=cut)
+    return replace(run, damage=DamageSummary(run=run.id, sets=(entry,)))
+
+
+def _unexamined(run: Run, before: Iterable[SetDamage]) -> list[SetDamage]:
+    """Keep the note of a check that was cut short, until one as deep has seen every file."""
+    notes = {d.cut_short: d for d in (*before, *records.summary_of(run).sets) if d.cut_short}
+    progress = run.progress
+    is_whole = progress.action == "check" and not (run.paths or run.absent)
+    if is_whole and run.stage == "earlier" and all(cut.run != run.id for cut in notes):
+        notes = {cut: entry for cut, entry in notes.items() if cut.deep > progress.deep}
+    latest = {cut.deep: entry for cut, entry in notes.items()}
+    return list(latest.values())
+
+
 class Tally:
     """Summarizes the findings of a run that this peer carries out."""
 
@@ -135,7 +153,8 @@ class Tally:
             parts += self._sets.damage_of(finding, self._before if is_earlier else ())
         compared_all = progress.deep and progress.ended and run.checked == progress.ended
         parts += () if compared_all else self._unlisted
-        summary = DamageSummary(run=run.id, problems=progress.problem_count, sets=_merged(parts))
+        sets = (*_merged(parts), *_unexamined(run, self._before))
+        summary = DamageSummary(run=run.id, problems=progress.problem_count, sets=sets)
         return replace(run, damage=summary if summary.problems or summary.sets else None)
 
 
@@ -172,6 +191,11 @@ def find(view: model.View, volume: model.Volume) -> Iterator[Damage]:
         for brick in filled:
             why = f"may have been filled from a damaged brick since the last check ({example})"
             yield Damage(brick, why, f"run `{check}`")
+        if cut := damage.cut_short:
+            why = "may have damaged files, as a check has ended at its limit of problems"
+            again = check if cut.deep else f"gd2 volume check {name} --wait"
+            do = f"run {repair} and then `{again}`" if run.standing.counts else f"run `{again}`"
+            yield from (Damage(brick.id, why, do) for brick in volume.bricks())
 
 
 def problem_count(view: model.View, run: Run) -> int:

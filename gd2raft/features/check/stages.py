@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import exchanged, unescaped
+from gd2raft.features.check import damaged_bricks
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
@@ -89,6 +90,7 @@ class Stages(Ledger):
     def _is_full(self) -> bool:
         if full := len(self.findings) >= PROBLEMS_MAX:
             self.note_gap(TOO_MANY)
+            self.run = damaged_bricks.cut_short(self.run)
         return full
 
     async def _nameless(self, examiner: Examiner, walk: Walk) -> None:
