@@ -31,6 +31,7 @@ from gd2raft.peers.history.duplicate_identity import RUNS_TWICE, message
 from gd2raft.peers.joining.probe import found_peer, parse_address
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.names import LOOKUP_S
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers
@@ -309,8 +310,14 @@ class Mover:
         else:
             towards = next((other.addresses[0] for other in self._pool.others()), "")
             self._looking = self._looking or asyncio.create_task(
-                asyncio.to_thread(
-                    address_now, own, self._host, self._port, self._client_port, towards
+                DISKS.run(
+                    "name lookups",
+                    address_now,
+                    own,
+                    self._host,
+                    self._port,
+                    self._client_port,
+                    towards,
                 )
             )
             # Bricks start after the first check, so do not wait for an unresponsive DNS server.

@@ -18,7 +18,19 @@ from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.waiting import pause, until
 
 pytestmark = pytest.mark.real
-QUICK = "import gd2raft.observe.hang_watch as h; h.LOOK_S = 0.5"
+QUICK = """
+import gd2raft.observe.hang_watch as watch, gd2raft.gluster.diagnostics.self_heal as heal
+watch.LOOK_S, heal.COUNT_TIMEOUT_S = 0.5, 3.0
+"""
+HANG_AT_PAUSE = """
+import os, signal
+from gd2raft.devices.pause import Pauses
+usual = Pauses.pause
+async def pause(self, key, path):
+    await usual(self, key, path)
+    os.kill(%d, signal.SIGSTOP)
+Pauses.pause = pause
+"""
 
 
 class HangingDisk:
@@ -31,18 +43,19 @@ class HangingDisk:
         script = f"bindfs -f {back} {front} & echo $! > {back}.pid; wait"
         peer.machine.start(["sh", "-c", script], peer.directory / "bindfs.log")
         until(lambda: f" {front} " in shell(peer, "cat /proc/mounts"), "bindfs is mounted")
-        self._pid = int(shell(peer, f"cat {back}.pid"))
+        self.pid = int(shell(peer, f"cat {back}.pid"))
         if mkfs:
             shell(peer, f"truncate -s 400M {back}/image; {mkfs} -q {back}/image")
             shell(peer, f"mount -o loop {front}/image {point}")
 
     @contextlib.contextmanager
-    def hanging(self) -> Iterator[None]:
-        shell(self._peer, f"kill -STOP {self._pid}")
+    def hanging(self, *, at_once: bool = True) -> Iterator[None]:
+        if at_once:
+            shell(self._peer, f"kill -STOP {self.pid}")
         try:
             yield
         finally:
-            shell(self._peer, f"kill -CONT {self._pid}")
+            shell(self._peer, f"kill -CONT {self.pid}")
 
 
 def keep_writing(pool: Pool, volume: str) -> None:
@@ -106,32 +119,27 @@ def test_commands_health_and_self_heal_work_beside_a_hung_disk(
         peer.gd2_done("volume", "replace-brick", "v", *moved, "commit", "force")
 
 
-@pytest.mark.long
-def test_a_daemon_answers_while_all_its_disks_hang_during_a_snapshot(make_pool: MakePool) -> None:
-    pool = make_pool(3, "namespaces")
-    disks = [HangingDisk(peer, peer.bricks, "mkfs.btrfs") for peer in pool.peers]
-    names = [f"v{number}" for number in range(3)]
-    for peer in pool.peers:
-        shell(peer, "; ".join(f"btrfs subvolume create {peer.bricks / name}" for name in names))
-    pool.start().form()
-    for name in names:
-        pool.made(name, replica=3, options=NO_SPINNING)
-    keep_writing(pool, "v0")
-    peer = pool[2]
-    with ThreadPoolExecutor() as clients, disks[2].hanging():
-        snapshots = [
-            clients.submit(pool[0].gd2, "snapshot", "create", name, name, timeout_s=200)
-            for name in names
-        ]
-
-        def answers_until_the_end() -> bool:
-            for path in ("health", "volumes/v0/bricks", "volumes/v1/heal-count", "snapshots"):
+@pytest.mark.parametrize("moment", [pytest.param("before", marks=pytest.mark.long), "paused"])
+def test_a_daemon_answers_while_all_its_disks_hang_during_a_snapshot(
+    make_pool: MakePool, moment: str
+) -> None:
+    pool = make_pool(1, "namespaces")
+    peer, names = pool[0], [f"v{number}" for number in range(8)]
+    disk = HangingDisk(peer, peer.bricks, "mkfs.btrfs")
+    shell(peer, "; ".join(f"btrfs subvolume create {peer.bricks / name}" for name in names))
+    if moment == "paused":
+        peer.altered(HANG_AT_PAUSE % disk.pid, after_imports=True)
+    pool.start()
+    peer.gd2_done("volume", "create", "v", *map(peer.brick, names), "force")
+    peer.gd2_done("volume", "start", "v")
+    keep_writing(pool, "v")
+    with ThreadPoolExecutor() as clients, disk.hanging(at_once=moment == "before"):
+        snapshot = clients.submit(peer.gd2, "--timeout=15", "snapshot", "create", "s", "v")
+        while not snapshot.done():
+            for path in ("health", "volumes/v/bricks", "snapshots"):
                 peer.get(f"/v1/{path}")
-            return all(snapshot.done() for snapshot in snapshots)
-
-        while not answers_until_the_end():
             pause(1)
-        print([s.result() for s in snapshots])
-        assert all(snapshot.result().code for snapshot in snapshots)
-        assert all(each["online"] for each in pool[0].peers())
-        peer.gd2_done("volume", "create", "other", f"{peer}:{peer.directory}/other", "force")
+        assert snapshot.result().code
+        assert "(stopped)" in shell(peer, f"cat /proc/{disk.pid}/status")
+        other = {"name": "other", "bricks": [f"{peer}:{peer.directory}/other"], "force": True}
+        peer.must("POST", "/v1/volumes", other)

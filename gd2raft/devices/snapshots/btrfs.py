@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
-import fcntl
 import os
 import struct
 import uuid
@@ -23,6 +22,7 @@ from gd2raft.core.storage.disk_copies import Location
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, TimedOut, Words, run
 from gd2raft.devices.snapshots import btrfs_children
 from gd2raft.devices.snapshots.backend import Room, Unsuitable, Usage, check_room, room_in
+from gd2raft.devices.snapshots.ioctl import ioctl
 from gd2raft.durable_files import sync_file_system
 from gd2raft.mount_table import Mount
 from gd2raft.process.disk_calls import DISKS
@@ -189,14 +189,14 @@ def _opened(directory: str | Path) -> Iterator[int]:
 def _in_parent(subvolume: Path, request: int, origin: int = 0) -> None:
     with _opened(subvolume.parent) as parent:
         arguments = struct.pack("q4088s", origin, os.fsencode(subvolume.name))
-        fcntl.ioctl(parent, request, bytearray(arguments))
+        ioctl(parent, request, bytearray(arguments))
 
 
 def uuid_of(directory: str) -> str:
     """Return the UUID of the directory's file system, or "" if it is not btrfs. This blocks."""
     with _opened(directory) as descriptor:
         try:
-            fcntl.ioctl(descriptor, FS_INFO, found := bytearray(1024))
+            ioctl(descriptor, FS_INFO, found := bytearray(1024))
         except OSError:
             return ""
     return str(uuid.UUID(bytes=bytes(found[16:32])))

@@ -18,6 +18,7 @@ from gd2raft.log_shipping.follower import Follower
 from gd2raft.membership import Membership
 from gd2raft.peers.history.elapsed import Moment
 from gd2raft.peers.history.exit_check import refuses_connections
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
@@ -134,7 +135,7 @@ class SecondCopy(Worker):
                 index = await self._store.make_durable()
                 if index != self._synced:
                     # Otherwise this peer would not count the entries as committed after a power cut.
-                    await asyncio.to_thread(self._sync_commit_index)
+                    await DISKS.run("commit index", self._sync_commit_index)
                     self._synced = index
             sent_at, stored = self._recent_moment(), methods.Stored(index)
             reply = await connection.call(methods.FOLLOW_STORED, stored, timeout_s=CONFIRM_S)
