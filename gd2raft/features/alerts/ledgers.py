@@ -17,6 +17,7 @@ from gd2raft.durable_files import write_durably
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.alerts import records
 from gd2raft.features.alerts.records import Ledger
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.store.interface import StoreError
 
 SAVE_S = 5.0
@@ -74,8 +75,8 @@ class OwnLedgers:
             del self.by_name[name]
         try:
             async with asyncio.timeout(SAVE_S), self._writing:
-                await asyncio.to_thread(
-                    write_durably, self._file, msgspec.json.encode(self.by_name)
+                await DISKS.run(
+                    self._file, write_durably, self._file, msgspec.json.encode(self.by_name)
                 )
         except OSError as error:
             log.warning("cannot save the sent alerts, so a restart may repeat them", why=str(error))

@@ -5,7 +5,6 @@ That is needed where self-heal cannot copy it, which is on an arbiter and on a d
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import hashlib
 import os
@@ -21,6 +20,7 @@ from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.lookups import MOUNT_S, TRUSTED_CLIENT
 from gd2raft.features.check.scan import requests
 from gd2raft.features.check.scan.requests import Attributes, Busy, Impossible
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
 
 
@@ -39,7 +39,7 @@ async def staged(bricks: Bricks, brick: model.Brick, path: str) -> AsyncIterator
         try:
             await _discard(names.partial)
             await _copy(bricks, brick, path, names.partial)
-            await asyncio.to_thread(os.rename, names.partial, names.complete)
+            await DISKS.run(names.final, os.rename, names.partial, names.complete)
             yield
         except BaseException:
             await _discard(names.partial)
@@ -47,15 +47,15 @@ async def staged(bricks: Bricks, brick: model.Brick, path: str) -> AsyncIterator
                 await bricks.ask(brick, requests.Describe(gfid="", path=path), Attributes)
                 await _discard(names.complete)
             raise
-        await asyncio.to_thread(os.rename, names.complete, names.final)
+        await DISKS.run(names.final, os.rename, names.complete, names.final)
 
 
 async def resume(bricks: Bricks, path: str) -> None:
     """Give a free name to the copy of an import that was interrupted after it had cleared it."""
     async with _mounted(bricks, path) as names:
-        if not await asyncio.to_thread(os.path.lexists, names.final):
+        if not await DISKS.run(names.final, os.path.lexists, names.final):
             with contextlib.suppress(FileNotFoundError):
-                await asyncio.to_thread(os.rename, names.complete, names.final)
+                await DISKS.run(names.final, os.rename, names.complete, names.final)
 
 
 @contextlib.asynccontextmanager
@@ -67,7 +67,7 @@ async def _mounted(bricks: Bricks, path: str) -> AsyncIterator[Names]:
     try:
         async with mount as root:
             with contextlib.ExitStack() as stack:
-                place = await asyncio.to_thread(stack.enter_context, inside(str(root), above[1:]))
+                place = await DISKS.run(root, stack.enter_context, inside(str(root), above[1:]))
                 spare = f"{place}/.gd2-import-{hashlib.sha256(os.fsencode(name)).hexdigest()[:16]}"
                 yield Names(f"{spare}.part", spare, f"{place}/{name}")
     except MountFailed as error:
@@ -78,20 +78,20 @@ async def _mounted(bricks: Bricks, path: str) -> AsyncIterator[Names]:
 
 async def _discard(file: str) -> None:
     with contextlib.suppress(OSError):
-        await asyncio.to_thread(os.unlink, file)
+        await DISKS.run(file, os.unlink, file)
 
 
 async def _copy(bricks: Bricks, brick: model.Brick, path: str, target: str) -> None:
     wanted = await bricks.ask(brick, requests.Describe(gfid="", path=path), Attributes)
-    file = await asyncio.to_thread(os.open, target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    file = await DISKS.run(target, os.open, target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
         for offset in range(0, wanted.size, RANGE_BYTES):
             data = await bricks.ask(brick, requests.Read(path=path, offset=offset), bytes)
             if data.count(0) < len(data):
-                await asyncio.to_thread(_write, file, data, offset)
-        await asyncio.to_thread(_finish, file, wanted)
+                await DISKS.run(target, _write, file, data, offset)
+        await DISKS.run(target, _finish, file, wanted)
     finally:
-        await asyncio.to_thread(os.close, file)
+        await DISKS.run(target, os.close, file)
 
 
 def _write(file: int, data: bytes, offset: int) -> None:

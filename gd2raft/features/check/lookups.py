@@ -5,7 +5,6 @@ The client's graph ends at that xlator. So it also reaches shards and link files
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import errno
 import os
@@ -18,6 +17,7 @@ from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check.scan.requests import Impossible
 from gd2raft.gluster.services import Volfiles
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
 
 PREFIX = "gd2-repair/"
@@ -34,7 +34,7 @@ async def look_up(
     dispersed = volume.kind == "disperse" and not xlator.endswith("-dht")
     async with _mounted(context, volume, xlator, SEARCHING) as root:
         for path in paths:
-            await asyncio.to_thread(_touch, root + path.encode("latin-1"), dispersed)
+            await DISKS.run(os.fsdecode(root), _touch, root + path.encode("latin-1"), dispersed)
 
 
 async def unreachable(
@@ -46,7 +46,7 @@ async def unreachable(
         async with _mounted(context, volume, f"{volume.name}-dht") as root:
             for path in paths:
                 try:
-                    await asyncio.to_thread(os.lstat, root + path.encode("latin-1"))
+                    await DISKS.run(os.fsdecode(root), os.lstat, root + path.encode("latin-1"))
                 except OSError as error:
                     errors[path] = str(error.strerror)
     return errors
