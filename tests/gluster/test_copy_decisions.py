@@ -221,3 +221,13 @@ def test_an_outdated_record_of_an_offline_brick_does_not_excuse_interrupted_writ
 ) -> None:
     monkeypatch.setitem(CONDITIONS, "interrupted", (recorded, "BRICK_OFFLINE"))
     assert "remove" not in asyncio.run(decisions("replica2", "interrupted"))[1]
+
+
+@pytest.mark.parametrize(("counts", "shown"), [({"a": 9, "c": 1}, True), ({"c": 1}, False)])
+def test_health_shows_what_is_left_to_heal_only_if_every_source_was_counted(counts, shown) -> None:
+    asyncio.run((pool := Pool("replica3", "behind")).fill())
+    seen = PoolObservation(
+        quorum=True, leader="a", voters=3, online=pool.online(), pending_heals=counts
+    )
+    found = volumes.find(pool.view(), facts_of(pool.view(), seen))
+    assert any("left to heal" in finding.what for finding in found) == shown

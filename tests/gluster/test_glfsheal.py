@@ -46,3 +46,9 @@ def test_a_split_brain_that_is_not_resolved_in_time_is_a_failure(slow: Any) -> N
         asyncio.run(
             glfsheal.settle(slow, SimpleNamespace(name="v"), {"words": ["bigger-file", "/f"]})
         )  # type: ignore[arg-type]
+
+
+def test_a_listing_without_a_deadline_ends_when_it_makes_no_progress(slow: Any) -> None:
+    volume: Any = SimpleNamespace(name="v", bricks=tuple)
+    found = asyncio.run(glfsheal.info(slow, volume, {"of": "", "to_end": True}))
+    assert found["late"] and len(found["bricks"]) == 2

@@ -237,7 +237,7 @@ async def look(
     }
     reports = await _with_returned_peers(call, reports, online_before)
     online = api.online().keys()
-    pending = {brick: count.get("entries", 0) for brick, count in heals.items()}
+    pending = {brick: count["entries"] for brick, count in heals.items() if "entries" in count}
     return PoolObservation(
         now=time.time(),
         quorum=status["quorum"],

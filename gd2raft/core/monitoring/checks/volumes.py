@@ -108,7 +108,10 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         # The feature that knows of damage reports it under its own code.
         faults = rating.without_damage(rating.rate_volume(volume, evidence))
         copies = rating.copies_of(faults)
-        yield from redundancy.degraded(view, volume, copies, facts.seen.pending_heals, faults)
+        counts = facts.seen.pending_heals
+        if any(brick.id in sources and brick.id not in counts for brick in volume.bricks()):
+            counts = {}  # The other bricks' counts would understate what is left.
+        yield from redundancy.degraded(view, volume, copies, counts, faults)
         if any(brick.id in sources or brick.id in interrupted for brick in volume.bricks()):
             yield from _of_stuck_heals(view, volume)
         if has_unordered_shards(volume.options):
