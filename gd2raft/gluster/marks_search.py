@@ -47,11 +47,16 @@ class MarksSearch:
     wait: bool = True
 
     async def pages(
-        self, deadline: float, ignored: Collection[str] = ()
+        self, deadline: float, ignored: Collection[str] = (), silent: Collection[str] = ()
     ) -> AsyncIterator[Page | Incomplete[None]]:
-        """Yield at least one page. Of the `ignored` bricks, only the first page is read."""
+        """Yield at least one page. Of the `ignored` bricks, only the first page is read.
+
+        The `silent` bricks have just failed to answer, and are not waited for again.
+        """
         wanted = MarksWanted(set=self.number, search=secrets.token_hex(8))
-        found = await self._read(wanted, [brick.id for brick in self._bricks])
+        found = await self._read(
+            wanted, [brick.id for brick in self._bricks if brick.id not in silent]
+        )
         compared: set[tuple[str, Version]] = set()
         while True:
             yield await self.page_of({b: _without(compared, m) for b, m in found.items()})

@@ -133,7 +133,8 @@ class Surveyor(NamedTuple):
             sample, faults = brick_survey.marks_of(own), dict[str, Fault]()
             if not any(map(is_cut_short, sample.values())):
                 return rate(await search.page_of(sample))
-            async for page in search.pages(deadline):
+            unread = [brick.id for brick in subvol.bricks if brick.id not in sample]
+            async for page in search.pages(deadline, silent=unread):
                 if isinstance(page, Incomplete):
                     return _unknown(subvol, page.why) | faults
                 faults = rate(page) | faults
