@@ -155,6 +155,7 @@ def _look(shape: SetShape, path: str, copy: Copy, inode: int, parent: Mapping[st
         indexed=copy.indexed,
         signed=copy.signed is not None,
         inode=inode,
+        owner=f"{stat.S_IMODE(copy.mode):04o} 0:0",
         former_gfid=copy.linked_as if copy.linked_as != copy.gfid else "",
         length=copy.length,
         shards=copy.length // SIZE,

@@ -246,3 +246,14 @@ def test_a_repair_needs_room_and_heals_in_place_what_a_brick_cannot_hold_twice()
     assert result(REPLICA, [full.but(free=SIZE), Copy(), Copy()]) == [("rebuild", (0,))]
     assert result(REPLICA, [full, Copy(), Copy()]) == [("unmark", (0,))]
     assert result(REPLICA, [Copy(b"", free=10), Copy(), Copy()]) == ("size", NO_ROOM)
+
+
+def test_a_copy_that_has_lost_its_gfid_still_has_a_vote_on_the_mode() -> None:
+    changed = Copy().but(mode=Copy().mode | 0o111)
+    assert result(PAIR, [changed, Copy(gfid="")])[0] == "metadata"
+    assert not judged(REPLICA, [Copy(), Copy(), changed.but(gfid="")]).is_open
+
+
+def test_a_file_that_was_written_into_an_arbiter_can_be_kept_after_a_lookup() -> None:
+    assert result(ARBITER, [None, None, Copy()], 2) == [("import", (2,))]
+    assert not judged(ARBITER, [None, None, Copy(b"")], 2).actions

@@ -59,6 +59,8 @@ def rule(found: SetEvidence, file: File, chosen: Collection[int] = ()) -> Ruling
             return Ruling(like(witness), crashes.BEHIND)
         return Ruling()
     good = like(min(voters.keys() - wrong))
+    if len(good) < quorum and len({file.copies[at].owner for at in good | (bare - stale)}) > 1:
+        return Ruling()  # The owner and the mode are not lost with the extended attributes.
     if good <= {shape.arbiter} and len({look.length for look in file.copies.values()}) > 1:
         return Ruling()
     if any(len(like(at) - bare - silent) >= quorum for at in values.keys() - good):

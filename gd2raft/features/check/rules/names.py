@@ -137,10 +137,11 @@ def needs_import(shape: SetShape, file: File) -> bool:
     """Return whether a foreign file is in a form or on a brick that self-heal cannot copy from."""
     if not file.is_regular:
         return False
-    if not file.is_foreign:  # Any lookup gives it a gfid, but does not make a fragment of it.
+    if not file.is_foreign:  # Any lookup gives it a gfid, but leaves its data as it is.
         entry, *others = file.entries.values()
         is_raw = entry.encoding == "" and not int(entry.version or "0", 16)
-        return shape.is_dispersed and is_raw and entry.size > 0 and not others
+        unusable = is_raw if shape.is_dispersed else file.named == {shape.arbiter}
+        return unusable and entry.size > 0 and not others
     if shape.is_dispersed:
         return not any(entry.encoding for entry in file.entries.values())
     return file.named == {shape.arbiter}
