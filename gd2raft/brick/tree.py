@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterator
 
 from gd2raft.brick.inside_volume import inside
-from gd2raft.core.volumes.brick_layout import handle_of, is_internal
+from gd2raft.core.volumes.brick_layout import HELD, handle_of, is_internal
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 
 NAMES_IN_MEMORY = 50_000
@@ -114,6 +114,15 @@ class Tree:
 
     def handle(self, gfid: str) -> bytes:
         return self.path + b"/" + handle_of(gfid).encode()
+
+    def holds_on(self, name: bytes) -> list[bytes]:
+        """Return the link that keeps an unhealed fragment, if it has one. That link is no name."""
+        status = status_of(hold := self.path + f"/{HELD}/{gfid_of(name)}".encode())
+        return [hold] if status and status.st_ino == os.lstat(name).st_ino else []
+
+    def link_count(self, name: bytes) -> int:
+        """Count a file's names and its handle."""
+        return os.lstat(name).st_nlink - len(self.holds_on(name))
 
     @contextlib.contextmanager
     def parent_of(self, path: str) -> Iterator[tuple[int | None, bytes]]:

@@ -114,11 +114,8 @@ class Changes:
         is_directory, is_own = stat.S_ISDIR(status.st_mode), links.leads_to(self._tree, gfid, name)
         if is_directory and os.listdir(name):
             raise Impossible("the directory is not empty; repair what is in it first")
-        if (
-            not is_directory
-            and status.st_nlink > 1
-            and (status.st_nlink > 2 or place.change.wanted)
-        ):
+        count = self._tree.link_count(name)
+        if not is_directory and count > 1 and (count > 2 or place.change.wanted):
             place.keeper.note("name", last=False)  # A kept link would pin the file for ever.
             os.unlink(name)
             if is_own:
@@ -146,10 +143,10 @@ class Changes:
     def _remove_copy(self, place: Place) -> list[str]:
         """Remove a copy with all its names, so that it can be created again. Return those names."""
         change, tree = place.change, self._tree
-        status, handle = os.lstat(place.name), tree.handle(change.gfid)
+        count, handle = tree.link_count(place.name), tree.handle(change.gfid)
         recorded = [p for p in tree.names_of(place.name) if tree.gfid_at(p) == change.gfid]
         paths = sorted({change.path, *recorded})
-        if status.st_nlink > len(paths) + links.leads_to(tree, change.gfid, place.name):
+        if count > len(paths) + links.leads_to(tree, change.gfid, place.name):
             raise Impossible("the file has hard links whose names are unknown")
         with contextlib.ExitStack() as stack:
             names = [stack.enter_context(tree.located(path))[1] for path in paths]
@@ -166,6 +163,7 @@ class Changes:
         links.unlist(self._tree, change.gfid)
 
     def _set_aside(self, place: Place, names: list[bytes]) -> None:
+        names = [*names, *self._tree.holds_on(names[0])]
         inodes = [os.lstat(name).st_ino for name in names]
         # Opening a file takes no lock, so it is confirmed again afterwards.
         place.keeper.set_aside(names, lambda: self._require_closed(inodes))

@@ -259,7 +259,7 @@ class Reader:
             entry = self._entry(path, handle, "", deep)
             # A link without a gfid counts only if a name leads to it. A directory's has none.
             if entry and (entry.gfid == gfid or os.lstat(handle).st_nlink > 1):
-                found, names = self._details(handle, entry), os.lstat(handle).st_nlink - 1
+                found, names = self._details(handle, entry), self._tree.link_count(handle) - 1
                 unrecorded = names > len(recorded_entries(handle))
                 return replace(found, by_gfid=True, names=names, unrecorded=unrecorded)
         return Look()
@@ -288,7 +288,7 @@ class Reader:
             return found
         if not entry.gfid and (original := self._displaced_by(name, entry, deep)):
             return original
-        links, records = os.lstat(name).st_nlink, recorded_entries(name)
+        links, records = self._tree.link_count(name), recorded_entries(name)
         if (fault == "no-handle" or not entry.gfid) and links > max(1, len(records)):
             return replace(found, former_gfid=self._strays.mislabelled.get(found.inode, ""))
         record = f"{parent}/{entry.path.rpartition('/')[2]}"
