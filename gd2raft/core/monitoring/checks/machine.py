@@ -107,7 +107,7 @@ NAMES_NOT_DURABLE = Code(
     "programs such as SQLite and git. See [mount options](../operate/devices.md#mount-options).",
     "Add wsync (XFS) or dirsync (ext4) to /etc/fstab unless gd2raft mounts the brick, and reboot "
     "the peer in maintenance. A remount does not apply it. btrfs has no such option, so keep "
-    "databases on XFS.",
+    "databases on XFS, and accept the limit with `gd2 health acknowledge NAMES_NOT_DURABLE`.",
 )
 FRAGMENTS_NOT_DURABLE = Code(
     "FRAGMENTS_NOT_DURABLE",
