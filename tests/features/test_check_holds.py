@@ -28,7 +28,8 @@ def test_a_repair_keeps_a_held_fragment_that_it_removes(tmp_path: Path, action: 
         link.hardlink_to(file)
     with contextlib.chdir(tmp_path), contextlib.closing(Tree(str(tmp_path))) as tree:
         reader = Reader(tree, Setup(path=str(tmp_path), dispersed=True))
-        assert (look := reader.look("/f", deep=False)).names == 1
+        look = reader.look("/f", deep=False)
+        assert look.names == 1
         change = Change(action=action, kept="run", path="/f", gfid=gfid, inode=look.inode)
         Changes(tree, reader, os.getpid(), lambda *_: None).apply(change)
     assert [kept.read_text() for kept in (tmp_path / KEPT).glob("run/*/f")] == ["fragment"]
