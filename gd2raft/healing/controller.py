@@ -15,6 +15,7 @@ import contextlib
 import random
 import time
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from gd2raft.core import model
 from gd2raft.core.volumes import heal_blockers, heal_progress
@@ -32,6 +33,16 @@ FIRST_S, RETRY_S, BLOCKED_S = 1.0, 60.0, 600.0
 INTERVAL_S = 10.0
 """The counted passes together must outlast the locks of a dead client, which last up to 42 seconds."""
 DISK_S, JITTER_S = 20.0, 1.0
+QUERIES_AT_ONCE = 8
+
+
+class Unhealed(NamedTuple):
+    """A brick of the set with this `number`. `present` has the ids of the bricks that take part."""
+
+    volume: model.Volume
+    number: int
+    brick: model.Brick
+    present: frozenset[str]
 
 
 @dataclass
@@ -39,6 +50,7 @@ class Work:
     """The heal of one brick. `pending` has the gfids that were waiting at the last look."""
 
     pass_at: float
+    present: frozenset[str]
     pause_s: float = FIRST_S
     pending: frozenset[str] = frozenset()
     launched_at: float = 0.0
@@ -51,26 +63,47 @@ class Work:
 class Healing:
     def __init__(self, context: FeatureContext, local: LocalWatch) -> None:
         self._context, self._local = context, local
-        self._work: dict[tuple[str, frozenset[str]], Work] = {}
-        """By a brick's path and the bricks that take part, so that each arrival starts over."""
+        self._work: dict[str, Work] = {}  # By a brick's path.
+        self._stalled: dict[str, str] = {}
+        self._launching = asyncio.Lock()  # A burst of requests could make self-heal seem to hang.
+        self._queries = asyncio.Semaphore(QUERIES_AT_ONCE)
 
-    async def reconcile(self) -> float | None:
-        before, work, stalled = self._work, {}, {}
-        unhealed, due = self._local.unhealed(), time.monotonic() + RETRY_S
-        for volume, brick, disk in unhealed:
-            number = next(n for n, subvol in enumerate(volume.subvols) if brick in subvol.bricks)
-            present = heal_blockers.taking_part(
-                self._context.view(), volume, volume.subvols[number]
-            )
-            if brick.id in present:
-                key = brick.path, present
-                own = work[key] = before.get(key) or Work(time.monotonic() + FIRST_S)
-                due = min(due, await self._tend(volume, number, brick, disk, own))
-                stalled[brick.path] = own.stalled
-        self._work = work
-        self._local.report_stalled({path: text for path, text in stalled.items() if text})
+    def unhealed(self, name: str) -> dict[str, Unhealed]:
+        """Return this peer's bricks of a volume on which self-heal has work, by path."""
+        view = self._context.view()
+        if (volume := view.volume(name)) is None or volume.state is not model.VolumeState.STARTED:
+            return {}
+        return {
+            b.path: Unhealed(volume, number, b, heal_blockers.taking_part(view, volume, subvol))
+            for number, subvol in enumerate(volume.subvols)
+            for b in subvol.bricks
+            if b.peer_id == self._context.peer_id and self._local.disk(b.path).needs_pass
+        }
+
+    async def reconcile(self, name: str, path: str) -> float | None:
+        if (found := self.unhealed(name).get(path)) is None:
+            return None
+        volume, number, brick, present = found
+        if path in self._work and self._work[path].present != present:
+            self.forget(path)  # The heal starts over with each arrival.
+        if brick.id not in present:
+            return RETRY_S
+        work = self._work.setdefault(path, Work(time.monotonic() + FIRST_S, present))
+        due = await self._tend(volume, number, brick, self._local.disk(path), work)
+        self._report(path, work.stalled)
         # The passes of two peers can each get one of a file's locks, and then both skip the file.
-        return max(0.0, due - time.monotonic()) + random.uniform(0, JITTER_S) if unhealed else None
+        return max(0.0, due - time.monotonic()) + random.uniform(0, JITTER_S)
+
+    def forget(self, path: str) -> None:
+        self._work.pop(path, None)
+        self._report(path, "")
+
+    def _report(self, path: str, stalled: str) -> None:
+        if self._stalled.get(path, "") != stalled:
+            self._stalled = {
+                p: text for p, text in (self._stalled | {path: stalled}).items() if text
+            }
+            self._local.report_stalled(self._stalled)
 
     async def _tend(
         self, volume: model.Volume, number: int, brick: model.Brick, disk: Disk, work: Work
@@ -90,8 +123,9 @@ class Healing:
             if len(work.progress.passes) > len(work.progress.stalled):
                 work.pass_at = now
         if now >= work.pass_at:
-            if await passes.start_here(self._context, volume, number):
-                work.launched_at = time.monotonic()
+            async with self._launching:
+                if await passes.start_here(self._context, volume, number):
+                    work.launched_at = time.monotonic()
             work.pause_s = min(2 * work.pause_s, RETRY_S if can_heal else BLOCKED_S)
             work.pass_at = time.monotonic() + work.pause_s
         return min(work.pass_at, work.read_at + INTERVAL_S)
@@ -122,7 +156,8 @@ class Healing:
         """Return whether all self-heal daemons of a replica set have finished their passes."""
         bricks = volume.subvols[number].bricks
         peers = sorted({brick.peer_id for brick in bricks})
-        replies = await HEAL_STATISTICS.send(self._context, volume, Nothing(), peers=peers)
+        async with self._queries:
+            replies = await HEAL_STATISTICS.send(self._context, volume, Nothing(), peers=peers)
         found = replies.merged()
         crawls = (crawl for b in bricks for crawl in found.get(b.id, {}).get("crawls", ()))
         return not replies.failures and all(crawl["in-progress"] != "1" for crawl in crawls)

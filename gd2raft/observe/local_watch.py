@@ -103,6 +103,9 @@ class LocalWatch:
             (v, b, disks[b.path]) for v, b in (self._bricks() if disks else ()) if b.path in disks
         ]
 
+    def disk(self, path: str) -> Disk:
+        return self._files.disks.get(path, Disk())
+
     def report_stalled(self, names: Mapping[str, str]) -> None:
         """Set the text that names the files on which self-heal fails, by the path of a brick."""
         if names != self._stalled:

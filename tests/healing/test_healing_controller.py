@@ -42,16 +42,14 @@ class Peer:
         self.store, self.disk, self.now = MemoryStore(), PENDING, 1000.0
         self.passes: list[float] = []
         self.processes = SimpleNamespace(status=lambda _: SimpleNamespace(pid=0))
-        self.report_stalled = lambda names: None
+        self.peer_id, self.path = "a", bricks[0].path
+        local = SimpleNamespace(disk=lambda path: self.disk, report_stalled=lambda names: None)
         monkeypatch.setattr(controller, "time", SimpleNamespace(monotonic=lambda: self.now))
         monkeypatch.setattr(controller, "JITTER_S", 0.0)
-        self.healing = controller.Healing(self, self)  # type: ignore[arg-type]
+        self.healing = controller.Healing(self, local)  # type: ignore[arg-type]
 
     def view(self) -> model.View:
         return model.View(self.store)
-
-    def unhealed(self) -> list[tuple[model.Volume, model.Brick, Disk]]:
-        return [(self.volume, self.volume.subvols[0].bricks[0], self.disk)] * self.disk.needs_pass
 
     async def operate(self, *arguments: Any, down: str) -> None:
         self.passes.append(self.now)
@@ -68,7 +66,12 @@ class Peer:
         """Let time pass, and return the pause before each pass."""
 
         async def run(end: float) -> None:
-            while self.now < end and (delay_s := await self.healing.reconcile()) is not None:
+            put = Put(model.volume_key("v"), model.dump(self.volume))
+            await self.store.commit(Commit(put=(put,)), timeout_s=1)
+            while (
+                self.now < end
+                and (delay_s := await self.healing.reconcile("v", self.path)) is not None
+            ):
                 self.now += delay_s
 
         self.passes = [self.now]
@@ -82,7 +85,7 @@ def test_passes_slow_down_without_progress_and_end_with_the_work(monkeypatch, tm
     peer.disk = disk
     assert peer.pauses(200) == [1, 2, 4, 8, 16, 32, 60, 60]
     peer.disk = Disk()
-    assert asyncio.run(peer.healing.reconcile()) is None
+    assert asyncio.run(peer.healing.reconcile("v", peer.path)) is None
 
 
 def test_progress_makes_the_passes_frequent_again(monkeypatch, tmp_path):

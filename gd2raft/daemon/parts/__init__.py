@@ -28,7 +28,13 @@ from gd2raft.daemon.admission import built_in
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.admission.runner import AdmissionRunner
-from gd2raft.daemon.controllers import fragments, key_rotation, rolled_back_bricks, stale_volfiles
+from gd2raft.daemon.controllers import (
+    fragments,
+    key_rotation,
+    rolled_back_bricks,
+    self_heal,
+    stale_volfiles,
+)
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.controllers.voter_survey import VoterSurvey
@@ -293,13 +299,11 @@ class Parts:
         )
 
     def _make_controllers(self) -> None:
-        self.observer.local.on_look = lambda: self.controllers.wake(healing.NAME)
-        healer = healing.Healing(self.local.context, self.observer.local)
         own: tuple[AnyController, ...] = (
             Evacuation().controller(),
             rolled_back_bricks.CONTROLLER,
             *fragments.CONTROLLERS,
-            Controller(name=healing.NAME, reconcile=lambda _: healer.reconcile()),
+            self_heal.controller(self.local.context, self.observer.local),
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.local.gluster.certificates),
             self.stale.controller(),
