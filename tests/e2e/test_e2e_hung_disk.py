@@ -69,10 +69,11 @@ def reported(peer: Peer, code: str) -> set[str]:
     return {f["about"]["volume"] for f in peer.get("/v1/health")["findings"] if f["code"] == code}
 
 
-def threads_after_100_requests(peer: Peer) -> int:
+def threads_added_by_100_requests(peer: Peer) -> int:
+    before = threads_of(peer)
     with ThreadPoolExecutor(50) as clients:
         list(clients.map(peer.get, ["/v1/volumes/v/bricks", "/v1/volumes/v/heal-count"] * 50))
-    return threads_of(peer)
+    return threads_of(peer) - before
 
 
 def threads_of(peer: Peer) -> int:
@@ -98,9 +99,9 @@ def test_commands_health_and_self_heal_work_beside_a_hung_disk(
     with disk.hanging():
         until(lambda: reported(peer, "BRICK_HANGS") == {"v"}, "health reports the hang", every=1)
         pool[0].gd2_done("volume", "isolate-brick", "v", peer.brick("v"))
-        threads = threads_after_100_requests(peer)
-        threads_after_100_requests(peer)
-        until(lambda: threads_of(peer) <= threads, "the requests have added no thread")
+        threads_added_by_100_requests(peer)
+        # Each watcher also blocks one thread at its next poll. A leak would grow in every round.
+        until(lambda: threads_added_by_100_requests(peer) <= 0, "100 requests add no thread")
         assert [each["entries"] for each in peer.get("/v1/volumes/w/heal-count")] == [0, 0, 0]
 
         pool.made("x", replica=3, by=2, started=False)
