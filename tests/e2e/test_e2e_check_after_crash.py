@@ -92,7 +92,7 @@ def test_a_crashed_brick_gets_the_names_that_it_lost_and_keeps_others_until_a_co
         assert "VOLUME_DAMAGED" in findings(pool[0]) and (brick / "dir/new").read_text() == "new"
         (event,) = repair_events(pool[0], "v")
         assert "automatic repair" in event and "1 change: /dir/new (copy created on" in event
-    follow_advice(pool[0], "v")
+    pool[0].gd2_done("-y", "volume", "repair", "v", "/", "--source", pool[0].brick("v"), "--wait")
     until(lambda: pool[0].get("/v1/health")["healthy"], "the pool is healthy")
     assert sorted(os.listdir(brick / "dir")) == ["changed", "deleted", "master", "new"]
     if "replica" in layout:  # The fragments of a directory have versions, which self-heal follows.

@@ -130,8 +130,10 @@ def advice(
         text = RESTORE
     elif likely:
         doubts[likely.reason.format(brick=names[likely.brick])] = None
-        gives_up = any(likely.brick in option.choice.bricks for option in removals)
-        text, source = FOLLOW_LACKING if gives_up else FOLLOW, shlex.quote(names[likely.brick])
+        text, source = (
+            FOLLOW_LACKING if likely.removes else FOLLOW,
+            shlex.quote(names[likely.brick]),
+        )
     elif all(len(option.choice.bricks) > 1 for option in site.options):
         text, source = CHOOSE_FRAGMENTS, ",".join(["BRICK"] * len(site.options[0].choice.bricks))
     elif len(effects) > 1:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.amend import combined
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import misspellings
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.feature import Feature
@@ -37,7 +38,10 @@ async def _refuse_older_peers(context: FeatureContext, request: commands.VolumeR
 
 
 def _misspelled_switch(view: model.View, request: VolumeSet) -> list[str]:
-    return misspellings(request.options, due_checks.AUTOMATIC_REPAIR)
+    option = due_checks.AUTOMATIC_REPAIR
+    if truth(request.options.get(option, "on")) is None:
+        return [f"{option} should be on or off, and any other value turns automatic repairs off"]
+    return misspellings(request.options, option)
 
 
 FEATURE = Feature(

@@ -21,7 +21,8 @@ DAMAGED = Code(
     Severity.ERROR,
     "A check has found files that are damaged or that differ between bricks. Self-heal does not "
     "repair them, and clients may read wrong data. See [checks](../operate/check.md).",
-    "Run a repair. It shows which copies it will trust before it changes anything.",
+    "Run a repair. It shows which copies it will trust before it changes anything. Until then, "
+    "do not write to these files or reuse their names, because that can make the damage permanent.",
     "gd2 volume repair {volume} --wait",
     state=Serving.DAMAGED,
 )
@@ -39,7 +40,8 @@ PENDING = Code(
     Severity.WARNING,
     "A peer has crashed or lost power, or a rebalance has failed to move a file. Until the "
     "automatic check has finished, deleted or replaced files can reappear or be unreadable. See [automatic checks](../operate/check.md#automatic-checks).",
-    "Applications can keep running. The check starts once all bricks are online, so bring a missing "
+    "If the bricks lack wsync or do not sync their fragments, leave the files and names alone that "
+    "changed just before the crash. The check starts once all bricks are online, so bring a missing "
     "peer back or replace it. `gd2 volume check VOLUME status` shows its progress.",
     remark="check pending",
 )

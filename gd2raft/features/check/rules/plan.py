@@ -112,7 +112,7 @@ def _step(site: Site, wish: Wish, *, emptied: bool, overrides: bool) -> tuple[St
     option = max(fitting, key=lambda each: len(each.choice.bricks), default=None)
     if option is None or not (site.is_open or emptied or (overrides and wish.names(site))):
         return plain, NO_EFFECT if site.is_open and wish.source and not site.actions else ""
-    if _gives_up_for_absence(option) and not (emptied or wish.names(site)):
+    if _gives_up_for_absence(option) and not (emptied or site.looks_deleted or wish.names(site)):
         kept = site.kept()  # Files with different names do not conflict.
         return Step(site, kept.actions), NOT_NAMED if kept.is_open else ""
     return Step(site, option.actions, option.choice), ""

@@ -34,6 +34,7 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     gfids: Those of the files that the bricks have at this path.
     unproven: What the next check must know about the data (see data.unproven).
     crashed: The ids of the peers whose crashes may explain the problems.
+    looks_deleted: Whether the check suggests removing the name.
     hides_shards: Whether this may be a sharded file that cannot be found by its gfid.
     failed: Whether a repair has already tried it in vain, or skipped it.
     """
@@ -46,6 +47,7 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     gfids: tuple[str, ...] = ()
     unproven: tuple[str, ...] = ()
     crashed: tuple[str, ...] = ()
+    looks_deleted: bool = False
     hides_shards: bool = False
     failed: bool = False
 

@@ -1,4 +1,4 @@
-"""Suggests a choice for an open problem. A suggestion is only shown, and nothing acts on it."""
+"""Suggests a choice for an open problem. Nothing follows it unless an administrator chooses."""
 
 from __future__ import annotations
 
@@ -18,10 +18,11 @@ LEFT_OVER = (
 
 
 class Suggestion(NamedTuple):
-    """`reason` has a placeholder for the name of the brick."""
+    """`reason` has a placeholder for the name of the brick. `removes` means that it lacks the name."""
 
     brick: int
     reason: str
+    removes: bool
 
 
 def suggest(evidence: Evidence, options: Sequence[Option]) -> Suggestion | None:
@@ -38,7 +39,7 @@ def suggest(evidence: Evidence, options: Sequence[Option]) -> Suggestion | None:
             if option and (
                 may_give_up or not any(a.loss in ("name", "file") for a in option.actions)
             ):
-                return Suggestion(brick, reason)
+                return Suggestion(brick, reason, all(a.remedy == "remove" for a in option.actions))
     return None
 
 
