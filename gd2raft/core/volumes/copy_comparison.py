@@ -159,7 +159,10 @@ def _is_unexplained(found: Listings, path: str, one: Member, other: Member) -> b
         return False  # The difference begins further up.
     a, b = found[one].entries.get(path), found[other].entries.get(path)
     if a is None or b is None or not _same_file(a, b):
-        recording = {member: own for member, own in found.items() if path not in own.unrecorded}
+        was_served = any(entry and entry.gfid for entry in (a, b))  # Or else it is no stale copy.
+        recording = {
+            m: own for m, own in found.items() if not (was_served and path in own.unrecorded)
+        }
         in_flight = any(
             DIRTY in own.entries[parent].marks for own in found.values() if parent in own.entries
         )
