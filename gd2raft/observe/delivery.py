@@ -78,6 +78,8 @@ class Delivery(Worker):
 
     async def _forget_oldest(self) -> None:
         store, view = self._membership.store, self._membership.view()
+        if len(view.reader.list(model.EVENTS)) <= events.KEPT + events.SLACK:
+            return  # Decoding all events costs more than several commands.
         gone = events.outdated(events.listed(view))
         if not gone:
             return
