@@ -210,7 +210,9 @@ def _compare_speed(site: Office, turns: int, outcome: Outcome) -> None:
 
 def _list_s(site: Office, at: str) -> float:
     began = time.monotonic()
-    if (output := site.smbclient("ls many/*", at).stdout).count("listed") != LISTED_FILES:
+    if (output := site.smbclient("timeout 170; ls many/*", at).stdout).count(
+        "listed"
+    ) != LISTED_FILES:
         raise NotDone(f"{at} did not list all files: {output[-1000:]}")
     return time.monotonic() - began
 

@@ -741,7 +741,9 @@ class TestAdministration:
         for server in site.servers:
             assert server.run("dpkg --verify ctdb | grep /etc/ || :") == ""
             server.run("cmp /etc/samba/smb.conf /usr/share/samba/smb.conf")
-            assert server.attempt("pgrep 'ctdbd|smbd' || findmnt | grep shares/").returncode
+            assert server.attempt(
+                "pgrep 'ctdbd|smbd' || findmnt | grep /run/gluster/shares/"
+            ).returncode
         site.run("gd2 -y apply -f /root/pool.yaml")
         assert got(site, "kept") == data
 
