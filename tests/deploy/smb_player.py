@@ -24,7 +24,8 @@ WRITE_DATA, WRITE_ACL, SHARE_ALL, OPEN = 0x2, 0x60000, 7, 1
 
 
 @functools.cache
-def connect(address, user, password, share):
+def connect(server, address, user, password, share):
+    """Keep a connection for each `server` on a single Samba too, because each one caches names."""
     settings = param.get_context()
     settings.load("/dev/null")
     login = credentials.Credentials()
@@ -66,7 +67,7 @@ if __name__ == "__main__":
     file, password, *addresses = sys.argv[1:]
     for server, user, share, verb, path, argument in json.loads(Path(file).read_text()):
         try:
-            connection = connect(addresses[server % len(addresses)], user, password, share)
+            connection = connect(server, addresses[server % len(addresses)], user, password, share)
             print(json.dumps(["ok", VERBS[verb](connection, path, argument)]))
         except samba.NTSTATUSError as error:
             print(json.dumps(["refused", hex(error.args[0])]))

@@ -13,7 +13,6 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.security.peer_access import ip_addresses
 from gd2raft.features.share import files, programs, records
 from gd2raft.features.share.commands import step_kinds
 from gd2raft.features.share.commands.step_kinds import Account, CheckPeer, Directory
@@ -113,7 +112,7 @@ async def locate(view: model.View, peer_id: str) -> records.Node:
             if interfaces.get(each, "") not in (link.ifname for link in links):
                 raise
     address = old.address
-    if address not in (*own, *ip_addresses(peer)):
+    if address not in (*own, *peer.own_names):
         others = [view.host(each) for each in step_kinds.serving_peers(view) if each != peer_id]
         address = await asyncio.to_thread(_own_address, view.host(peer_id), others)
         if address not in own:
