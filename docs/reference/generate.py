@@ -262,7 +262,7 @@ def glusterfs_faults() -> str:
         "# Workarounds for faults of GlusterFS",
         "Review this list for each new version of GlusterFS, which can make a workaround "
         "unnecessary or harmful. A test shows its fault without the workaround, so it fails once "
-        "GlusterFS is fixed. Add new entries to [glusterfs-faults.toml](glusterfs-faults.toml).",
+        "GlusterFS is fixed. Add new entries to `docs/reference/glusterfs-faults.toml`.",
         _table(("fault", "symptom", "seen in", "workaround", "test"), rows),
     )
     return "\n\n".join(parts)

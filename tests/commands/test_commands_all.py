@@ -19,7 +19,9 @@ def test_every_command_and_step_has_one_name_and_every_undoable_step_an_undo() -
         assert code.kind.name == name and (code.undo is not None or not code.kind.undoable)
         # Only steps that copy, restore or walk a whole brick may take longer.
         is_long = name.startswith(("diskcopy.", "directories.", "brick.compare", "brick.emptied"))
-        assert 0 < code.kind.timeout_s <= (6 * 3600 if is_long else 60)
+        # These two read a whole heal backlog.
+        usual_s = 110 if name in ("brick.redundant", "brick.recoverable") else 60
+        assert 0 < code.kind.timeout_s <= (6 * 3600 if is_long else usual_s)
 
 
 def test_every_request_refuses_unknown_fields() -> None:

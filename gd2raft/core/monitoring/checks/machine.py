@@ -116,8 +116,8 @@ FRAGMENTS_NOT_DURABLE = Code(
     "can read wrong bytes from recently written files until you have repaired them. "
     "See [dispersed volumes](../reference/details/dispersed.md).",
     "Wait if the brick is being converted. Otherwise run `gd2 volume reset VOLUME "
-    "user.sync-fragments`, and use XFS, ext4 or the mount option sync. If you accept the risk, keep "
-    "applications stopped from the peer's return until the volume is healthy.",
+    "user.sync-fragments`, and use XFS, ext4 or the mount option sync. If you accept the risk, repair "
+    "the files that changed just before a power cut before you use them again.",
 )
 PROCESS_OUTDATED = Code(
     "PROCESS_OUTDATED",

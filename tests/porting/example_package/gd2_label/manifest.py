@@ -5,6 +5,7 @@ from gd2raft.extension.feature import Feature
 
 FEATURE = Feature(
     name="label",
+    requires=["quota"],  # Only needed if it imports that feature's records.
     records=[records.LABELS],
     commands=[command.COMMAND],
     amend={"volume-delete": command.delete_label},
