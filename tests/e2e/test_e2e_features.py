@@ -1,4 +1,4 @@
-"""The daemon works when the directory of a feature is deleted."""
+"""The daemon works when the directory of a feature is deleted, with those that require it."""
 
 from __future__ import annotations
 
@@ -9,10 +9,16 @@ import pytest
 from kit.pool import MakePool
 
 import gd2raft
+from gd2raft.daemon.registry import registry
 
 pytestmark = pytest.mark.real
 
 ENABLE = {"bitrot": "/v1/volumes/v1/bitrot/enable", "quota": "/v1/quota/v1"}
+
+
+def with_dependents(name: str) -> set[str]:
+    direct = (each.name for each in registry().features.values() if name in each.requires)
+    return {name}.union(*map(with_dependents, direct))
 
 
 @pytest.mark.parametrize("feature", ENABLE)
@@ -20,7 +26,8 @@ def test_a_volume_is_served_without_a_feature(
     feature: str, make_pool: MakePool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shutil.copytree(Path(gd2raft.__file__).parent, tmp_path / "gd2raft")
-    shutil.rmtree(tmp_path / "gd2raft" / "features" / feature)
+    for name in with_dependents(feature):
+        shutil.rmtree(tmp_path / "gd2raft" / "features" / name)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     pool = make_pool(1).without_forks().start()
     pool.made("v1")
