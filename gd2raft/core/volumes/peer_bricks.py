@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import bisect
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from gd2raft.core.records import BrickClaim
 
+T = TypeVar("T")
 Groups = Mapping[str, tuple[str, ...]]
 
 
@@ -34,7 +35,7 @@ class BrickIndex(NamedTuple):
 
     def with_claims(self, changed: Mapping[str, BrickClaim | None]) -> BrickIndex:
         """Return a copy with new or updated claims, and without those that are None."""
-        old, claims = self.bricks, dict(self.bricks.claims)
+        old, claims = self.bricks, _copy(self.bricks.claims)
         before = {path: claims[path] for path in changed if path in claims}
         after = {path: claim for path, claim in changed.items() if claim is not None}
         for path in before.keys() - after.keys():
@@ -56,6 +57,11 @@ class BrickIndex(NamedTuple):
         )
 
 
+def _copy(mapping: Mapping[str, T]) -> dict[str, T]:
+    """After any deletion, `dict()` inserts each key again, whereas `copy` clones the table."""
+    return mapping.copy() if isinstance(mapping, dict) else dict(mapping)
+
+
 def _regrouped(
     groups: Groups,
     before: Mapping[str, BrickClaim],
@@ -71,7 +77,8 @@ def _regrouped(
         del touched[name][bisect.bisect_left(touched[name], path)]
     for name, path in sorted(new - old):
         bisect.insort(touched[name], path)
-    result = {**groups, **{name: tuple(paths) for name, paths in touched.items()}}
+    result = _copy(groups)
+    result |= {name: tuple(paths) for name, paths in touched.items()}
     for name in (name for name, paths in touched.items() if not paths):
         del result[name]
     return result

@@ -20,6 +20,8 @@ from gd2raft.process.disk_calls import DISKS, DiskHangs
 
 SETTLE_S, LOOK_S = 30.0, 60.0
 """The first look waits until disks are mounted. Later ones notice new disks and moved bricks."""
+BRICKS_PER_LOOK = 50
+"""A peer with more bricks looks less often, so that its cost at rest does not grow with them."""
 READ_S, READ_AGAIN_S = 86400.0, 3600.0
 """The shorter interval is for a disk that is failing, or that was asleep or did not answer."""
 COMMIT_S, RESOLVE_S = 10.0, 5.0
@@ -53,7 +55,7 @@ class Watch:
         await asyncio.gather(*(self._read(k, disks[k].device) for k in disks if self._is_due(k)))
         if feature_levels.enabled(self._context.view(), "disk-health"):
             await self._store(disks)
-        return LOOK_S
+        return min(READ_AGAIN_S, LOOK_S * max(1.0, len(resolved) / BRICKS_PER_LOOK))
 
     def directories(self) -> dict[str, str]:
         """Map each brick's path to its volume, and the state directory to ""."""
