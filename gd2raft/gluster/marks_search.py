@@ -1,7 +1,7 @@
 """Reads the whole heal indices of one set, page by page. The bricks need not be running.
 
 Any one file in a backlog can be the one of which too few copies are left, so a sample proves
-nothing. The callers judge each page by itself, and must handle a search that ends early.
+nothing. The callers judge each page separately, and must handle a search that ends early.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 The kernel reports writes to a disk and changes to a heal index or a certificate, and a timer fires
 when a certificate nears its expiry. Everything is also polled, in case kernel notifications are
-unavailable. Each brick is checked by itself, so a hung disk hides nothing about the others.
+unavailable. Each brick is checked separately, so a hung disk hides nothing about the others.
 The task sleeps while there are no bricks.
 """
 

@@ -1,6 +1,6 @@
 """The snapshots that a share offers as previous versions.
 
-Each is mounted by itself. GlusterFS's directory `.snaps` cannot be used, because it does not pass
+Each is mounted separately. GlusterFS's directory `.snaps` cannot be used, because it does not pass
 ACLs to the mount, and answers one user from the look-ups of another.
 """
 
