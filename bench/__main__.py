@@ -15,6 +15,10 @@ BENCHMARKS = {
         "bench.commands.run",
         "Compare the speed of management commands with glusterd.",
     ),
+    "publish": (
+        "bench.publish",
+        "Measure nothing, and generate bench/RESULTS.md from the stored records.",
+    ),
     "volfiles": (
         "bench.volfiles.run",
         "Compare volume info and volfiles with glusterd after random commands.",
@@ -150,11 +154,17 @@ def main(arguments: list[str]) -> int:
             file=sys.stderr,
         )
         return 2
-    from bench.rig.sides import NotDone  # Imported late, so that listing needs no .venv.
+    from bench import publish  # Imported late, so that listing needs no .venv.
+    from bench.rig.sides import NotDone
+
+    name, *rest = arguments
+
+    def run() -> int:
+        return int(importlib.import_module(BENCHMARKS[name][0]).main(rest))
 
     signal.signal(signal.SIGTERM, _end)  # Let the benchmark clean up.
     try:
-        return int(importlib.import_module(BENCHMARKS[arguments[0]][0]).main(arguments[1:]))
+        return publish.record(name, rest, run) if "--write-docs" in rest else run()
     except NotDone as error:
         print(f"bench {arguments[0]}: {error}", file=sys.stderr)
         return 1

@@ -120,7 +120,7 @@ def write_docs(
     ]
     table = ["", report.markdown(restart_rows(outcome.restarts))] if outcome.restarts else []
     body = "\n".join([f"## {title}", "", *(f"- {line}" for line in lines), *table])
-    report.replace_section(report.PAGE, f"chaos-{kind}", body)
+    report.submit(f"chaos-{kind}", body)
 
 
 def _with_keys(outcome: Outcome) -> str:

@@ -350,7 +350,7 @@ def _write_docs(
         "![Commits a second](../docs/plots/commit.svg)",
     ]
     _plot(numbers)
-    report.replace_section(report.PAGE, "commit", "\n".join(lines))
+    report.submit("commit", "\n".join(lines))
 
 
 def _plot(numbers: Numbers) -> None:

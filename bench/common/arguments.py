@@ -10,6 +10,8 @@ import os
 from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 
+from bench.common import report
+
 
 def output(
     parser: argparse.ArgumentParser, docs: str = "write the section of bench/RESULTS.md"
@@ -22,10 +24,15 @@ def output(
 
 def seed(parser: argparse.ArgumentParser, of: str) -> None:
     """Add --seed, which defaults to a new seed. `of` says what the seed determines."""
+
+    def number(text: str) -> int:
+        report.draft.seed = int(text)
+        return report.draft.seed
+
     parser.add_argument(
         "--seed",
-        type=int,
-        default=int.from_bytes(os.urandom(4), "big"),
+        type=number,
+        default=str(int.from_bytes(os.urandom(4), "big")),  # As text, it is parsed too.
         help=f"{of} (default: a new one each time)",
     )
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import hashlib
 import math
 import os
 import platform
@@ -25,6 +26,18 @@ DOCS = ROOT / "docs"
 RESULTS = ROOT / "bench" / "results"
 PAGE = ROOT / "bench" / "RESULTS.md"
 HEADING = "# Benchmark results\n\nWritten by `./dev bench NAME --write-docs`; every section says how to repeat it.\n"
+_MEASURED = (".", ":(exclude)*.md", ":(exclude)docs/plots", ":(exclude)bench/results")
+
+
+@dataclass
+class Draft:
+    """What the running benchmark has reported. bench/publish.py stores it when the run ends."""
+
+    seed: int | None = None
+    sections: dict[str, str] = field(default_factory=dict)
+
+
+draft = Draft()
 
 
 class Samples:
@@ -159,19 +172,21 @@ def file_system(path: Path) -> str:
 
 
 def commit() -> str:
-    """Name the running commit. Results that another run has just written are not a change."""
+    """Name the last commit that changed more than results and pages, and any changes since.
+
+    A long run can therefore commit its results so far, and resume under the same name.
+    """
     if shutil.which("git") is None:
         return "unknown"
-    known = subprocess.run(
-        ["git", "describe", "--always"], cwd=ROOT, capture_output=True, text=True, timeout=10
-    ).stdout.strip()
-    changed = subprocess.run(
-        ["git", "diff", "--quiet", "HEAD", "--", ".", ":(exclude)docs", ":(exclude)bench/*.md"],
-        cwd=ROOT,
-        capture_output=True,
-        timeout=10,
-    ).returncode
-    return f"{known}, with uncommitted changes" if known and changed else known or "unknown"
+
+    def git(*arguments: str) -> bytes:
+        command = ["git", *arguments, "--", *_MEASURED]
+        return subprocess.run(command, cwd=ROOT, capture_output=True, timeout=60).stdout
+
+    known = git("log", "-1", "--format=%H").decode()[:8]
+    if known and (changes := git("diff", "HEAD")):
+        return f"{known} with uncommitted changes ({hashlib.sha256(changes).hexdigest()[:4]})"
+    return known or "unknown"
 
 
 def write_docs(
@@ -197,8 +212,25 @@ def write_section(
         *facts,
         f"Repeat: `./dev bench {repeat or name} --write-docs`.",
     ]
-    lines = [f"## {title}", "", *(f"- {line}" for line in about), "", body]
-    replace_section(PAGE, name, "\n".join(lines))
+    submit(name, section(title, about, body))
+
+
+def section(title: str, facts: Sequence[str], *paragraphs: str) -> str:
+    return "\n\n".join([f"## {title}", bullets(facts), *paragraphs])
+
+
+def bullets(lines: Sequence[str]) -> str:
+    return "\n".join(f"- {line}" for line in lines)
+
+
+def submit(name: str, text: str) -> None:
+    """Write a section of bench/RESULTS.md, and add it to the record of this run."""
+    draft.sections[name] = text
+    replace_section(PAGE, name, text)
+
+
+def read_sections(page: Path) -> dict[str, str]:
+    return dict(re.findall(r"<!-- bench:(\S+) -->\n(.*?)\n?<!-- end -->", page.read_text(), re.S))
 
 
 def replace_section(page: Path, name: str, body: str) -> None:

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench.common import report
+import msgspec
+
+from bench.common import records, report
 from bench.integrity import limits
+from bench.integrity.operations import OPERATIONS
 from bench.integrity.volume_types import TYPES
-from bench.rig.sides import NotDone
 
 PASSED, LIMIT, REFUSED, FAILED = "ok", "limit", "refused", "FAILED"
+INTERRUPTED = "interrupted"
+"""The benchmark was stopped before the cell ended. A resumed run tries such a cell again."""
+BY_SEVERITY = (INTERRUPTED, PASSED, LIMIT, REFUSED, FAILED)
 
 
 class Result(NamedTuple):
@@ -36,71 +39,97 @@ class Result(NamedTuple):
         facts = f"{self.seconds:.0f} s, {self.steps} changes, {self.commits} commits, "
         facts += f"{self.client_errors} client errors"
         details = [text for text in (self.reason, self.logs and f"logs: {self.logs}") if text]
-        return "\n    ".join([f"{self.outcome:8}{self.name} ({facts})", *details])
+        return "\n    ".join([f"{self.outcome:7} {self.name} ({facts})", *details])
 
 
-class Run(NamedTuple):
-    seed: int
-    results: list[Result]
-    seconds: int
+class Attempt(records.Record, frozen=True, kw_only=True):
+    """A stored result. If `against` names another daemon, `commit` is only the benchmark's."""
+
     against: str = ""
-    incomplete: str = ""
-    """Operations, with commas, whose failures are shown but counted apart."""
-    glusterfs: str = ""
+    operation: str
+    volume_type: str
+    outcome: str
+    reason: str = ""
+    seconds: float = 0.0
+    steps: int = 0
+    client_errors: int = 0
+    commits: int = 0
+    options: list[str] = []
+    """Each volume option or group that the benchmark set, with its value."""
 
-    @classmethod
-    def load(cls, path: Path) -> Run:
-        """Read the saved output of a run with --json."""
-        try:
-            saved = json.loads(path.read_text().splitlines()[-1])
-            results = [Result(**result) for result in saved["results"]]
-            return cls(**{name: saved[name] for name in cls._fields} | {"results": results})
-        except (OSError, ValueError, LookupError, TypeError) as error:
-            raise NotDone(f"{path} does not end with the line of --json: {error}") from None
+    @property
+    def name(self) -> str:
+        return f"{self.operation}/{self.volume_type}"
 
-    def names(self, outcome: str) -> list[str]:
-        return [result.name for result in self.results if result.outcome == outcome]
-
-    def failures(self) -> list[str]:
-        apart = self.incomplete.split(",")
-        return [name for name in self.names(FAILED) if name.partition("/")[0] not in apart]
-
-    def summary(self) -> dict[str, Any]:
-        return {
-            "cells": len(self.results),
-            "failed": len(self.failures()),
-            "failed_incomplete": len(self.names(FAILED)) - len(self.failures()),
-            "refused": len(self.names(REFUSED)),
-            "limits": len(self.names(LIMIT)),
-            **self._asdict(),
-            "results": [result._asdict() for result in self.results],
-        }
-
-    def totals(self) -> str:
-        apart = " Not counted are {failed_incomplete} failed cells of {incomplete}."
-        return (
-            "GlusterFS {glusterfs}, seed {seed}: {cells} cells in {seconds} s, of which {failed} failed, {refused} were "
-            "refused and {limits} met a limit of GlusterFS." + (apart if self.incomplete else "")
-        ).format(**self.summary())
+    @property
+    def daemon(self) -> str:
+        return f"{self.against}, judged by {self.commit}" if self.against else self.commit
 
 
-def table(runs: Sequence[Run]) -> list[list[str]]:
-    """Return one row for each operation. A cell that ran several times shows its worst outcome."""
-    results = [result for run in runs for result in run.results]
-    operations = list(dict.fromkeys(result.operation for result in results))
-    types = [name for name in TYPES if any(result.volume_type == name for result in results)]
-    order = ["-", PASSED, LIMIT, REFUSED, FAILED]
+def summary(attempts: Sequence[Attempt]) -> dict[str, Any]:
+    count = [each.outcome for each in attempts].count
+    return {
+        "cells": len({each.name for each in attempts}),
+        "attempts": len(attempts),
+        "failed": count(FAILED),
+        "refused": count(REFUSED),
+        "limits": count(LIMIT),
+        "interrupted": count(INTERRUPTED),
+        "seed": attempts[-1].seed,
+        "glusterfs": attempts[-1].glusterfs,
+        "results": [msgspec.structs.asdict(each) for each in attempts],
+    }
 
-    def worst(name: str) -> str:
-        return max(["-", *(r.outcome for r in results if r.name == name)], key=order.index)
 
-    rows = [[row, *(worst(f"{row}/{column}") for column in types)] for row in operations]
-    return [["operation", *types], *rows]
+def totals(attempts: Sequence[Attempt]) -> str:
+    return (
+        "{cells} cells in {attempts} attempts, of which {failed} failed, {refused} were refused, "
+        "{interrupted} were interrupted and {limits} met a limit of GlusterFS."
+    ).format(**summary(attempts))
 
 
-def limits_met(runs: Sequence[Run]) -> list[str]:
-    """Return a sentence for each limit that was met, with the cells that met it."""
-    excused = [result for run in runs for result in run.results if result.outcome == LIMIT]
+def _cell(row: Sequence[Attempt], volume_type: str) -> str:
+    if outcomes := [each.outcome for each in row if each.volume_type == volume_type]:
+        passes = outcomes.count(PASSED) + outcomes.count(LIMIT)
+        return f"{max(outcomes, key=BY_SEVERITY.index)} {passes}/{len(outcomes)}"
+    operation = OPERATIONS.get(row[0].operation)
+    return "not run" if operation and TYPES[volume_type] in operation.types else "-"
+
+
+def table(attempts: Sequence[Attempt], types: Sequence[str]) -> list[list[str]]:
+    """Return one row for each operation and commit."""
+    rows = [
+        [*key, *(_cell(row, name) for name in types)]
+        for key, row in records.grouped(attempts, lambda a: (a.operation, a.daemon)).items()
+    ]
+    places = {name: place for place, name in enumerate(OPERATIONS)}
+    return [["operation", "commit", *types], *sorted(rows, key=lambda row: places.get(row[0], 0))]
+
+
+def _names(some: Sequence[Attempt], attempts: Sequence[Attempt]) -> str:
+    """List cells, and abbreviate a whole column or row of `attempts` with an asterisk."""
+    chosen = {each.name for each in some}
+    others = [each for each in attempts if each.name not in chosen]
+
+    def shortest(one: Attempt) -> str:
+        if all(each.volume_type != one.volume_type for each in others):
+            return f"*/{one.volume_type}"
+        whole_row = all(each.operation != one.operation for each in others)
+        return f"{one.operation}/*" if whole_row else one.name
+
+    return ", ".join(sorted({f"`{shortest(each)}`" for each in some}))
+
+
+def _options(attempts: Sequence[Attempt]) -> list[str]:
+    return [
+        f"The benchmark set `{option}` in "
+        f"{_names([each for each in attempts if option in each.options], attempts)}."
+        for option in sorted({option for each in attempts for option in each.options})
+    ]
+
+
+def _limits_met(attempts: Sequence[Attempt]) -> list[str]:
+    excused = [each for each in attempts if each.outcome == LIMIT]
     return [
         f"{reason.capitalize()}: {', '.join(names)}."
         for reason in limits.REASONS
@@ -108,7 +137,36 @@ def limits_met(runs: Sequence[Run]) -> list[str]:
     ]
 
 
-def write_docs(runs: Sequence[Run]) -> None:
-    facts = [run.totals() for run in runs] + limits_met(runs)
-    outcomes = report.markdown(table(runs))
-    report.write_section("integrity", "Data integrity", facts, outcomes)
+def _part(title: str, attempts: Sequence[Attempt]) -> list[str]:
+    seeds = ", ".join(dict.fromkeys(str(each.seed) for each in attempts))
+    failures = [
+        f"**{each.outcome}:** `{each.name}` at {each.daemon} with seed {each.seed}: "
+        + records.quoted(each.reason)
+        for each in attempts
+        if each.outcome in (FAILED, REFUSED)
+    ]
+    return [
+        f"**{title}: {totals(attempts)}**",
+        report.markdown(table(attempts, list(TYPES))),
+        report.bullets(
+            [f"Seeds: {seeds}.", *failures, *_limits_met(attempts), *_options(attempts)]
+        ),
+    ]
+
+
+def section(attempts: Sequence[Attempt]) -> str:
+    """Show each row at its latest commit, and all other attempts in a second table."""
+    facts = [
+        *records.origin("integrity", attempts),
+        "A cell shows its worst outcome, and then its passes and attempts at the row's commit. "
+        "`ok` and `limit` count as passes.",
+        "Repeat: `./dev bench integrity --write-docs`.",
+    ]
+    current, earlier = [], []
+    for version, own in sorted(records.grouped(attempts, lambda each: each.glusterfs).items()):
+        latest = {each.operation: each.daemon for each in own if not each.against}
+        if shown := [each for each in own if latest.get(each.operation) == each.daemon]:
+            current += _part(f"GlusterFS {version}", shown)
+        if rest := [each for each in own if latest.get(each.operation) != each.daemon]:
+            earlier += _part(f"Earlier commits and other daemons with GlusterFS {version}", rest)
+    return "\n\n".join([report.bullets(facts), *current, *earlier])

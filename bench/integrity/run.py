@@ -6,21 +6,23 @@ import argparse
 import json
 import os
 import random
+import re
 import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import msgspec
+
 from bench import debian
-from bench.common import arguments, report
+from bench.common import arguments, records, report
 from bench.georep.sites import GLUSTERD
 from bench.integrity import results
 from bench.integrity.operations import OPERATIONS
-from bench.integrity.results import FAILED, REFUSED, Result, Run
+from bench.integrity.results import FAILED, INTERRUPTED, REFUSED, Attempt, Result
 from bench.integrity.versus import run as versus
 from bench.integrity.volume_types import TYPES
 from bench.peers.against import environment_of
@@ -62,7 +64,6 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     arguments.seed(parser, "decides the workloads, the disturbed peer and the sample")
     add("--against", metavar="VERSION", help="judge a release, a commit or `glusterd` instead")
     if compares:
-        add("--records", type=Path, metavar="FILE", help="store attempts there, and resume from it")
         add("--rounds", type=arguments.count, metavar="N", help="stop after N pairs of pools")
     else:
         add(
@@ -71,23 +72,11 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
             default=JOBS,
             help=f"rows at once (default here: {JOBS})",
         )
-        add(
-            "--incomplete",
-            type=arguments.some_of(OPERATIONS),
-            default="",
-            metavar="OPERATIONS",
-            help="show the failures of these operations, but count them apart from `failed`",
-        )
+        add("--again", action="store_true", help="also run cells that have a stored attempt")
     add("--keep", action="store_true", help="also keep the logs of rows that pass")
-    add(
-        "--render",
-        nargs="+",
-        type=Path,
-        metavar="FILE",
-        help="run nothing, and report the saved output of runs with --json, or stored attempts",
-    )
+    records.add_options(parser)
     debian.add_option(parser)
-    arguments.output(parser)
+    arguments.output(parser, docs="")
     options = parser.parse_args(words)
     if unknown := [name for name in options.names if name not in cells]:
         parser.error(f"there is no cell {unknown[0]!r}; --help lists operations and volume types")
@@ -107,15 +96,38 @@ def choose(options: argparse.Namespace) -> list[str]:
     return [name for name in cells if name in sample]
 
 
+def options_set(commands: str, volume_type: str) -> list[str]:
+    """Return what a row's log of commands shows to be set for the pool or for a cell's volumes."""
+    pattern = rf"volume set (?:all|\S*\b{volume_type}\b\S*) (.*): exit 0$"
+    return sorted(set(re.findall(pattern, commands, re.MULTILINE)))
+
+
 class Runner:
-    """Runs each row in a process of its own, and prints the results as they arrive."""
+    """Runs each row in a process of its own, and stores and prints the results as they arrive."""
 
-    def __init__(self, options: argparse.Namespace, environment: dict[str, str]) -> None:
-        self._options = options
-        self._environment = environment
+    def __init__(
+        self, options: argparse.Namespace, environment: dict[str, str], log: records.Log[Attempt]
+    ) -> None:
+        self._options, self._environment, self._log = options, environment, log
+        self._commit, self._glusterfs = report.commit(), theirs.version()
         self._processes: list[subprocess.Popen[str]] = []
+        self._is_stopping = False
 
-    def run(self, cells: Sequence[str]) -> list[Result]:
+    def run(self, cells: Sequence[str]) -> list[Attempt]:
+        """Run the cells that have no verdict yet, and return the attempts of all `cells`."""
+        judged = {each.name for each in self._so_far() if each.outcome != INTERRUPTED}
+        due = [name for name in cells if self._options.again or name not in judged]
+        print(
+            f"Running {len(due)} of {len(cells)} cells with seed {self._options.seed}.", flush=True
+        )
+        self._run_rows(due)
+        return [each for name in cells for each in self._so_far() if each.name == name]
+
+    def _so_far(self) -> list[Attempt]:
+        run = self._commit, self._options.seed, self._glusterfs, self._options.against or ""
+        return [a for a in self._log.attempts if (a.commit, a.seed, a.glusterfs, a.against) == run]
+
+    def _run_rows(self, cells: Sequence[str]) -> None:
         rows = []
         for name, operation in reversed(OPERATIONS.items()):  # The slowest ones are last.
             types = [kind for kind in TYPES if f"{name}/{kind}" in cells]
@@ -123,24 +135,40 @@ class Runner:
             rows += [(name, types[first::count]) for first in range(count)]
         threads = ThreadPoolExecutor(self._options.jobs)
         try:
-            found = [one for row in threads.map(lambda r: self._run_row(*r), rows) for one in row]
+            list(threads.map(lambda row: self._run_row(*row), rows))
         finally:
+            self._is_stopping = True
             threads.shutdown(wait=False, cancel_futures=True)
             for process in self._processes:
                 process.terminate()
             threads.shutdown()
-        return sorted(found, key=lambda result: CELLS.index(result.name))
 
-    def _run_row(self, operation: str, types: list[str]) -> list[Result]:
+    def _run_row(self, operation: str, types: list[str]) -> None:
+        if self._options.write_docs and report.commit() != self._commit:
+            raise NotDone(f"the checkout is no longer at {self._commit}; restore it to resume")
         directory = Path(tempfile.mkdtemp(prefix=f"gd2-integrity-{operation}-"))
-        found = []
+        began, keeps_logs = records.now(), False
         for result in self._results(directory, operation, types):
+            self._store(result, began, directory)
             keep = result.outcome in (FAILED, REFUSED) or self._options.keep
-            found.append(result._replace(logs=str(directory) if keep else ""))
-            print(found[-1].line(), flush=True)
-        if not any(result.logs for result in found):
+            print(result._replace(logs=str(directory) if keep else "").line(), flush=True)
+            keeps_logs |= keep
+        if not keeps_logs:
             shutil.rmtree(directory, ignore_errors=True)
-        return found
+
+    def _store(self, result: Result, began: str, directory: Path) -> None:
+        commands = "".join(f.read_text(errors="replace") for f in directory.glob("*/commands.log"))
+        fields = result._asdict() | {
+            "commit": self._commit,
+            "seed": self._options.seed,
+            "began": began,
+            "machine": report.machine(),
+            "glusterfs": self._glusterfs,
+            "against": self._options.against or "",
+            "reason": records.portable(result.reason),
+            "options": options_set(commands, result.volume_type),
+        }
+        self._log.add(msgspec.convert(fields, Attempt))
 
     def _results(self, directory: Path, operation: str, types: list[str]) -> Iterator[Result]:
         daemon = GLUSTERD if self._options.against == GLUSTERD else OPERATIONS[operation].daemon
@@ -163,25 +191,16 @@ class Runner:
                 missing.remove(result.volume_type)
                 yield result
         last_words = (directory / "row.log").read_text().strip().rpartition("\n")[2]
+        outcome = INTERRUPTED if self._is_stopping else FAILED
         for kind in missing:
-            yield Result(operation, kind, FAILED, f"the cell did not finish. {last_words}".strip())
+            yield Result(operation, kind, outcome, f"the cell did not finish. {last_words}".strip())
 
 
-def _run(options: argparse.Namespace) -> Run:
+def _run(options: argparse.Namespace, log: records.Log[Attempt]) -> list[Attempt]:
     if reason := namespaces.why_not():
         raise NotDone(reason)
-    cells, began = choose(options), time.monotonic()
-    print(f"Running {len(cells)} cells with seed {options.seed}.", flush=True)
     with environment_of(None if options.against == GLUSTERD else options.against) as environment:
-        found = Runner(options, environment).run(cells)
-    return Run(
-        options.seed,
-        found,
-        round(time.monotonic() - began),
-        options.against or "",
-        options.incomplete,
-        theirs.version(),
-    )
+        return Runner(options, environment, log).run(choose(options))
 
 
 def main(words: list[str]) -> int:
@@ -189,16 +208,17 @@ def main(words: list[str]) -> int:
     debian.restart_in(options.debian, ["integrity", *words], PACKAGES)
     if options.versus:
         return versus.main(options, choose(options))
-    runs = [Run.load(path) for path in options.render] if options.render else [_run(options)]
-    print()
-    report.show(results.table(runs))
-    for run in runs:
-        print(f"\n{run.totals()}")
-        if failed := run.names(FAILED):
-            against = f" --against {run.against}" if run.against else ""
-            print(f"Repeat: ./dev bench integrity {' '.join(failed)} --seed {run.seed}{against}")
-        if options.json:
-            print(json.dumps(run.summary()))
-    if options.write_docs:
-        results.write_docs(runs)
-    return int(any(run.failures() for run in runs))
+    log = records.Log("integrity", Attempt, options)
+    found = log.attempts if options.render else _run(options, log)
+    for version, own in records.grouped(found, lambda each: each.glusterfs).items():
+        print()
+        report.show(results.table(own, [t for t in TYPES if any(a.volume_type == t for a in own)]))
+        print(f"\nGlusterFS {version}: {results.totals(own)}")
+    failed = [each for each in found if each.outcome == FAILED]
+    for (seed, against), own in records.grouped(failed, lambda a: (a.seed, a.against)).items():
+        names = " ".join(dict.fromkeys(each.name for each in own))
+        other = f" --against {against}" if against else ""
+        print(f"Repeat: ./dev bench integrity {names} --seed {seed}{other}")
+    if options.json:
+        print(json.dumps(results.summary(found)))
+    return int(bool(failed))

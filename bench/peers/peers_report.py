@@ -76,12 +76,12 @@ def write_docs() -> None:
         "[The design note](../docs/design/many-peers.md) explains the set-up.",
         "- Messages for a join include all peers' messages during that time, such as those of peers that are still changing their upstream.",
         "- Each table comes from one commit on one machine. Do not compare times between the tables.",
-        "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in bench/results/peers-N.json, and `--report` rebuilds this section from them.", "",
+        "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in bench/results/peers-N.json.", "",
         *(line for runs in series for line in _runs(runs, f"Commit {runs[0]['commit']}", ROWS)),
         *(_beside(rivals) if rivals else []),
         "The plot shows the series of each daemon that covers the widest range of sizes. Dashed lines are extrapolations.", "", "![Many peers](../docs/plots/peers.svg)",
     ]  # fmt: skip
-    report.replace_section(report.PAGE, "peers", "\n".join(lines))
+    report.submit("peers", "\n".join(lines))
 
 
 def _results(name: str) -> list[Result]:

@@ -24,7 +24,7 @@ from bench.common.ending import ended_by_signals
 from bench.crowd import crowd, traces
 from bench.peers import against, rivals, sizes, wide, wide_sizes
 from bench.peers.experiments import ALWAYS, BEHIND, EXPERIMENTS, Experiments, ours
-from bench.peers.peers_report import keep, result_path, write_docs
+from bench.peers.peers_report import keep, result_path
 from bench.peers.rivals import Rivals
 from bench.peers.wide_rivals import WideRivals
 from bench.rig.sides import NotDone
@@ -184,15 +184,7 @@ def main(words: list[str]) -> int:
     arguments.output(
         parser, "write bench/results/peers-N.json (glusterd-N.json), and the table and plots"
     )
-    parser.add_argument(
-        "--report",
-        action="store_true",
-        help="measure nothing: regenerate the table and plots from the kept results",
-    )
     options = parser.parse_args(words)
-    if options.report:
-        write_docs()
-        return 0
     if options.against and (options.glusterd or options.only not in (None, "form") or options.skip):
         parser.error("--against cannot be combined with --glusterd, --skip or any --only but form")
     if options.quick and not options.against:

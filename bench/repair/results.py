@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from bench.common import records, report
+
 WORSE, MISLED, UNREPAIRED, NEEDLESS = "worse", "misled", "unrepaired", "needless_choice"
 NOT_JUDGED = "not_judged"
 FAILURES = (WORSE, MISLED, UNREPAIRED, NEEDLESS, NOT_JUDGED)
@@ -40,16 +42,51 @@ class Result:
         return "\n    ".join(lines)
 
 
-def totals(results: Sequence[Result]) -> dict[str, int]:
-    counts = {name: sum(name in result.counts for result in results) for name in COUNTS}
-    return {"rounds": len(results), **counts}
+class Attempt(records.Record, frozen=True, kw_only=True):
+    """A stored round."""
+
+    arguments: str
+    """The arguments that decide, with the seed and the number, what the round does."""
+    number: int
+    layout: str
+    counts: list[str]
+    complaints: dict[str, list[str]] = {}
+
+    @property
+    def run(self) -> tuple[str, int | None, str, str]:
+        return self.commit, self.seed, self.glusterfs, self.arguments
 
 
-def table(results: Sequence[Result]) -> list[list[str]]:
-    layouts = sorted({result.layout for result in results})
-    groups = {name: [each for each in results if each.layout == name] for name in layouts}
-    rows = [
-        [name, *map(str, totals(own).values())]
-        for name, own in (groups | {"all": list(results)}).items()
+def totals(attempts: Sequence[Attempt]) -> dict[str, int]:
+    return {
+        "rounds": len({(each.run, each.number) for each in attempts}),
+        "attempts": len(attempts),
+        "passed": sum(not each.complaints for each in attempts),
+        **{name: sum(name in each.counts for each in attempts) for name in COUNTS},
+    }
+
+
+def table(attempts: Sequence[Attempt]) -> list[list[str]]:
+    groups = [*sorted(records.grouped(attempts, lambda a: a.layout).items()), ("all", attempts)]
+    rows = [[name, *map(str, totals(own).values())] for name, own in groups]
+    return [["layout", *totals(attempts)], *rows]
+
+
+def section(attempts: Sequence[Attempt]) -> str:
+    facts = [
+        *records.origin("repair", attempts),
+        "Repeat: `./dev bench repair --rounds 300 --write-docs`.",
     ]
-    return [["layout", *totals(results)], *rows]
+    parts = []
+    for run, own in reversed(records.grouped(attempts, lambda each: each.run).items()):
+        title = (
+            "**Commit {}, seed {}, GlusterFS {}, `{}`: {passed} of {attempts} attempts passed.**"
+        )
+        parts += [title.format(*run, **totals(own)), report.markdown(table(own))]
+        if failures := [
+            f"Round {each.number} ({each.layout}) is `{failure}`: {records.quoted(sentences[0])}"
+            for each in sorted(own, key=lambda each: each.number)
+            for failure, sentences in each.complaints.items()
+        ]:
+            parts.append(report.bullets(failures))
+    return "\n\n".join([report.bullets(facts), *parts])

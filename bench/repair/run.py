@@ -18,15 +18,15 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
 
-from bench.common import arguments, report
+from bench.common import arguments, records, report
 from bench.common.ending import Ended, ended_by_signals
 from bench.peers.against import environment_of
 from bench.repair import crashes, faults, results
 from bench.repair.layouts import LAYOUTS
-from bench.repair.results import Result
+from bench.repair.results import Attempt, Result
 from bench.repair.round import Round
 from bench.repair.volume import Volume
-from bench.rig import namespaces, ours
+from bench.rig import namespaces, ours, theirs
 from bench.rig.sides import NotDone
 
 MEMORY = Path("/dev/shm")
@@ -57,15 +57,48 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     add("--against", metavar="VERSION", help="judge a release or a commit instead")
     add("--keep", action="store_true", help="keep the logs, and the bricks of bad or named rounds")
     add("--verbose", action="store_true", help="also show the faults and plans of good rounds")
+    records.add_options(parser)
     arguments.output(parser, docs="")
     return parser.parse_args(words)
+
+
+class Series:
+    """The stored rounds of one commit, seed, GlusterFS version and set of arguments."""
+
+    def __init__(self, options: argparse.Namespace, log: records.Log[Attempt]) -> None:
+        names = ("layouts", "faults", "against", "peers", "crash-every")
+        given = {name: getattr(options, name.replace("-", "_")) for name in names}
+        same = " ".join(f"--{name} {value}" for name, value in given.items() if value)
+        self._run, self._log = (report.commit(), options.seed, theirs.version(), same), log
+
+    def attempts(self, numbers: Sequence[int]) -> list[Attempt]:
+        return [a for a in self._log.attempts if a.run == self._run and a.number in numbers]
+
+    def add(self, result: Result, began: str) -> None:
+        commit, seed, glusterfs, same = self._run
+        attempt = Attempt(
+            commit=commit,
+            seed=seed,
+            began=began,
+            machine=report.machine(),
+            glusterfs=glusterfs,
+            arguments=same,
+            number=result.number,
+            layout=result.layout,
+            counts=sorted(result.counts),
+            complaints={
+                failure: [records.portable(text) for text in sentences[: results.SHOWN_MAX]]
+                for failure, sentences in result.complaints.items()
+            },
+        )
+        self._log.add(attempt)
 
 
 class Runner:
     """Gives each round an idle volume of its layout, or a new one."""
 
-    def __init__(self, pool: ours.Gd2raft, options: argparse.Namespace) -> None:
-        self._pool, self._options = pool, options
+    def __init__(self, pool: ours.Gd2raft, options: argparse.Namespace, series: Series) -> None:
+        self._pool, self._options, self._series = pool, options, series
         self._layouts = arguments.chosen(LAYOUTS, options.layouts or None, None)
         self._faults = arguments.chosen(faults.NAMES, options.faults or None, None)
         self._idle: dict[str, list[Volume]] = defaultdict(list)
@@ -96,7 +129,7 @@ class Runner:
             self._play_in(own, result, [])
 
     def _play_in(self, pool: ours.Gd2raft, result: Result, idle: list[Volume]) -> None:
-        options, layout = self._options, LAYOUTS[result.layout]
+        options, layout, began = self._options, LAYOUTS[result.layout], records.now()
         with self._lock:
             volume = idle.pop() if idle else Volume(pool, layout, next(self._numbers))
         try:
@@ -113,6 +146,7 @@ class Runner:
             if self._results is None:
                 return
             self._results.append(result)
+            self._series.add(result, began)
             print(
                 result.text(options.seed, verbose=options.verbose or bool(options.round)),
                 flush=True,
@@ -125,8 +159,6 @@ class Runner:
 
 @contextlib.contextmanager
 def _pool(options: argparse.Namespace) -> Iterator[ours.Gd2raft]:
-    if reason := namespaces.why_not() or ours.why_not():
-        raise NotDone(reason)
     roomy = MEMORY.is_dir() and shutil.disk_usage(MEMORY).free > MEMORY_NEEDED_BYTES
     with (
         environment_of(options.against) as environment,
@@ -152,24 +184,36 @@ def _cpu_s(pool: ours.Gd2raft) -> float:
     return ticks / os.sysconf("SC_CLK_TCK") + sum(os.times()[:4])
 
 
-def main(words: list[str]) -> int:
-    options = parse(words)
-    numbers = options.round or range(1, options.rounds + 1)
-    print(f"Running {len(numbers)} rounds with seed {options.seed}.", flush=True)
+def _play(options: argparse.Namespace, series: Series, numbers: Sequence[int]) -> dict[str, float]:
+    """Play the rounds that were named or are not stored yet, and return what they cost."""
+    due = options.round or [number for number in numbers if not series.attempts([number])]
+    print(f"Running {len(due)} of {len(numbers)} rounds with seed {options.seed}.", flush=True)
+    if not due:
+        return {}
     with ended_by_signals(), _pool(options) as pool:
         began, cpu_before_s = time.monotonic(), _cpu_s(pool)
-        found = Runner(pool, options).run(numbers)
+        found = Runner(pool, options, series).run(due)
         seconds, cpu_s = time.monotonic() - began, (_cpu_s(pool) - cpu_before_s) / len(found)
-    print()
+    print(f"\nThe rounds took {seconds:.0f} s, and {cpu_s:.2f} s of CPU time each.\n")
+    return {"seconds": round(seconds), "cpu_s_per_round": round(cpu_s, 2)}
+
+
+def main(words: list[str]) -> int:
+    options = parse(words)
+    log = records.Log("repair", Attempt, options)
+    found, cost, missing = log.attempts, dict[str, float](), set[int]()
+    if not options.render:
+        if reason := namespaces.why_not() or ours.why_not():
+            raise NotDone(reason)
+        numbers, series = options.round or range(1, options.rounds + 1), Series(options, log)
+        cost, found = _play(options, series, numbers), series.attempts(numbers)
+        missing = set(numbers) - {each.number for each in found}
     report.show(results.table(found))
-    print(f"\nThe rounds took {seconds:.0f} s, and {cpu_s:.2f} s of CPU time each.")
-    if bad := [result.number for result in found if result.complaints]:
-        given = {name: getattr(options, name) for name in ("seed", "layouts", "faults", "against")}
-        same = " ".join(f"--{name} {value}" for name, value in given.items() if value is not None)
-        same += f" --peers {options.peers}" if options.peers > 1 else ""
-        same += f" --crash-every {options.crash_every}"
-        print(f"Repeat: ./dev bench repair {same} --keep --round {' '.join(map(str, bad))}")
+    failed = sorted((each for each in found if each.complaints), key=lambda each: each.number)
+    for (_, seed, _, same), own in records.grouped(failed, lambda each: each.run).items():
+        rounds = " ".join(dict.fromkeys(str(each.number) for each in own))
+        print(f"Repeat: ./dev bench repair --seed {seed} {same} --keep --round {rounds}")
     if options.json:
-        measured = {"seconds": round(seconds), "cpu_s_per_round": round(cpu_s, 2)}
-        print(json.dumps(results.totals(found) | measured | {"seed": options.seed, "bad": bad}))
-    return int(bool(bad) or len(found) < len(numbers))
+        bad = [each.number for each in failed]
+        print(json.dumps({**results.totals(found), **cost, "seed": found[-1].seed, "bad": bad}))
+    return int(bool(failed or missing))

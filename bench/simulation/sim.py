@@ -248,4 +248,4 @@ def _write_docs(
             "",
             f"To check the simulator, the {len(found)} bugs of `tests/store/planted.py` are planted and searched for from seed 0. {verdict}",
         ]
-    report.replace_section(report.PAGE, "sim", "\n".join(lines))
+    report.submit("sim", "\n".join(lines))

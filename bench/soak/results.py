@@ -82,7 +82,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     def write_docs(self) -> None:
         facts = [f"Commit {self.commit}. {self.machine}.", *self.sentences()]
         body = [*(f"- {fact}" for fact in facts), "", report.markdown(self.table())]
-        report.replace_section(report.PAGE, "soak", "\n".join(body))
+        report.submit("soak", "\n".join(body))
 
 
 def _counts(counts: dict[str, int]) -> str:

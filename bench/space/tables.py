@@ -119,4 +119,4 @@ def write_docs(outcome: Outcome, repeat: str) -> None:
             *(f"- {line}" for line in lines),
         ]
     )
-    report.replace_section(report.PAGE, "space", body)
+    report.submit("space", body)

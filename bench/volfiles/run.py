@@ -392,7 +392,7 @@ def write_docs(tally: Tally, options: argparse.Namespace, took_s: float) -> None
             report.markdown(table(tally)),
         ]
     )
-    report.replace_section(report.PAGE, "volfiles", body)
+    report.submit("volfiles", body)
 
 
 def result(tally: Tally, seed: int) -> dict[str, object]:

@@ -12,11 +12,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from bench.common import report
 from bench.integrity import bricks, disks, limits, run
 from bench.integrity.cell import Cell, Rendezvous, WrongBytes
 from bench.integrity.pool import pools
-from bench.integrity.results import Result, Run, write_docs
 from bench.integrity.volume_types import TYPES
 
 
@@ -35,6 +33,7 @@ def test_a_few_cells_pass(capsys: pytest.CaptureFixture[str]) -> None:
     summary = summary_of(capsys, *cells, "--jobs", "1")
     counts = (summary["cells"], summary["failed"], summary["refused"])
     assert counts == (3, 0, 0), json.dumps(summary["results"], indent=1)
+    assert "group virt" in summary["results"][0]["options"]
 
 
 @pytest.mark.real
@@ -103,39 +102,6 @@ def test_a_limit_excuses_only_the_differences_that_it_explains() -> None:
         cell.require_none("the mount", excused + wrong)
     assert caught.value.faults == wrong
     assert list(cell.limits_met.values()) == excused
-
-
-@pytest.mark.fast
-def test_saved_runs_are_rendered_with_the_worst_outcome_of_each_cell(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    for seed, outcome in enumerate(("FAILED", "ok")):
-        cells = [Result("grow", "arbiter", outcome), Result("clone", "sharded", "refused")]
-        (tmp_path / str(seed)).write_text(f"log\n{json.dumps(Run(seed, cells, 9).summary())}\n")
-    assert run.main(["--render", str(tmp_path / "0"), str(tmp_path / "1")]) == 1
-    words = " ".join(capsys.readouterr().out.split())
-    assert words.startswith("operation arbiter sharded grow FAILED - clone - refused")
-
-
-@pytest.mark.fast
-def test_the_table_is_written_to_the_results(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
-    excused = Result(
-        "shrink", "arbiter", "limit", f"{limits.REPEATED_APPEND.reason} ('f' is too long)"
-    )
-    write_docs([Run(7, [Result("grow", "arbiter", "refused"), excused], 9)])
-    assert "record twice as it moves the file: `shrink/arbiter`.\n" in report.PAGE.read_text()
-    assert "| grow | refused |" in report.PAGE.read_text()
-
-
-@pytest.mark.fast
-def test_an_incomplete_operation_is_counted_apart_and_keeps_its_true_outcome() -> None:
-    cells = [Result("georep", "sharded", "FAILED"), Result("grow", "sharded", "FAILED")]
-    summary = Run(1, cells, 9, incomplete="georep").summary()
-    assert (summary["failed"], summary["failed_incomplete"]) == (1, 1)
-    assert [result["outcome"] for result in summary["results"]] == ["FAILED", "FAILED"]
 
 
 @pytest.mark.fast

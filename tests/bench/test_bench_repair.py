@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -20,11 +21,15 @@ def summary_of(capsys: pytest.CaptureFixture[str], *arguments: str) -> dict[str,
 
 
 @pytest.mark.real
-def test_wrong_bytes_and_modes_are_repaired(capsys: pytest.CaptureFixture[str]) -> None:
-    choice = ("--layouts", "replica3,replica2", "--faults", "flip,chmod")
+def test_wrong_bytes_and_modes_are_repaired(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    choice = ["--layouts", "replica3,replica2", "--faults", "flip,chmod"]
+    choice += ["--records", str(tmp_path / "attempts")]
     summary = summary_of(capsys, *choice, "--rounds", "4", "--jobs", "2")
     assert (summary["rounds"], summary["bad"]) == (4, [])
     assert summary["repaired"] and summary["with_choice"]
+    assert summary_of(capsys, *choice, "--rounds", "4")["attempts"] == 4, "a round ran twice"
 
 
 @pytest.mark.real

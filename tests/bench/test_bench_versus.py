@@ -10,13 +10,11 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from bench.common import report
+from bench.common import records
 from bench.georep.sites import GD2RAFT, GLUSTERD
 from bench.integrity import run
-from bench.integrity.versus import records
 from bench.integrity.versus.clients import Clients
 from bench.integrity.versus.records import BYTES, CALLS, LOCKS, NAMES, SPOILED, Attempt, Cell
-from bench.integrity.versus.run import PUBLISHED, tables
 from bench.integrity.versus.scene import TYPES
 
 VERSUS = ("--versus", "glusterd", "--json")
@@ -73,11 +71,6 @@ def test_unfinished_attempts_are_shown_and_do_not_pass(
     assert wanted.items() <= json.loads(output.splitlines()[-1]).items()
 
 
-@pytest.mark.fast
-def test_the_published_tables_follow_from_the_stored_attempts() -> None:
-    assert tables(records.load(PUBLISHED)) in report.PAGE.read_text()
-
-
 @pytest.mark.root
 def test_the_clients_notice_each_kind_of_harm(tmp_path: Path) -> None:
     """A local directory grants a lock twice to one process, unlike two mounts."""
@@ -104,5 +97,7 @@ def test_a_network_break_only_pauses_two_copies_except_under_1_0_0(
     run.main(
         [*VERSUS, "break-all/replica2", *options, *(["--against", release] if release else [])]
     )
-    (ours,) = (each for each in records.load(tmp_path / "attempts") if each.daemon == GD2RAFT)
+    (ours,) = (
+        each for each in records.load(tmp_path / "attempts", Attempt) if each.daemon == GD2RAFT
+    )
     assert ours.changes and bool(ours.harm) == bool(release), ours

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from pathlib import Path
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-import msgspec
-
+from bench.common import records, report
 from bench.georep.sites import GD2RAFT, GLUSTERD
-from bench.rig.sides import NotDone
 
 COMPARED = NAMES, BYTES, CALLS, LOCKS = "lost names", "wrong files", "failed calls", "double locks"
 SPOILED = "spoiled files"
@@ -20,16 +17,13 @@ SAME, BETTER, WORSE, FAILED, UNDECIDED = "same", "better", "WORSE", "FAILED", "u
 REPEATS, UNFINISHED_MAX = 5, 3
 
 
-class Attempt(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+class Attempt(records.Record, frozen=True, kw_only=True):
     """One cell under one daemon. `commit` is that of gd2raft, also in glusterd's attempts."""
 
-    commit: str
     seed: int
     fault: str
     volume_type: str
     daemon: str
-    began: str = ""
-    glusterfs: str = ""
     changes: int = 0
     harm: dict[str, int] = {}
     notes: list[str] = []
@@ -44,21 +38,6 @@ class Attempt(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         harm = ", ".join(f"{count} {kind}" for kind, count in self.harm.items()) or "no harm"
         outcome = f"unfinished: {self.unfinished}" if self.unfinished else harm
         return f"{self.cell} under {self.daemon}: {outcome}"
-
-
-def load(path: Path) -> list[Attempt]:
-    try:
-        return msgspec.json.Decoder(Attempt).decode_lines(path.read_bytes())
-    except (OSError, msgspec.DecodeError) as error:
-        raise NotDone(f"cannot read attempts from {path}: {error}") from None
-
-
-def append(path: Path, attempts: Iterable[Attempt]) -> None:
-    try:
-        with path.open("ab") as file:
-            file.write(msgspec.json.Encoder().encode_lines(list(attempts)))
-    except OSError as error:
-        raise NotDone(f"cannot store attempts in {path}: {error.strerror}") from None
 
 
 def _suffers_more(one: Sequence[Attempt], other: Sequence[Attempt]) -> bool:
@@ -165,3 +144,20 @@ def comparisons(attempts: Sequence[Attempt]) -> list[Comparison]:
     """Group the attempts by commit and seed, with the latest run first."""
     runs = dict.fromkeys((each.commit, each.seed) for each in reversed(attempts))
     return [Comparison.of(attempts, commit, seed) for commit, seed in runs]
+
+
+def section(attempts: Sequence[Attempt]) -> str:
+    facts = [
+        *records.origin("versus", attempts),
+        "[The method](../docs/reference/details/versus.md) explains the faults and the verdicts.",
+        "Each number is one attempt, and `?` is one that did not finish. A cell without a row of "
+        "numbers had one attempt under each daemon, and no harm.",
+        "Repeat: `./dev bench integrity --versus glusterd --write-docs`.",
+    ]
+    parts = []
+    for version, own in records.grouped(attempts, lambda each: each.glusterfs).items():
+        for each in comparisons(own):
+            parts += [f"**GlusterFS {version}, {each.totals()}**", report.markdown(each.table())]
+            if details := each.details():
+                parts.append(report.markdown([["every attempt of", GD2RAFT, GLUSTERD], *details]))
+    return report.section("Faults under both daemons", facts, *parts)
