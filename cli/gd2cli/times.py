@@ -32,8 +32,16 @@ def ago(timestamp: str | None, now: float) -> str:
     """
     if not timestamp:
         return ""
-    seconds = max(0.0, now - datetime.fromisoformat(timestamp).timestamp())
+    return duration(max(0.0, now - datetime.fromisoformat(timestamp).timestamp()))
+
+
+def duration(seconds: float, least: int = 1) -> str:
+    """Format a time in the largest unit of which it has at least `least`.
+
+    >>> duration(7000), duration(7000, least=3)
+    ('1 h', '116 min')
+    """
     for unit, name in ((86400, "d"), (3600, "h"), (60, "min")):
-        if seconds >= unit:
+        if seconds >= least * unit:
             return f"{int(seconds / unit)} {name}"
     return f"{int(seconds)} s"

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.security import secret_rotation, volume_authority
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import jobs, refills
 
 
 class Changes:
@@ -130,6 +130,7 @@ def volumes_in(changes: Changes, view: Callable[[], model.View]) -> set[str] | N
     if changes.under(*pool_wide, secret_rotation.CHANGES, volume_authority.KEY):
         return None
     names = {e.key[len(model.VOLUMES) :] for e in changes.under(model.VOLUMES)}
+    names |= {e.key[len(refills.PROGRESS) :] for e in changes.under(refills.PROGRESS)}
     if changed := changes.under(jobs.JOBS):
         found = [jobs.find(view(), event.key[len(jobs.JOBS) :]) for event in changed]
         names |= {job.volume for job in found if job is not None}

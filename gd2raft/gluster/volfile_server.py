@@ -24,7 +24,7 @@ from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.security import peer_access, removed_acls
 from gd2raft.core.security.secret_options import shown_options
-from gd2raft.core.volumes import jobs, open_files
+from gd2raft.core.volumes import heal_tuning, jobs, open_files
 from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
@@ -197,7 +197,7 @@ class VolfileServer:
         volume = view.volume(key.partition(".")[0])
         if volume is None:
             return None
-        volume = volume.with_joining()
+        volume = heal_tuning.for_brick(volume).with_joining()
         for brick in volume.bricks():
             if brick.peer_id == self._membership.peer_id and key in describer.brick_ids(
                 volume.name, brick.path
@@ -221,7 +221,8 @@ class VolfileServer:
         if volume is None or not self._processes.may_load(f"shd/{name}"):
             return None
         sets = healed_on(volume, self._membership.peer_id)
-        spec = gd2volgen.shd_volfile(self._describer().describe(volume), sets)
+        defaults = heal_tuning.for_sets(self._membership.view(), volume, self._membership.peer_id)
+        spec = gd2volgen.shd_volfile(self._describer().describe(volume), sets, defaults)
         # Without the pid file, the self-heal daemon stays idle.
         pidfile = self._processes.pid_file_of(f"shd/{name}")
         self._processes.volfile_served(f"shd/{name}")

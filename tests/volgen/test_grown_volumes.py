@@ -201,6 +201,8 @@ def test_volfiles_after_commands_equal_those_of_glusterd(name: str) -> None:
         deliberate = [f"{name}-dht: wanted lookup-optimize = None, got 'off'"] if had_job else []
         if path.name == "quotad.vol" and "cluster/replicate" in path.read_text():
             deliberate = [f"{name}-replicate-0: wanted quorum-type = None, got 'none'"]
+        if "storage/posix" in path.read_text() and pool.view().volume(name).kind != "distribute":
+            deliberate = [f"{name}-io-threads: wanted least-prio-threads = None, got '64'"]
         assert found == deliberate, f"{path.name}: {found}"
 
 

@@ -11,6 +11,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from gd2raft.core.volumes.client_addresses import as_glusterfs_reads
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.core.volumes.option_values import ValueRefused, size_bytes
@@ -316,10 +318,18 @@ def _distributed(description: Description, graph: str, facts: Facts) -> list[Blo
     return blocks + ahead + stack
 
 
-def shd_graph(description: Description, sets: Collection[int] | None = None) -> list[Block]:
+def shd_graph(
+    description: Description,
+    sets: Collection[int] | None = None,
+    defaults: Mapping[int, Mapping[str, str]] | None = None,
+) -> list[Block]:
     """Build the self-heal graph. It has no distribute, because each set is healed separately."""
     maker = _Maker(description, "shd", frozenset({"trusted"}))
     blocks, tops = maker.clusters(sets)
+    for number, options in (defaults or {}).items():
+        tuned = replace(description, options={**options, **description.options})
+        own = {b.name: b for b in _Maker(tuned, "shd", maker.facts).clusters([number])[0]}
+        blocks = [own.get(block.name, block) for block in blocks]
     return blocks + maker.stack(tops)
 
 

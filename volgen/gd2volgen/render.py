@@ -6,7 +6,7 @@ description always gives the same bytes.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache
 from importlib import resources
 from typing import TYPE_CHECKING
@@ -56,9 +56,16 @@ def rebalance_volfile(description: Description) -> str:
     return text_of(graph.rebalance_graph(description))
 
 
-def shd_volfile(description: Description, sets: Collection[int] | None = None) -> str:
-    """Render the volfile with the key shd/NAME, for all sets or these. See also needs_shd."""
-    return text_of(graph.shd_graph(description, sets))
+def shd_volfile(
+    description: Description,
+    sets: Collection[int] | None = None,
+    defaults: Mapping[int, Mapping[str, str]] | None = None,
+) -> str:
+    """Render the volfile with the key shd/NAME, for all sets or these. See also needs_shd.
+
+    `defaults` has volume options for single sets, by number. The volume's own options win.
+    """
+    return text_of(graph.shd_graph(description, sets, defaults))
 
 
 def snapd_volfile(description: Description) -> str:

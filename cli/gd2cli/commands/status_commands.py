@@ -6,8 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 from gd2cli import older_daemons
-from gd2cli.commands.waiting import UNFINISHED
+from gd2cli.commands.waiting import UNFINISHED, refills_of
 from gd2cli.output.health_text import brief_lines, entries_of, tally
+from gd2cli.output.refill_text import refill_text
 from gd2cli.output.tables import Cell, Paint, counted, size, table
 from gd2cli.output.wrapping import wrapped
 from gd2cli.problems import Problem, clean
@@ -45,7 +46,9 @@ def status(session: Session, words: Parsed) -> None:
         return answer.data
 
     with ThreadPoolExecutor() as threads:
+        refills = threads.submit(refills_of, session)
         found = dict(zip(PARTS, threads.map(part, PARTS.values()), strict=True))
+        found["refills"] = refills.result()
     session.warn(tuple(dict.fromkeys(warnings)))
     session.show_data(found, lambda data: status_text(data, session.paint))
 
@@ -57,6 +60,7 @@ def status_text(data: Json, paint: Paint) -> str:
         *_pool(data["cluster"], paint),
         *_space(capacity, paint),
         *_kept(data["health"], paint),
+        *_refills(data["refills"], paint),
         *_jobs(data["jobs"]),
     ]
     blocks = [
@@ -105,7 +109,20 @@ def _kept(health: Json, paint: Paint) -> list[str]:
     texts += [f"... and {len(found) - len(texts)} more volumes"] * (len(found) > len(texts))
     volume = found[0]["about"]["name"] if len(found) == 1 else "VOLUME"
     texts.append(f"`gd2 volume kept {volume} purge --all` frees the space")
-    labels = ["Kept:    ", *[" " * 9] * len(texts)]
+    return _labelled("Kept:    ", texts, paint)
+
+
+def _refills(refills: list[Json], paint: Paint) -> list[str]:
+    texts = [
+        clean(f"{r['host']}:{r['path']} of {r['volume']}: {r['fraction']:.0%}, {refill_text(r)}")
+        for r in refills[:ENTRIES_MAX]
+    ]
+    texts += [f"... and {len(refills) - len(texts)} more"] * (len(refills) > len(texts))
+    return _labelled("Refill:  ", texts, paint)
+
+
+def _labelled(label: str, texts: list[str], paint: Paint) -> list[str]:
+    labels = [label, *[" " * 9] * len(texts)]
     pairs = zip(texts, labels, strict=False)
     return [line for pair in pairs for line in wrapped(*pair, " " * 9, paint.prose_columns)]
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from gd2cli.output.check_text import progress_text
 from gd2cli.output.progress import Bar
+from gd2cli.output.refill_text import refill_text
 from gd2cli.output.tables import counted, size
 from gd2cli.problems import INTERRUPTED, NOT_FOUND, Problem
 from gd2cli.transport.client import Response
@@ -171,6 +172,7 @@ def until_healed(session: Session, volume: str) -> Response:
     session.get("volumes", volume, "heal-count")  # A volume that cannot heal fails at once.
     poll, most, triggered_at = Poll(session), 1, -math.inf
     least, progress_at = math.inf, time.monotonic()
+    filled: float | None = None  # The number of entries grows during a refill.
     with Bar() as bar:
         for _ in poll.rounds():
             if (counts := poll.get("volumes", volume, "heal-count")) is None:
@@ -199,8 +201,20 @@ def until_healed(session: Session, volume: str) -> Response:
                 least, progress_at = left, time.monotonic()
             most = max(most, left)
             text = f"waiting for a brick on {down[0]}" if down else f"entries left: {left}"
-            bar.show(f"heal of {volume}: {text}", None if down else 1 - left / most)
+            if not down and (refills := refills_of(session, volume)):
+                slowest = min(refills, key=lambda each: each["fraction"])
+                text, filled = refill_text(slowest), slowest["fraction"]
+            fraction = 1 - left / most if filled is None else filled
+            bar.show(f"heal of {volume}: {text}", None if down else fraction)
     raise AssertionError
+
+
+def refills_of(session: Session, volume: str = "") -> list[dict[str, Any]]:
+    """Return the bricks that self-heal is filling, in one volume or in all."""
+    try:
+        return list(session.client.get("refills", query={"volume": volume} if volume else {}).data)
+    except Problem:  # An older daemon does not know the route.
+        return []
 
 
 def _require_no_blocker(session: Session, volume: str, causes: tuple[str, ...] = ()) -> None:

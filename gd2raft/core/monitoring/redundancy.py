@@ -24,6 +24,7 @@ from gd2raft.core.volumes import availability, generations, rating, suspect_copi
 from gd2raft.core.volumes.availability import Copies, Copy, Level
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.rating import NO_EVIDENCE, Evidence, Fault
+from gd2raft.core.volumes.refills import running
 from gd2raft.core.wording import counted
 
 BRICK_STALE = Code(
@@ -142,6 +143,8 @@ def degraded(
     ]
     if lacking[NAMED_MAX:]:
         parts.append(f"and {len(lacking) - NAMED_MAX} more")
+    # During a refill, the heal index lists only the files of the directories that are healed.
+    pending = {**pending, **{b.id: r.files - r.files_done for _, b, r in running(view, volume)}}
     left = sum(max(pending.get(b.id, 0) for b in subvol.bricks) for subvol in volume.subvols)
     progress = f" ({counted(left, 'file')} left to heal)" if left else ""
     what = f"volume {volume.name} is degraded: {', '.join(parts)}{progress}"

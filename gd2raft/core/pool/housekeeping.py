@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions, webhooks
-from gd2raft.core.volumes import jobs, suspect_copies
+from gd2raft.core.volumes import jobs, refills, suspect_copies
 
 HOUSEKEEPING = (
     model.EVENTS,
@@ -20,6 +20,7 @@ HOUSEKEEPING = (
     suspect_copies.SUSPECTS,
     webhooks.REACHED,
     jobs.RESULTS,
+    refills.PROGRESS,
     f"{model.FEATURES}alerts/status/",
     f"{model.FEATURES}check/due/",
     f"{model.FEATURES}check/filling/",

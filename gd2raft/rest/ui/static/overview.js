@@ -8,19 +8,21 @@ import * as jobs from "./jobs.js";
 import { all_findings, live } from "./live.js";
 import { here, may } from "./me.js";
 import { card, command, events, newest_first, space } from "./parts.js";
+import { refill_card } from "./refills.js";
 import { by_trouble, volume_table } from "./volumes.js";
 
 const VOLUMES_SHOWN = 8;
 const SPACE_MS = 60_000;
 let capacity = null;
 let all_volumes = [];
+let refills = [];
 let measured = { at: 0, volumes: "" };
 
-export const every_ms = () => Math.min(jobs.every_ms(), SPACE_MS);
+export const every_ms = () => Math.min(jobs.every_ms(), refills.length ? 5000 : SPACE_MS);
 
 // Measuring the space queries every peer with bricks, so an event alone does not repeat it.
 export async function load(redraw) {
-  [all_volumes] = await Promise.all([all("/v1/volumes"), jobs.load()]);
+  [all_volumes, { data: refills }] = await Promise.all([all("/v1/volumes"), get("/v1/refills"), jobs.load()]);
   redraw();
   const volumes = all_volumes.map((v) => v.id + v.state + v.subvols.length).join();
   if (volumes === measured.volumes && Date.now() - measured.at < SPACE_MS / 2) return;
@@ -47,8 +49,9 @@ export function show() {
       tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", may("viewer", true) && "#/peers", offline ? "warn" : ""),
       tile("Volumes healthy", volumes ? part_of(started - impaired, volumes) : "0", others.join(", ") || (volumes ? "all serving" : "none yet"), "#/volumes", down || states.damaged ? "bad" : impaired ? "warn" : ""),
       capacity?.usable?.capacity > 0 && tile("Space for files", `${size(capacity.usable.free)} free`, space(capacity.usable), "#/volumes"),
-      tile("Jobs running", String(running.length), running.length ? "moving data" : "no data is being moved", "#/jobs")),
+      tile("Jobs running", String(running.length), running.length ? "moving data" : refills.length ? "self-heal is filling bricks" : "no data is being moved", "#/jobs")),
     wrong.length > 0 && card("What to do", findings(wrong)),
+    refill_card(refills),
     running.length > 0 && card("Running", jobs.job_table(running)),
     all_volumes.length > 0 && card("Volumes", volume_table(by_trouble(all_volumes).slice(0, VOLUMES_SHOWN), (v) => capacity?.volumes.find((each) => each.name === v.name)?.size),
       all_volumes.length > VOLUMES_SHOWN && h("p", { class: "more" }, h("a", { href: "#/volumes" }, `All ${count(all_volumes.length, "volume")}`))),

@@ -13,6 +13,7 @@ import * as check from "./check.js";
 import * as kept from "./kept.js";
 import { may } from "./me.js";
 import { act, action as button, dialog, events, events_of, field, figure, loading, pager, space, status, table, wrapped } from "./parts.js";
+import { refill_card } from "./refills.js";
 import * as quota from "./quota.js";
 import * as snapshots from "./snapshots.js";
 import { mounting, options } from "./volume_options.js";
@@ -29,7 +30,7 @@ export const open = (wanted) => { if (name !== wanted) now = {}; name = wanted; 
 const path = (more = "") => `/v1/volumes/${part(name)}${more}`;
 
 const running = () => (now.jobs || []).filter(runs);
-const is_working = () => running().length || now.check?.result === "running" || now.kept?.restore?.state === "running";
+const is_working = () => running().length || now.refills?.length || now.check?.result === "running" || now.kept?.restore?.state === "running";
 export const every_ms = () => Math.max(is_working() ? 5000 : 15_000, EACH_BRICK_MS * (now.bricks?.length ?? 0));
 
 // Show each part as soon as it arrives, so that a hung brick does not hide the others.
@@ -39,6 +40,7 @@ export async function load(redraw) {
   const started = volume.state === "Started";
   const parts = {
     bricks: path("/bricks"),
+    refills: started && `/v1/refills?volume=${part(name)}`,
     jobs: started && `/v1/jobs?volume=${part(name)}`,
     whole: started && path("/status"),
     heals: started && volume.subvols[0].type !== "Distribute" && path("/heal-count"),
@@ -66,6 +68,7 @@ export function show(redraw) {
       heals && figure("To heal", heal_total(volume, heals), "files and directories"),
       clients && figure("Clients", String(clients_of(clients).length), hosts_of(clients_of(clients)).slice(0, 4).join(", ") || "not mounted anywhere")),
     mine.length > 0 && h("section", { class: "card" }, h("h2", {}, "What to do"), findings(mine)),
+    refill_card(now.refills || []),
     running().length > 0 && h("section", { class: "card" }, h("h2", {}, "Running"), job_table(running())),
     h("section", { class: "card" }, h("h2", {}, "Bricks"), bricks === undefined ? loading() : brick_table(volume, bricks || [], heals || [], redraw)),
     started && mounting(volume),

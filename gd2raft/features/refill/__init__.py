@@ -1,0 +1,1 @@
+"""Measures and reports how far self-heal has filled each new brick."""

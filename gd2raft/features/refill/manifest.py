@@ -1,0 +1,18 @@
+"""Lists what the progress of refills adds to the daemon."""
+
+from __future__ import annotations
+
+from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.volumes import refills
+from gd2raft.extension.feature import Feature
+from gd2raft.features.refill import report, sampling, watch
+
+FEATURE = Feature(
+    name="refill",
+    requires=("check",),
+    records=(KeySpace(refills.PROGRESS, refills.Refills),),
+    routes=report.ROUTES,
+    queries=(sampling.SAMPLE, sampling.TALLY),
+    controllers=(watch.CONTROLLER,),
+    metrics=(report.collect,),
+)
