@@ -45,7 +45,6 @@ def power_cut_one(cell: Cell) -> None:
 
 def power_cut_series(cell: Cell) -> None:
     """Make such a pair of power cuts several times, on two peers in turn."""
-    cell.pool.stop_spinning(cell.volume)
     for _ in range(SERIES):
         _write_back(cell, [cell.victim])
         outage_with_reader(cell, changes=3)
@@ -84,7 +83,6 @@ def power_cut_in_rebalance(cell: Cell) -> None:
 
 def life_of_a_database(cell: Cell) -> None:
     """Replace a brick, grow the volume, and then cut the power of one peer."""
-    cell.pool.stop_spinning(cell.volume)
     cell.pool.gluster("volume", "set", cell.volume, "group", "db-workload")  # As the manual says.
     cell.remount()
     reshaping.exchange_brick(cell)

@@ -136,7 +136,8 @@ def connect(cell: Cell) -> None:
     """Create a session while the workload runs, and wait for its first copy."""
     second = cell.pools[1]
     second.create(cell.kind, cell.kind.sets)
-    for pool in cell.pools:
+    # gd2raft keeps the single thread only on secondaries and on volumes without redundancy.
+    for pool in cell.pools if cell.kind.width == 1 else (second,):
         pool.stop_spinning(cell.volume)
     cell.workload.run()
     invitation = cell.attempt("--json", "georep", "invite", cell.volume, pool=second)
