@@ -75,6 +75,10 @@ BENCHMARKS = {
         "bench.check.run",
         "Compare volume checks with xxhsum and getfattr, and measure their cost to clients.",
     ),
+    "size": (
+        "bench.size.run",
+        "Measure how checks, repairs and refills cope with many files.",
+    ),
     "repair": (
         "bench.repair.run",
         "Check that a repair never makes randomly damaged bricks worse, and does what it shows.",

@@ -13,7 +13,6 @@ import shutil
 import statistics
 import subprocess
 import time
-import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
@@ -21,16 +20,13 @@ from pathlib import Path
 
 import psutil
 
-from bench.common import arguments, report
+from bench.common import arguments, brick_files, report
 from bench.common.proof import proved
 from bench.rig import ours
 from bench.rig.namespaces import why_not as no_rig
 from bench.rig.sides import fresh_bricks, wait_for
-from gd2raft.core.volumes.brick_layout import handle_of
-from gd2raft.core.volumes.volume_paths import ROOT_GFID
 
 MIB = 1 << 20
-FILES_PER_DIRECTORY = 1000
 LARGE_FILES = 4
 CHECK_S, POLL_S = 3600.0, 0.05
 
@@ -199,8 +195,8 @@ class Bench:
 
     def small_files(self) -> None:
         many, few = self._options.files, max(2, self._options.files // 10)
-        _fill(self._volume("few"), few)
-        _fill(bricks := self._volume("many"), many)
+        brick_files.fill(self._volume("few"), few)
+        brick_files.fill(bricks := self._volume("many"), many)
         baseline = self._peak_mib(lambda: self._check("few", {"rate-limit": 0}))
         measured = self._peak_mib(lambda: self._check("many", {"rate-limit": 0}))
         self.outcome.rows["quick"] = self._compare(
@@ -242,28 +238,3 @@ def _in_parallel(commands: list[list[str | Path]]) -> float:
     for process in [subprocess.Popen(c, stdout=nothing, stderr=nothing) for c in commands]:
         process.wait()
     return time.monotonic() - began
-
-
-def _fill(bricks: list[Path], count: int) -> None:
-    """Write files directly to the bricks as GlusterFS stores them, which is much faster."""
-    sizes = [count // 2] + [FILES_PER_DIRECTORY] * (count // 2 // FILES_PER_DIRECTORY + 1)
-    for number, size in enumerate(sizes):
-        directory, parent = f"directory{number}", uuid.uuid4()
-        files = {f"file{n}": uuid.uuid4() for n in range(min(size, count))}
-        count -= len(files)
-        for brick in bricks:
-            (brick / directory).mkdir()
-            target = f"../../00/00/{ROOT_GFID}/{directory}"
-            _identify(brick, brick / directory, parent).symlink_to(target)
-            for name, gfid in files.items():
-                (file := brick / directory / name).write_bytes(b"small")
-                os.setxattr(file, "trusted.gfid2path.0123456789abcdef", f"{parent}/{name}".encode())
-                os.setxattr(file, "trusted.glusterfs.mdata", b"\1" + bytes(56))
-                os.link(file, _identify(brick, file, gfid))
-
-
-def _identify(brick: Path, file: Path, gfid: uuid.UUID) -> Path:
-    """Give a file its gfid, and return where its handle belongs."""
-    os.setxattr(file, "trusted.gfid", gfid.bytes)
-    (handle := brick / handle_of(str(gfid))).parent.mkdir(parents=True, exist_ok=True)
-    return handle
