@@ -5,8 +5,11 @@
 
 from __future__ import annotations
 
+import bisect
 import contextlib
 import errno
+import heapq
+import itertools
 import os
 import re
 from collections.abc import Iterator
@@ -15,11 +18,12 @@ from gd2raft.brick.inside_volume import inside
 from gd2raft.core.volumes.brick_layout import HELD, handle_of, is_internal
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 
-NAMES_IN_MEMORY = 50_000
-"""A larger directory is read several times, so that memory does not grow with its size."""
+NAMES_AT_ONCE = 20_000
+"""A directory is sorted in parts, which are packed so that a name costs only its bytes."""
 DEPTH_MAX = 2048
 GFID, GFID2PATH = "trusted.gfid", "trusted.gfid2path."
 GONE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
+_NAME = re.compile("[^/]+")
 _LEVEL = re.compile("[0-9a-f]{2}")
 _DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_NOATIME
 
@@ -72,27 +76,16 @@ def opened(directory: int | None, name: bytes) -> Iterator[int | None]:
 
 def sorted_names(directory: int, after: str = "") -> Iterator[tuple[str, float, float]]:
     """Yield a directory's names after `after` in order, each with its place and share from 0 to 1."""
-    while True:
-        names, passed, total, limit = list[str](), 0, 0, ""
-        with os.scandir(directory) as found:
-            for child in found:
-                name = child.name
-                name = name if name.isascii() else os.fsencode(name).decode("latin-1")
-                total += 1
-                if name <= after:
-                    passed += 1
-                elif not limit or name < limit:
-                    names.append(name)
-                    if len(names) > NAMES_IN_MEMORY * 5 // 4:
-                        names.sort()
-                        limit = names[NAMES_IN_MEMORY]
-                        del names[NAMES_IN_MEMORY:]
-        names.sort()
-        for number, name in enumerate(names, passed):
-            yield name, number / total, 1 / total
-        if not limit:
-            return
-        after = names[-1]
+    parts, passed, total = list[str](), 0, 0
+    with os.scandir(directory) as found:
+        while some := [child.name for child in itertools.islice(found, NAMES_AT_ONCE)]:
+            names = sorted(os.fsencode("/".join(some)).decode("latin-1").split("/"))
+            first = bisect.bisect(names, after)
+            parts.append("/".join(names[first:]))
+            passed, total = passed + first, total + len(names)
+    unpacked = ((match[0] for match in _NAME.finditer(part)) for part in parts)
+    for number, name in enumerate(heapq.merge(*unpacked), passed):
+        yield name, number / total, 1 / total
 
 
 def handle_directories(brick: str, after: str) -> Iterator[str]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import itertools
 import os
 import socket
@@ -26,10 +27,15 @@ from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
 HANDSHAKE, SETVOLUME = (14398633, 2), 1
 FOPS, LOOKUP, INODELK, ENTRYLK, XATTROP = (1298437, 400), 27, 29, 31, 33
 SETLK, SETLKW, WRITE_LOCK, UNLOCK = 1, 2, 1, 2
+WAIT, RELEASE, TRY = range(3)
+"""The commands for a lock on a name."""
 BYTES_VALUE = 6
 OWNER = b"gd2raft\0"
 NO_DICT = struct.pack(">IiI", 0, -1, 0)
 PRIVILEGED_PORTS = range(1023, 511, -1)
+CLOSED = "the brick closed the connection or rejected the request"
+Call = tuple[int, Writer]
+"""A procedure and its arguments."""
 
 
 class Rejected(OSError):
@@ -76,16 +82,20 @@ class BrickLocks:
 
     async def lock(self, lock: Lock) -> None:
         """Wait for a lock. After a cancellation, only `close` withdraws the request."""
-        await self._change(lock, release=False)
+        await self._operate(_locking(lock, WAIT))
 
-    async def unlock(self, lock: Lock) -> None:
-        await self._change(lock, release=True)
+    async def try_locks(self, locks: Sequence[Lock]) -> list[int]:
+        """Take locks without waiting. Return the error number of each, or 0 if it was granted."""
+        return await self._errors([_locking(lock, TRY) for lock in locks])
+
+    async def unlock(self, *locks: Lock) -> None:
+        await self._operate(*(_locking(lock, RELEASE) for lock in locks))
 
     async def look_up(self, gfid: str, name: bytes = b"") -> None:
         """Make the brick read a file, or a name in the directory `gfid`, and update its caches."""
         own, nothing = uuid.UUID(gfid).bytes, bytes(16)
         request = Writer().raw(nothing + own if name else own + nothing).u32(0).opaque(name)
-        await self._operate(LOOKUP, request)
+        await self._operate((LOOKUP, request))
 
     async def add_to_counters(
         self, gfid: str, deltas: Mapping[str, Sequence[int]], *, wide: bool
@@ -96,7 +106,7 @@ class BrickLocks:
         for name, numbers in deltas.items():
             value = struct.pack(f">{len(numbers)}{'q' if wide else 'i'}", *numbers)
             request.opaque(name.encode() + b"\0").u32(BYTES_VALUE).opaque(value)
-        await self._operate(XATTROP, request)
+        await self._operate((XATTROP, request))
 
     async def _greet(self, login: Login) -> None:
         values = {
@@ -110,48 +120,38 @@ class BrickLocks:
             "mgmt-version": "0",
             "opversion": str(login.op_version),
         }
-        result, _, rest = await self._call(
-            HANDSHAKE, SETVOLUME, Writer().opaque(encode_dict(values))
-        )
+        greeting = SETVOLUME, Writer().opaque(encode_dict(values))
+        ((result, _, rest),) = await self._call(HANDSHAKE, [greeting])
         if result < 0:
             why = "see its log"
             with contextlib.suppress(XdrError):
                 why = decode_text_dict(rest.opaque(REQUEST_BYTES_MAX)).get("ERROR", why)
             raise ConnectionRefusedError(f"the brick refused the connection: {why}")
 
-    async def _change(self, lock: Lock, *, release: bool) -> None:
-        request = Writer().raw(uuid.UUID(lock.gfid).bytes)
-        if lock.name:
-            request.u32(int(release)).u32(WRITE_LOCK).u64(int(lock.name != ALL_NAMES))
-            request.opaque(lock.name)
-        else:
-            kind = UNLOCK if release else WRITE_LOCK
-            request.u32(SETLK if release else SETLKW).u32(kind)
-            request.u32(kind).u32(0).u64(0).u64(0).u32(0).opaque(OWNER)
-        await self._operate(ENTRYLK if lock.name else INODELK, request.string(lock.domain))
-
-    async def _operate(self, procedure: int, arguments: Writer) -> None:
-        result, number, _ = await self._call(FOPS, procedure, arguments.raw(NO_DICT))
-        if result < 0:
+    async def _operate(self, *calls: Call) -> None:
+        for number in filter(None, await self._errors(calls)):
             raise Rejected(number, os.strerror(number))
 
+    async def _errors(self, calls: Sequence[Call]) -> list[int]:
+        replies = await self._call(FOPS, [(number, rest.raw(NO_DICT)) for number, rest in calls])
+        return [(number or errno.EIO) if result < 0 else 0 for result, number, _ in replies]
+
     async def _call(
-        self, program: tuple[int, int], procedure: int, arguments: Writer
-    ) -> tuple[int, int, Reader]:
-        """Return the result of a call, its error number and the rest of the reply."""
-        results = None
-        if not (self._reading.done() or self._writer.is_closing()):
+        self, program: tuple[int, int], calls: Sequence[Call]
+    ) -> list[tuple[int, int, Reader]]:
+        """Send calls at once. Return the result of each, its error number and the rest of its reply."""
+        if self._reading.done() or self._writer.is_closing():
+            raise ConnectionError(CLOSED)
+        replies, frames, loop = [], [], asyncio.get_running_loop()
+        for procedure, arguments in calls:
             xid = next(self._xids)
-            self._waiting[xid] = reply = asyncio.get_running_loop().create_future()
+            replies.append(self._waiting.setdefault(xid, loop.create_future()))
             call = oncrpc.encode_call(
                 xid, *program, procedure, bytes(arguments), credential=True, caller=self._caller
             )
-            self._writer.write(frame(call))
-            results = await reply
-        if not results or len(results) < 8:
-            raise ConnectionError("the brick closed the connection or rejected the request")
-        reader = Reader(results)
-        return reader.i32(), reader.i32(), reader
+            frames.append(frame(call))
+        self._writer.write(b"".join(frames))
+        return [_outcome(await reply) for reply in replies]
 
     async def _read(self, reader: asyncio.StreamReader) -> None:
         assembler = RecordAssembler()
@@ -169,6 +169,24 @@ class BrickLocks:
     def _answer(self, xid: int, results: bytes | None) -> None:
         if (waiting := self._waiting.pop(xid, None)) is not None and not waiting.done():
             waiting.set_result(results)
+
+
+def _locking(lock: Lock, command: int) -> Call:
+    request = Writer().raw(uuid.UUID(lock.gfid).bytes)
+    if lock.name:
+        request.u32(command).u32(WRITE_LOCK).u64(int(lock.name != ALL_NAMES)).opaque(lock.name)
+    else:
+        kind = UNLOCK if command == RELEASE else WRITE_LOCK
+        request.u32(SETLKW if command == WAIT else SETLK).u32(kind)
+        request.u32(kind).u32(0).u64(0).u64(0).u32(0).opaque(OWNER)
+    return ENTRYLK if lock.name else INODELK, request.string(lock.domain)
+
+
+def _outcome(results: bytes | None) -> tuple[int, int, Reader]:
+    if not results or len(results) < 8:
+        raise ConnectionError(CLOSED)
+    reader = Reader(results)
+    return reader.i32(), reader.i32(), reader
 
 
 async def connect(login: Login) -> socket.socket:

@@ -266,7 +266,7 @@ def test_the_shard_of_a_deleted_file_is_removed_even_if_it_waits_for_self_heal()
 
 
 def test_a_directory_that_does_not_fit_in_memory_is_listed_in_order(tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr(tree, "NAMES_IN_MEMORY", 8)
+    monkeypatch.setattr(tree, "NAMES_AT_ONCE", 8)
     names = sorted(f"{number}" for number in range(100))
     for name in names:
         (tmp_path / name).touch()

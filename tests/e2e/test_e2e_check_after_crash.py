@@ -106,6 +106,9 @@ def test_a_check_follows_an_outage_during_which_files_have_changed(make_pool: Ma
     soon = "from gd2raft.features.check import due_checks; due_checks.QUIET_S = 1.0"
     pool[0].altered(soon, after_imports=True)
     root = copies.filled(pool.start(), "v", peers=[0, 0, 0], replica=3)
+    for number in range(30):
+        (root / "dir" / f"untouched{number}").touch()
+    until(lambda: is_settled(pool[0].brick_directory("v")), "the client has finished")
     pool[0].kill_process(list(pool.online("v").values())[-1], signal.SIGTERM)
     until(lambda: "BRICK_OFFLINE" in findings(pool[0]), "the brick is offline")
     copies.change(root)
@@ -115,6 +118,8 @@ def test_a_check_follows_an_outage_during_which_files_have_changed(make_pool: Ma
     until(lambda: not pool[0].get("/v1/volumes/v/check")["due"], "the check has ended", 120)
     status = pool[0].gd2_done("volume", "check", "v", "status", "--wait").out
     assert "This run started automatically after the outage." in status
+    report = pool[0].get("/v1/volumes/v/check")
+    assert 0 < report["files"] < 15 and report["checked"] is None, report
 
 
 @pytest.mark.parametrize(

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.real
 CHANGING = ("Change", "Mark", "look_up")
 TRAP = """
 import asyncio, pathlib
-from gd2raft.features.check import bricks, examiner, lookups, runner
+from gd2raft.features.check import bricks, channel, examiner, lookups, runner
 examiner.SETTLE_S, runner.SAVE_S, runner.RETRY_S = (0.1,), 0.0, 0.2
 directory = pathlib.Path({directory!r})
 
@@ -42,7 +42,7 @@ def trapped(function, label):
         return result
     return call
 
-bricks.Bricks.ask = trapped(bricks.Bricks.ask, lambda *a: type(a[2]).__name__)
+channel.Channel.send = trapped(channel.Channel.send, lambda *a: type(a[1]).__name__)
 bricks.Bricks.close = trapped(bricks.Bricks.close, lambda *a: "close")
 lookups.look_up = trapped(lookups.look_up, lambda *a: "look_up")
 runner.Execution._write_list = trapped(runner.Execution._write_list, lambda *a: "write_list")

@@ -28,7 +28,7 @@ def test_a_repair_keeps_a_held_fragment_that_it_removes(tmp_path: Path, action: 
         link.hardlink_to(file)
     with contextlib.chdir(tmp_path), contextlib.closing(Tree(str(tmp_path))) as tree:
         reader = Reader(tree, Setup(path=str(tmp_path), dispersed=True))
-        look = reader.look("/f", deep=False)
+        (look,) = reader.looks(["/f"], deep=False)
         assert look.names == 1
         change = Change(action=action, kept="run", path="/f", gfid=gfid, inode=look.inode)
         Changes(tree, reader, os.getpid(), lambda *_: None).apply(change)

@@ -13,8 +13,15 @@ from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.features.check import monitoring
-from gd2raft.features.check.due_checks import DECIDE_S, after, disturbed, start_time, urgent_cause
-from gd2raft.features.check.records import DUE, RUNS, Due, Run
+from gd2raft.features.check.due_checks import (
+    DECIDE_S,
+    after,
+    disturbed,
+    is_disturbed,
+    start_time,
+    urgent_cause,
+)
+from gd2raft.features.check.records import DUE, FILLING, RUNS, Due, Filling, Run
 
 pytestmark = pytest.mark.fast
 
@@ -39,8 +46,12 @@ def test_a_heal_with_all_bricks_online_needs_a_check_only_if_it_is_dispersed(
     brick = next(iter(pool.volume("v", *(f"node{n}:/b/1" for n in (1, 2, 3)), **shape).bricks()))
     pending = conditions.Condition(code="HEAL_PENDING", name=brick.path, volume="v", brick=brick.id)
     pool.store(conditions.key_of(brick.peer_id), conditions.Conditions(found=(pending,)))
+    assert is_disturbed(pool.view(), pool.view().volume("v")) == bool(due)
+    assert not list(disturbed(model.View(pool.state))), "only a refill touches every file"
+    pool.store(FILLING + "v", Filling(volume="v", bricks=(2,)))
     assert [cause for _, cause in disturbed(model.View(pool.state))] == due
     pool.store(DUE + "v", CRASH)
+    assert not is_disturbed(pool.view(), pool.view().volume("v"))
     assert not list(disturbed(model.View(pool.state)))
 
 
@@ -85,3 +96,9 @@ def test_health_reports_what_the_check_after_a_crash_could_not_examine() -> None
     pool.store(RUNS + "v", replace(run, progress=PROGRESS.with_gap("/f was not examined")))
     (finding,) = monitoring._missed(pool.view())
     assert finding.what.endswith("was incomplete: /f was not examined")
+
+
+def test_an_outage_during_a_check_leaves_only_its_own_files_to_be_checked() -> None:
+    left = after(replace(CRASH, pending=("before", "during")), replace(RUN, noted=1))
+    assert (left.limited, left.pending, left.crashed) == (True, ("during",), ())
+    assert after(replace(CRASH, pending=("before",)), replace(RUN, noted=1)) is None

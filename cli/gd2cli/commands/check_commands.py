@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import posixpath
 import sys
 import time
@@ -117,7 +118,7 @@ def _show(session: Session, name: str, *, wait: bool, repaired_before: int = 0) 
     report = _report(session, name)
     report["repaired-count"] += repaired_before
     subject = f"volume {name}"
-    if wait and report["paths"]:
+    if wait and report["paths"] and not report.get("cause"):
         report, subject = (
             _limited(report, report["paths"]),
             f"{', '.join(report['paths'])} in {subject}",
@@ -137,7 +138,9 @@ def _status_text(session: Session, subject: str, report: Report) -> str:
         f"Last complete {what}: {ago(report[key], time.time()) + ' ago' if report[key] else 'never'}"
         for what, key in (("check", "checked"), ("deep check", "deep-checked"))
     ]
-    if report["paths"] and subject.startswith("volume "):
+    if report["paths"] and report.get("cause"):
+        lines.insert(0, "It examined only the files that had been waiting for self-heal.")
+    elif report["paths"] and subject.startswith("volume "):
         lines.insert(0, clean(f"This run was limited to {', '.join(report['paths'])}."))
     if report["repaired-count"]:
         lines.insert(0, f"`gd2 volume kept {report['volume']}` lists whatever was replaced.")
@@ -195,10 +198,9 @@ def repair(session: Session, words: Parsed) -> None:
         return
     plan = _plan(session, name, body)
     planned = {each["path"] for each in plan["actions"]}
-    if not (planned and (planned.issuperset(paths) if paths else plan["current"])):
-        check_body = {"deep": bool(paths), "paths": paths, **_rate(words)}
-        session.inquire("volumes", name, "check", body=check_body)
-        until_check_ends(session, "volumes", name, "check")
+    current = plan["current"] or plan.get("recheck")
+    if not (planned and (planned.issuperset(paths) if paths else current)):
+        _check(session, name, {"deep": bool(paths), "paths": paths, **_rate(words)})
         plan = _plan(session, name, body)
     if plan["actions"] or session.settings.dry_run:
         _carry_out(session, name, plan, {**body, **_rate(words)}, wait=words.flag("wait"))
@@ -206,6 +208,11 @@ def repair(session: Session, words: Parsed) -> None:
     report = {**_limited(_report(session, name), paths), "problems": plan["open"]}
     session.show_data(report, lambda data: _status_text(session, f"volume {name}", data))
     require_consistent(f"volume {name}", {**report, "repairable-count": 0}, "")
+
+
+def _check(session: Session, name: str, body: dict[str, Any]) -> None:
+    session.inquire("volumes", name, "check", body=body)
+    until_check_ends(session, "volumes", name, "check")
 
 
 def _plan(session: Session, name: str, body: dict[str, Any]) -> Report:
@@ -217,8 +224,8 @@ def _carry_out(
     session: Session, name: str, plan: Report, body: dict[str, Any], *, wait: bool
 ) -> None:
     """Show a plan and carry it out. A repair that uncovers more problems leads to another plan."""
-    repaired = 0
-    for number in range(PLANS_MAX):
+    repaired, plans_left = 0, PLANS_MAX
+    for number in itertools.count():
         _confirm(session, plan, "The repair has uncovered more problems.\n\n" * bool(number))
         answer = session.write(
             "POST", "volumes", name, "repair", body={**body, "check-id": plan["check"]}
@@ -229,13 +236,16 @@ def _carry_out(
         until_check_ends(session, "volumes", name, "check")
         body = {**body, "source": ""}  # The choice was made about the problems that were shown.
         plan = _plan(session, name, {"paths": body["paths"]})
-        if (
-            number + 1 == PLANS_MAX
-            or not plan["actions"]
-            or any(a["retry"] for a in plan["actions"])
-        ):
+        count = session.get("volumes", name, "check").data["repaired-count"]
+        if count and plan.get("recheck") and not body["paths"]:
+            rate = {key: value for key, value in body.items() if key == "rate-limit"}
+            _check(session, name, {"deep": plan["recheck"] == "deep", **rate})
+            plan, repaired, count = _plan(session, name, {"paths": []}), repaired + count, 0
+        else:
+            plans_left -= 1
+        if not (plans_left and plan["actions"]) or any(a["retry"] for a in plan["actions"]):
             break
-        repaired += session.get("volumes", name, "check").data["repaired-count"]
+        repaired += count
     _show(session, name, wait=True, repaired_before=repaired)
 
 

@@ -87,6 +87,8 @@ Feature = Literal[
     "wide-plans",
     "repair-plans",
     "first-heals",
+    "check-batches",
+    "pending-checks",
     "kept-copies",
     "shares",
     "share-groups",
@@ -175,6 +177,10 @@ FEATURES: Mapping[Feature, int] = {
     "repair-plans": 7,
     # An older daemon would trust a brick that is still being filled, and remove names unasked.
     "first-heals": 8,
+    # An older daemon answers one request of a check at a time.
+    "check-batches": 8,
+    # An older daemon would check the whole volume instead of the files that were pending.
+    "pending-checks": 8,
     # An older daemon would not carry out the restore of a kept copy.
     "kept-copies": 7,
     # An older daemon would neither serve shares nor protect their volumes.

@@ -37,7 +37,11 @@ async def request(
         crashed=tuple(sorted({*before, *crashed})),
         changed_since=min(filter(None, times), default=0.0),
     )
-    changes = (plan.put(view, records.DUE + name, due),)
+    return await store(context, view, due)
+
+
+async def store(context: FeatureContext, view: plan.View, due: Due) -> bool:
+    changes = (plan.put(view, records.DUE + due.volume, due),)
     commit = plan.make_commit(view.reader, view.expectations, changes)
     return (await context.store.commit(commit, timeout_s=COMMIT_S)).outcome == "done"
 
@@ -53,7 +57,7 @@ class Starter:
             return None
         for name, cause in dict(due_checks.disturbed(view)).items():
             due, run = records.due_of(view, name), records.run_of(view, name)
-            awaited = due is not None and (run is None or run.due != due.id)
+            awaited = due is not None and not due.limited and (run is None or run.due != due.id)
             if not awaited and not await request(self._context, name, cause):
                 delays.append(RETRY_S)
         dues, now = records.all_due(self._context.view()), time.time()

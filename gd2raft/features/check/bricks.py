@@ -4,9 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import posixpath
 import time
-from collections.abc import AsyncIterator, Collection, Iterable, Mapping
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Collection,
+    Iterable,
+    Mapping,
+    Sequence,
+)
+from functools import partial
 from typing import Any, TypeVar
 
 import msgspec
@@ -14,30 +24,28 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.copies.entries import Look, SetShape, shape_of
 from gd2raft.core.findings import brick_name
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import local_bricks, signatures
+from gd2raft.features.check import signatures
+from gd2raft.features.check.batches import Batches
+from gd2raft.features.check.channel import Channel
 from gd2raft.features.check.commands import can_repair
 from gd2raft.features.check.records import Run, unfilled
 from gd2raft.features.check.rules import marks
 from gd2raft.features.check.rules.sites import Site
-from gd2raft.features.check.scan import requests, usage_counts, workers
+from gd2raft.features.check.scan import requests, usage_counts
 from gd2raft.features.check.scan.merge import all_of
-from gd2raft.features.check.scan.requests import CHANGED, Busy, Impossible, Reply
+from gd2raft.features.check.scan.requests import CHANGED, Busy, Impossible
+from gd2raft.features.check.set_locks import SetLocks
 from gd2raft.sunrpc.brick_access import Lock
 
 T = TypeVar("T")
-QUERY_S, CLOSE_S = workers.ANSWER_S + 10, 10.0
+R = TypeVar("R")
+FILES_AT_ONCE = 50
+"""So many small files are examined or repaired together, and may be locked at the same time."""
 FILE_BYTES = 16 << 10
 """What examining one file counts as for the rate limit."""
-
-
-class Unavailable(Exception):
-    """A brick cannot be read. `peer_answers` means that only the brick is down."""
-
-    def __init__(self, brick: model.Brick, why: str, *, peer_answers: bool) -> None:
-        super().__init__(why)
-        self.brick, self.peer_answers = brick, peer_answers
 
 
 class BrickSet(msgspec.Struct, frozen=True):
@@ -100,6 +108,19 @@ class Bricks:
         self.earlier: dict[str, Site] = {}
         self.unfilled = unfilled(context.view(), volume.name)
         self._free_at: dict[str, float] = {}
+        self.at_once = (
+            FILES_AT_ONCE if feature_levels.enabled(context.view(), "check-batches") else 1
+        )
+        self._channels = {brick.id: Channel(context, volume, brick, run.id) for brick in self.all}
+        self._looks = {
+            (s.number, deep, locked): Batches(
+                partial(self.look_at_all, s, deep=deep, locked=locked)
+            )
+            for s, deep, locked in itertools.product(self.sets, (False, True), (False, True))
+        }
+        self._locks = [
+            SetLocks([self._channels[s.bricks[at].id] for at in s.online]) for s in self.sets
+        ]
 
     def name(self, brick: model.Brick) -> str:
         return brick_name(self.context.view(), brick)
@@ -117,22 +138,7 @@ class Bricks:
         return tuple(sorted({*site.crashed, *self._run.crashed})) if site.crashed else ()
 
     async def ask(self, brick: model.Brick, request: requests.Request, type_: type[T]) -> T:
-        text = await self._send(brick, msgspec.json.encode(request).decode(), QUERY_S)
-        reply = msgspec.json.decode(text, type=Reply)
-        if reply.offline:
-            raise Unavailable(brick, reply.error, peer_answers=True)
-        if reply.error:
-            raise (Busy if reply.busy else Impossible)(f"brick {self.name(brick)}: {reply.error}")
-        return msgspec.json.decode(reply.value, type=type_)
-
-    async def _send(self, brick: model.Brick, request: str, timeout_s: float) -> str:
-        question = local_bricks.Question(brick.id, self._run.id, request)
-        replies = await local_bricks.QUERY.send(
-            self.context, self.volume, question, peers=[brick.peer_id], timeout_s=timeout_s
-        )
-        if brick.peer_id in replies.failures:
-            raise Unavailable(brick, replies.errors[brick.peer_id], peer_answers=False)
-        return replies.values[brick.peer_id].reply
+        return await self._channels[brick.id].ask(request, type_)
 
     async def ask_set(
         self,
@@ -143,8 +149,19 @@ class Bricks:
     ) -> dict[int, T]:
         """Send a request to the online bricks of a set, or to those at `positions`."""
         chosen = list(bricks.online if positions is None else positions)
-        answers = await all_of(self.ask(bricks.bricks[at], request, type_) for at in chosen)
-        return dict(zip(chosen, answers, strict=True))
+        channels = {at: self._channels[bricks.bricks[at].id] for at in chosen}
+        replies = await all_of(channel.send(request) for channel in channels.values())
+        return {at: channels[at].read(r, type_) for at, r in zip(chosen, replies, strict=True)}
+
+    async def each(
+        self, items: Sequence[T], work: Callable[[T], Awaitable[R]], is_small: Callable[[T], bool]
+    ) -> list[R]:
+        """Work on small files in batches. Reading a large file would delay the others' locks."""
+        small, results = [n for n, item in enumerate(items) if is_small(item)], dict[int, R]()
+        for first in range(0, len(small), self.at_once):
+            some = small[first : first + self.at_once]
+            results.update(zip(some, await all_of(work(items[n]) for n in some), strict=True))
+        return [results[n] if n in results else await work(item) for n, item in enumerate(items)]
 
     async def pace(self, brick: model.Brick, *, files: int = 0, size: int = 0) -> None:
         """Account for work on a brick, and wait as long as the rate limit requires."""
@@ -165,9 +182,19 @@ class Bricks:
         only: Iterable[int] | None = None,
     ) -> dict[int, Look]:
         locked = locked and bricks.has_locks
+        if not gfid and only is None:
+            with contextlib.suppress(Impossible):  # Another path of the batch may be the cause.
+                return await self._looks[bricks.number, deep, locked].submit(path)
         request = requests.LookAt(paths=[path], deep=deep, gfid=gfid, locked=locked)
         answers = await self.ask_set(bricks, request, list[Look], only)
         return {at: looks[0] for at, looks in answers.items()}
+
+    async def look_at_all(
+        self, bricks: BrickSet, paths: list[str], *, deep: bool, locked: bool = False
+    ) -> list[dict[int, Look]]:
+        request = requests.LookAt(paths=paths, deep=deep, locked=locked)
+        answers = await self.ask_set(bricks, request, list[Look])
+        return [{at: looks[n] for at, looks in answers.items()} for n in range(len(paths))]
 
     async def awaited(
         self, bricks: BrickSet, path: str, looks: Mapping[int, Look]
@@ -192,30 +219,25 @@ class Bricks:
 
     @contextlib.asynccontextmanager
     async def locked_path(
-        self, bricks: BrickSet, path: str, *, deep: bool
+        self, bricks: BrickSet, path: str, *, deep: bool, seen: Mapping[int, Look] | None = None
     ) -> AsyncIterator[dict[int, Look]]:
-        """Keep clients from changing a name and its file, and yield what the bricks hold then."""
-        locks = _locks(bricks, path, await self.look(bricks, path, deep=False))
+        """Keep clients from changing a name and its file, and yield what the bricks hold then.
+
+        `seen` is a recent look, which shows what must be locked.
+        """
+        locks = _locks(bricks, path, seen or await self.look(bricks, path, deep=False))
         async with self.locked(bricks, locks):
             looks = await self.look(bricks, path, deep=deep, locked=bool(locks))
             if not set(_locks(bricks, path, looks)).issubset(locks):
                 raise Busy(CHANGED)
             yield looks
 
-    @contextlib.asynccontextmanager
-    async def locked(self, bricks: BrickSet, locks: list[Lock]) -> AsyncIterator[None]:
-        """Take locks brick by brick, in the order in which clients wait for them."""
-        if not bricks.has_locks:
-            yield
-            return
-        try:
-            for lock in locks:
-                for at in bricks.online:
-                    await self.ask(bricks.bricks[at], requests.Acquire(lock=lock), type(None))
-            yield
-        finally:
-            with contextlib.suppress(Unavailable):  # Its worker releases the locks anyway.
-                await self.ask_set(bricks, requests.Release(), type(None))
+    def locked(
+        self, bricks: BrickSet, locks: list[Lock]
+    ) -> contextlib.AbstractAsyncContextManager[None]:
+        return (
+            self._locks[bricks.number].held(locks) if bricks.has_locks else contextlib.nullcontext()
+        )
 
     async def resolve(self, gfids: list[str]) -> dict[str, dict[int, requests.Resolved]]:
         """Return what each brick knows about these gfids, by gfid and the brick's number."""
@@ -236,8 +258,9 @@ class Bricks:
         return next((each.path for each in known.values() if each.path), "")
 
     async def close(self) -> None:
-        with contextlib.suppress(Unavailable):
-            await all_of(self._send(brick, "", CLOSE_S) for brick in self.online)
+        await all_of(looks.close() for looks in self._looks.values())
+        await all_of(locks.close() for locks in self._locks)
+        await all_of(self._channels[brick.id].close() for brick in self.online)
 
 
 def _locks(bricks: BrickSet, path: str, looks: Mapping[int, Look]) -> list[Lock]:

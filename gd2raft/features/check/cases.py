@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from gd2raft.core.volumes.check_results import CheckProblem, FileCopy
 from gd2raft.features.check import explanations
 from gd2raft.features.check.bricks import Bricks
-from gd2raft.features.check.file_exam import FileExam
+from gd2raft.features.check.file_exam import FileExam, is_small
 from gd2raft.features.check.rules import data
 from gd2raft.features.check.rules.evidence import Evidence
 from gd2raft.features.check.rules.judge import Judgement
@@ -47,6 +47,11 @@ class Case(msgspec.Struct, kw_only=True):
     @property
     def is_directory(self) -> bool:
         return any(file.is_directory for exam in self.exams for file in exam.found.files)
+
+    @property
+    def is_small(self) -> bool:
+        copies = (k for exam in self.exams for f in exam.found.files for k in f.copies.values())
+        return self.evidence is not None and is_small(copies)
 
     @property
     def is_implied(self) -> bool:
@@ -123,6 +128,7 @@ def _site(case: Case, path: str, crashed: tuple[str, ...]) -> Site:
             -UNPROVEN_MAX:
         ],
         crashed=crashed,
+        small=case.is_small,
         hides_shards=any(
             k.shards and k.entry and (k.entry.fault or not k.entry.gfid) for k in looks
         ),

@@ -108,6 +108,7 @@ def _as_automatic(view: View, volume: model.Volume, run: Run) -> Run:
     return replace(
         run,
         cause=due.cause,
+        paths=tuple(f"<gfid:{gfid}>" for gfid in due.pending if due.limited),
         then_repair=due_checks.may_repair(view, volume),
         rate=schedule.rate if schedule else run.rate,
     )
@@ -226,6 +227,7 @@ def _new_run(
         rate=_rate(request.rate_limit),
         absent=tuple(brick.id for brick in absent),
         due=due.id if due and not request.paths else "",
+        noted=len(due.pending) if due else 0,
         crashed=due.crashed if due else (),
         changed_since=due.changed_since if due else 0.0,
         earlier=earlier,

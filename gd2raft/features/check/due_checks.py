@@ -13,16 +13,14 @@ from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import heal_blockers, jobs
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted, listed
-from gd2raft.features.check.records import Cause, Due, Run, due_of
+from gd2raft.features.check.records import Cause, Due, Run, due_of, unfilled
 
 AUTOMATIC_REPAIR = "user.automatic-repair"
 ROUNDS_MAX = 3
 QUIET_S = 60.0
 """How long a volume must be undisturbed before a check that is not urgent."""
 REST_FACTOR, REST_S_MAX = 50, 86400.0
-"""Such a check also waits this many times as long as the last automatic one took. A rolling update
-therefore does not read a large volume after each reboot.
-"""
+"""A check of the whole volume also waits this many times as long as the last automatic one took."""
 RETRY_S, READ_S, DECIDE_S = 15.0, 5.0, 600.0
 """The pauses after an attempt that failed, after an administrator's run, and after one that has
 listed problems. A new check would invalidate the plan that the administrator is reading.
@@ -30,18 +28,28 @@ listed problems. A new check would invalidate the plan that the administrator is
 
 
 def disturbed(view: model.View) -> Iterator[tuple[str, Cause]]:
-    """Yield the volumes whose files are moving, or are being changed without one of the bricks.
-
-    Any heal of a dispersed volume counts too. A client that drops its graph while it heals a
-    directory records that directory as complete. That must not restart a check which is running.
-    """
+    """Yield the volumes in which any file may change, so that all must be checked afterwards."""
     for job in model.read_all(view.reader, jobs.JOBS, jobs.Job):
         if (volume := view.volume(job.volume)) and jobs.under_way(view, volume):
             yield volume.name, "rebalance"
     for volume in health_checks.healing_volumes(view):
-        unplanned = volume.kind == "disperse" and due_of(view, volume.name) is None
-        if unplanned or conditions.lost_bricks(view, volume.bricks()):
+        if (
+            volume.kind == "disperse"
+            and unfilled(view, volume.name)
+            and _lacks_whole_check(view, volume)
+        ):
             yield volume.name, "outage"
+
+
+def _lacks_whole_check(view: model.View, volume: model.Volume) -> bool:
+    return (due := due_of(view, volume.name)) is None or due.limited
+
+
+def is_disturbed(view: model.View, volume: model.Volume) -> bool:
+    """Return whether the files that wait for self-heal now should be checked afterwards."""
+    due = due_of(view, volume.name)
+    any_heal = due.limited if due else volume.kind == "disperse"
+    return any_heal or bool(conditions.lost_bricks(view, volume.bricks()))
 
 
 def is_healing(view: model.View, volume: model.Volume) -> bool:
@@ -75,12 +83,17 @@ def reason_to_wait(view: model.View, volume: model.Volume, due: Due) -> str:
 
 
 def reason_to_stop(view: model.View, volume: model.Volume, run: Run) -> str:
-    """Return why an automatic run should end now, because it has to be repeated anyway."""
+    """Return why an automatic run should end now, because it has to be repeated anyway.
+
+    A run of the whole volume can take hours, so it waits for a brick that is offline.
+    """
     if run.stage == "repair" and not may_repair(view, volume):
         return "automatic repairs are turned off"
     due = due_of(view, volume.name)
     outdated = run.absent or due is None or due.id != run.due
-    return obstacle(view, volume) or ("a brick or a peer failed meanwhile" if outdated else "")
+    if outdated or any(brick.reset for brick in volume.bricks()):
+        return "a brick or a peer failed meanwhile"
+    return obstacle(view, volume) if run.paths else ""
 
 
 def urgent_cause(view: model.View, volume: model.Volume, due: Due) -> str:
@@ -107,6 +120,8 @@ def start_time(due: Due, last: Run | None, quiet_since: float, *, urgent: bool) 
         pause_s = DECIDE_S if progress.counts else READ_S
     elif urgent:
         pause_s = RETRY_S if last.due == due.id and (last.stopping or last.absent) else 0.0
+    elif due.limited:
+        pause_s = QUIET_S
     else:
         pause_s = min(REST_S_MAX, max(QUIET_S, REST_FACTOR * (progress.ended - progress.started)))
     return max(earliest, progress.ended + pause_s)
@@ -122,7 +137,12 @@ def after(due: Due, run: Run) -> Due | None:
     uncovered = run.cause and run.progress.repaired and run.progress.repairable
     # A repair looks again at the files that its check left to self-heal, unless they are too many.
     unseen = run.progress.action == "repair" and run.progress.incomplete
-    if not (run.healing or uncovered or unseen):
-        return None
     rounds = due.rounds + 1 if run.cause else max(due.rounds, 1)
-    return replace(due, rounds=rounds) if rounds < ROUNDS_MAX else None
+    if (run.healing or uncovered or unseen) and rounds < ROUNDS_MAX:
+        return replace(due, rounds=rounds)
+    if later := due.pending[run.noted :]:  # There was another outage during the run.
+        since = run.progress.ended
+        return Due(
+            volume=due.volume, id=run.id, cause="outage", since=since, pending=later, limited=True
+        )
+    return None

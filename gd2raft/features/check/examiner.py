@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import hashlib
+import itertools
 import posixpath
+import time
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
 from typing import TypeVar
@@ -68,19 +70,35 @@ class Examiner:
     async def confirmed(
         self, found: list[tuple[Probe, Case]], known: Sequence[str] = ()
     ) -> list[Case]:
+        """Return the cases that last. Damage that a lock has proven only needs to stay untouched."""
+        proven = [pair for pair in found if _is_plain(pair[1]) and pair[1].stamp not in known]
+        places, end = {case.place for _, case in proven}, time.monotonic() + sum(SETTLE_S)
+        left = await self._repeated([p for p in found if p[1].place not in places], known)
+        await asyncio.sleep(end - time.monotonic() if proven else 0)
+        same = await self.bricks.each([case for _, case in proven], _is_untouched, _is_plain)
+        left += (case for _, case in itertools.compress(proven, same))
+        left += await self._repeated([p for p, s in zip(proven, same, strict=True) if not s], known)
+        order = {case.place: number for number, (_, case) in enumerate(found)}
+        return sorted(left, key=lambda case: order.get(case.place, 0))
+
+    async def _repeated(self, found: list[tuple[Probe, Case]], known: Sequence[str]) -> list[Case]:
         def is_certain(case: Case) -> bool:
             return case.stamp in known or any(e.offsets for e in _proven_by_locks(case))
+
+        async def repeated(pair: tuple[Probe, Case]) -> tuple[Probe, Case] | None:
+            probe, case = pair
+            again = case if is_certain(case) else await probe()
+            # A file that has changed since was in use, unless a lock proves the damage.
+            if again and (again.stamp == case.stamp or _proven_by_locks(again)):
+                return probe, again
+            return None
 
         for pause_s in SETTLE_S:
             if all(is_certain(case) for _, case in found):
                 break
             await asyncio.sleep(pause_s)
-            earlier, found = found, []
-            for probe, case in earlier:
-                again = case if is_certain(case) else await probe()
-                # A file that has changed since was in use, unless a lock proves the damage.
-                if again and (again.stamp == case.stamp or _proven_by_locks(again)):
-                    found.append((probe, again))
+            left = await self.bricks.each(found, repeated, lambda pair: pair[1].is_small)
+            found = list(filter(None, left))
         return [case for _, case in found]
 
     async def examine(
@@ -196,6 +214,18 @@ class Examiner:
             self.merged.add(case.place)
         merged = any(is_within(case.place, top) and top != case.place for top in self.merged)
         return list(cases.findings(self.bricks, case, readable(path), prefix, merged=merged))
+
+
+def _is_plain(case: Case) -> bool:
+    """Return whether the looks at a small file are all the evidence, and were taken under a lock."""
+    further = case.healing or shard_of(case.place) or any(exam.offsets for exam in case.exams)
+    return case.is_small and not further and bool(_proven_by_locks(case))
+
+
+async def _is_untouched(case: Case) -> bool:
+    with contextlib.suppress(Busy, Impossible):
+        return all([await exam.is_unchanged() for exam in case.exams])
+    return False
 
 
 def _proven_by_locks(case: Case) -> list[FileExam]:

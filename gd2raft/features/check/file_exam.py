@@ -44,9 +44,13 @@ A deep check applies the limit only to the holes of the copy.
 
 
 class Options(msgspec.Struct, frozen=True, kw_only=True):
-    """`offset` is where to continue, and `advance` receives the end of the verified range."""
+    """`offset` is where to continue, and `advance` receives the end of the verified range.
+
+    `tentative` means that the caller confirms the outcome under the lock.
+    """
 
     deep: bool
+    tentative: bool = False
     offset: int = 0
     advance: Callable[[int], None] = lambda offset: None
 
@@ -57,14 +61,16 @@ class FileExam:
     def __init__(self, bricks: Bricks, subvol: BrickSet, path: str, options: Options) -> None:
         self._bricks, self.subvol, self.path, self._options = bricks, subvol, path, options
         self.found = SetEvidence(shape=subvol.shape, looks={})
-        self.outcome = Outcome()
+        self.outcome, self._judged = Outcome(), self.found
         self.offsets: dict[Identity, set[int]] = {}
         self._contents: dict[Identity, Contents] = {}
         self._sums: dict[Identity, dict[int, Summed]] = {}
         self._is_duplicate = False
+        self._seen: dict[str, dict[int, Look]] = {}  # The latest looks by gfid, and "" by name.
 
-    async def run(self, *, contents: bool = True) -> FileExam:
-        looks = await self._bricks.look(self.subvol, self.path, deep=self._options.deep)
+    async def run(self, looks: dict[int, Look] | None = None, *, contents: bool = True) -> FileExam:
+        """Examine the path. `looks` is what the bricks have just answered, if they were asked."""
+        looks = looks or await self._bricks.look(self.subvol, self.path, deep=self._options.deep)
         awaited = await self._bricks.awaited(self.subvol, self.path, looks)
         site, members = self._bricks.earlier.get(self.path), enumerate(self.subvol.bricks)
         self.found = replace(
@@ -77,9 +83,9 @@ class FileExam:
         )
         await self._take(looks)
         # A replica accuses another one only after a failure, so that needs no second look.
-        certain = self.outcome.healing and self._is_accused()
+        certain = self._options.tentative or (self.outcome.healing and self._is_accused())
         if (self.outcome.verdicts or self.outcome.healing) and not certain:
-            async with self._bricks.locked_path(self.subvol, self.path, deep=True) as looks:
+            async with self._lock() as looks:
                 await self._take(looks)
         if contents and (self._options.deep or self.outcome.verdicts):
             for file in self.found.files:
@@ -90,11 +96,22 @@ class FileExam:
     async def locked(self) -> AsyncIterator[None]:
         """Take the lock and look again. Raises Busy unless the bricks still have the same files."""
         before = self._inodes()
-        async with self._bricks.locked_path(self.subvol, self.path, deep=True) as looks:
+        async with self._lock() as looks:
             await self._take(looks)
             if not self.outcome.healing and self._inodes() != before:
                 raise Busy(CHANGED)
             yield
+
+    def _lock(self) -> contextlib.AbstractAsyncContextManager[dict[int, Look]]:
+        return self._bricks.locked_path(self.subvol, self.path, deep=True, seen=self._seen[""])
+
+    async def is_unchanged(self) -> bool:
+        """Return whether the bricks show the same as before, including the copies' change times."""
+        for gfid, old in self._seen.items():
+            new = await self._bricks.look(self.subvol, self.path, deep=False, gfid=gfid)
+            if any(_state(new[at]) != _state(look) for at, look in old.items()):
+                return False
+        return not self.found.awaited
 
     async def confirm(self, before: SetEvidence) -> None:
         """Raise Busy unless what was read without the lock still holds. Hold the lock."""
@@ -117,12 +134,14 @@ class FileExam:
         ]
 
     async def _take(self, looks: dict[int, Look]) -> None:
+        self._seen = {"": looks}
         looks = {at: look for at, look in looks.items() if at not in self.found.awaited}
         looks = without_stray_twins(self.subvol.shape, looks)
         by_gfid = {
             gfid: await self._bricks.look(self.subvol, self.path, deep=True, gfid=gfid, only=looks)
             for gfid in gfids_to_find(looks)
         }
+        self._seen |= by_gfid
         files = files_of(self.subvol.shape, looks, by_gfid)
         if len(files) > 1:
             files = tuple([replace(f, shardless=await self._is_shardless(f)) for f in files])
@@ -147,6 +166,9 @@ class FileExam:
             for f in self.found.files
         )
         self.found = replace(self.found, files=files)
+        if self.found == self._judged:
+            return
+        self._judged = self.found
         alone = Evidence(path=self.path, sets=(self.found,), subvolumes=(self.subvol.xlator,))
         self.outcome = within_set.judge(self.found, judge.surroundings(alone))
 
@@ -198,6 +220,8 @@ class FileExam:
         self._contents[identity], file = Contents(compared=copies), self._file(identity)
         count = LIMITED_RANGES_AT_ONCE if self._bricks.is_limited else RANGES_AT_ONCE
         offset, size = 0 if self.outcome.verdicts else self._options.offset, _size(file)
+        if size <= RANGE_BYTES and self._agree_at_a_glance(file, copies):
+            offset = size
         while offset < size and copies and not self.outcome.healing:
             wanted = min(count, -((offset - size) // RANGE_BYTES))
             answers = await self._ranges(file, copies, offset, wanted)
@@ -210,6 +234,13 @@ class FileExam:
             if not self._contents[identity].ranges:
                 self._options.advance(min(offset, size))
         self._judge()
+
+    def _agree_at_a_glance(self, file: File, copies: frozenset[int]) -> bool:
+        """Compare a small file by the digests that a deep look has brought along."""
+        entries = {at: entry for at, entry in file.entries.items() if at in copies}
+        known = all(e.digest and e.gfid and not e.fault for e in entries.values())
+        digests = {at: entry.digest for at, entry in entries.items()}
+        return bool(digests) and known and agree(self.subvol.shape, digests)
 
     async def _settle(self, file: File, offset: int, digests: dict[int, str]) -> None:
         """Find out whether a range really differs, and record what its copies say."""
@@ -288,6 +319,16 @@ class FileExam:
                 return summed
             restart = False
             await self._bricks.pace(brick, size=summed.bytes_read)
+
+
+def is_small(looks: Iterable[Look]) -> bool:
+    """Return whether a path has only files that one request can read."""
+    entries = (look.entry for look in looks if look.entry)
+    return all(entry.size <= RANGE_BYTES and not entry.is_directory for entry in entries)
+
+
+def _state(look: Look) -> Look:
+    return replace(look, entry=look.entry and replace(look.entry, digest=""), free=None)
 
 
 def _size(file: File) -> int:

@@ -7,7 +7,9 @@ import contextlib
 import time
 from collections.abc import Iterable
 
+from gd2raft.core.copies.entries import is_within
 from gd2raft.features.check import lookups
+from gd2raft.features.check.batches import Batches
 from gd2raft.features.check.bricks import BrickSet
 from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.file_exam import FileExam, Options
@@ -33,18 +35,33 @@ class Healer:
         self._blocked = {path for place in unsettled for path in ancestors(place)}
         self._examiner, self._bricks = examiner, examiner.bricks
         self.owes_lookup: set[str] = set()
+        self._lookups, self._passes = Batches(self._look_up_all), Batches(self._hurry)
+
+    async def close(self) -> None:
+        await self._lookups.close()
+        await self._passes.close()
 
     async def spread(self, *paths: str) -> None:
         """Let the distribute layer create what is missing for these paths."""
         await self._look_up(f"{self._bricks.volume.name}-dht", paths)
 
-    async def create_link_files(self) -> None:
-        if self.owes_lookup:
-            await self.spread(*sorted(self.owes_lookup))
-            self.owes_lookup.clear()
+    async def create_link_files(self, top: str) -> None:
+        if paths := sorted(path for path in self.owes_lookup if is_within(path, top)):
+            await self.spread(*paths)
+            self.owes_lookup.difference_update(paths)
 
     async def _look_up(self, xlator: str, paths: Iterable[str]) -> None:
-        await lookups.look_up(self._bricks.context, self._bricks.volume, xlator, paths)
+        await self._lookups.submit((xlator, paths))
+
+    async def _look_up_all(self, wanted: list[tuple[str, Iterable[str]]]) -> list[None]:
+        for xlator in dict(wanted):
+            paths = [path for top, some in wanted if top == xlator for path in some]
+            await lookups.look_up(self._bricks.context, self._bricks.volume, xlator, paths)
+        return [None] * len(wanted)
+
+    async def _hurry(self, sets: list[int]) -> list[None]:
+        await hurry(self._bricks.context, self._bricks.volume, *sorted(set(sets)))
+        return [None] * len(sets)
 
     async def _start(self, subvol: BrickSet, paths: Iterable[str]) -> None:
         """Start self-heal for these paths.
@@ -55,7 +72,7 @@ class Healer:
         if subvol.shape.is_dispersed:
             await self._look_up(subvol.xlator, paths)
         else:
-            await hurry(self._bricks.context, self._bricks.volume, subvol.number)
+            await self._passes.submit(subvol.number)
 
     async def until_healed(self, exams: Iterable[FileExam], patience_s: float = HEAL_S) -> bool:
         """Return whether self-heal has finished with a path in time."""

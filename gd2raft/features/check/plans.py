@@ -14,7 +14,7 @@ from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.features.check import explanations
 from gd2raft.features.check.cases import Finding
-from gd2raft.features.check.records import Earlier, Run
+from gd2raft.features.check.records import Earlier, Run, summary_of
 from gd2raft.features.check.rules import plan
 from gd2raft.features.check.rules.judge import FULL
 from gd2raft.features.check.rules.plan import Step, Wish
@@ -57,12 +57,14 @@ class RepairPlan(Shape, frozen=True, kw_only=True):
     `check` identifies the check that the plan comes from. Pass it to the repair as `check-id`.
     `current` means that this check covered the volume, and that no other damage is known since.
     `given-up` has the paths of all actions that give something up. The rest of what a repair
-    replaces is kept for `kept-days`.
+    replaces is kept for `kept-days`. If a check has ended at its limit of problems, `recheck` is
+    quick or deep, and a check of that depth finds the rest.
     """
 
     volume: str
     check: str
     current: bool = False
+    recheck: str = ""
     actions: list[RepairAction]
     given_up: list[str]
     open: list[CheckProblem]
@@ -81,7 +83,7 @@ def wish_of(volume: model.Volume, repair: Run) -> Wish:
     """Return what a repair may do."""
     assert repair.earlier is not None
     wanted = wish(volume, repair.earlier, repair.paths, repair.source, repair.proven_only)
-    return replace(wanted, unasked=bool(repair.cause))
+    return replace(wanted, unasked=True, paths=()) if repair.cause else wanted
 
 
 def is_current(
@@ -91,6 +93,11 @@ def is_current(
     stored = (each for peer in volume.peer_ids() for each in conditions.stored(view, peer).found)
     broken = any(c.code == conditions.LINKS_BROKEN and c.volume == volume.name for c in stored)
     return check.whole and (not broken or any(f.problem.kind == "gfid-link" for f in findings))
+
+
+def recheck(check: Earlier) -> str:
+    depths = {each.cut_short.deep for each in summary_of(check).sets if each.cut_short}
+    return "deep" if True in depths else "quick" if depths else ""
 
 
 def shown(

@@ -28,6 +28,8 @@ FILLING = f"{model.FEATURES}check/filling/"
 
 DEFAULT_RATE = 64 << 20
 """The bytes per second that a check reads from each brick."""
+PENDING_MAX, PENDING_FILES_MAX = 1000, 500
+"""The most entries of `Due.pending`, and the number from which only directories are added."""
 
 Stage = Literal["files", "nameless", "earlier", "repair"]
 Cause = Literal["", "crash", "outage", "rebalance"]
@@ -54,7 +56,8 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
     peer_id: The peer that carries it out, and that keeps the full list of its problems.
     layout: Identifies the bricks that the volume had when the run began.
-    paths: The files and directories that it is limited to, as the user typed them.
+    paths: The files and directories that it is limited to, as the user typed them. An automatic
+        run has the gfids that were pending, and does not descend into them.
     source: The ids of the bricks that the administrator has chosen, separated by commas.
     proven_only: A repair leaves out whatever needs a person's judgement.
     whole: A repair comes from a check of the whole volume.
@@ -63,6 +66,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     cause: Why the daemon has started it. Such a run gives way to any other.
     due, crashed: The id and the crashed peers of the Due that it serves.
     changed_since: That of the Due.
+    noted: How many pending files that Due had when the run began.
     stopping: Why the run must end early.
     absent: The ids of the bricks that are left out because they are offline.
     stage, phase, item, after: The stage, the phase of a repair, the index of the path, brick, step
@@ -89,6 +93,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     due: str = ""
     crashed: tuple[str, ...] = ()
     changed_since: float = 0.0
+    noted: int = 0
     stopping: str = ""
     absent: tuple[str, ...] = ()
     stage: Stage = "files"
@@ -170,6 +175,7 @@ class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """The need for a check. Each new cause changes `id`, so that no earlier run satisfies it.
 
     `crashed` has the ids of peers. `rounds` counts the checks that left something for another one.
+    `pending` has the gfids that waited for self-heal, and a `limited` check examines only those.
     Files that have changed on those peers after `changed_since` are compared by their contents.
     """
 
@@ -179,6 +185,8 @@ class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     since: float
     crashed: tuple[str, ...] = ()
     rounds: int = 0
+    pending: tuple[str, ...] = ()
+    limited: bool = False
     changed_since: float = 0.0
 
 

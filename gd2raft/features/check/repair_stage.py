@@ -7,6 +7,7 @@ The fourth opens the names whose link files have changed, as a new client would.
 
 from __future__ import annotations
 
+import itertools
 import time
 from collections.abc import Iterator
 
@@ -23,6 +24,7 @@ from gd2raft.features.check.ledger import Ledger
 from gd2raft.features.check.repairer import DEEP, Repairer
 from gd2raft.features.check.rules import plan
 from gd2raft.features.check.rules.plan import Step
+from gd2raft.features.check.scan.merge import all_of
 from gd2raft.features.check.walk import Walk
 
 HEAL_PATIENCE_S = 15.0
@@ -52,20 +54,27 @@ class RepairStage:
 
     async def proceed(self) -> None:
         phases = (self._carry_out, self._list_what_is_left, self._look_behind, self._open_names)
-        while (phase := self._ledger.run.phase) < len(phases):
-            await phases[phase]()
-            self._ledger.run = replace(self._ledger.run, phase=phase + 1, item=0, after="")
+        try:
+            while (phase := self._ledger.run.phase) < len(phases):
+                await phases[phase]()
+                self._ledger.run = replace(self._ledger.run, phase=phase + 1, item=0, after="")
+        finally:
+            await self._healer.close()
 
     async def _carry_out(self) -> None:
         ledger, steps = self._ledger, self._plan.steps
         while (item := ledger.run.item) < len(steps):
-            step = steps[item]
-            ready = await self._is_reachable(step.site.place) and not self._waits(step, item)
-            if ready and not await self._repairer.carry_out(step):
-                self._succeeded.add(item)
-            ledger.update(files=ledger.run.progress.files + 1, fraction=(item + 1) / len(steps))
-            ledger.add([], item=item + 1)
+            end = item + plan.together(steps[item : item + self._examiner.bricks.at_once])
+            await all_of(map(self._attempt, range(item, end)))
+            ledger.update(files=ledger.run.progress.files + end - item, fraction=end / len(steps))
+            ledger.add([], item=end)
         await self._repairer.recount(steps)
+
+    async def _attempt(self, number: int) -> None:
+        step = self._plan.steps[number]
+        ready = await self._is_reachable(step.site.place) and not self._waits(step, number)
+        if ready and not await self._repairer.carry_out(step):
+            self._succeeded.add(number)
 
     def _waits(self, step: Step, number: int) -> bool:
         """Return whether self-heal would be let into a directory in which a step has failed."""
@@ -78,15 +87,20 @@ class RepairStage:
     async def _list_what_is_left(self) -> None:
         ledger = self._ledger
         while (item := ledger.run.item) < len(ledger.earlier):
-            group = ledger.earlier[item]
-            left, found = (
-                await self._left_of(group) if self._may_have_changed(group) else (group, [])
-            )
-            if not any(case.healing and not case.is_directory for case in found):
-                ledger.update(
-                    repaired=ledger.run.progress.repaired + max(0, len(group) - len(left))
-                )
-            ledger.add(left, found, item=item + 1)
+            following = ledger.earlier[item : item + self._examiner.bricks.at_once]
+            groups = list(itertools.takewhile(self._needs_only_a_look, following)) or following[:1]
+            outcomes = await all_of(map(self._left_of, groups))
+            for group, (left, found) in zip(groups, outcomes, strict=True):
+                if not any(case.healing and not case.is_directory for case in found):
+                    gone = max(0, len(group) - len(left))
+                    ledger.update(repaired=ledger.run.progress.repaired + gone)
+                ledger.add(left, found, item=ledger.run.item + 1)
+
+    def _needs_only_a_look(self, group: list[Finding]) -> bool:
+        site = group[0].site
+        return bool(
+            site and site.small and self._succeeded.issuperset(self._steps.get(site.place, ()))
+        )
 
     def _may_have_changed(self, group: list[Finding]) -> bool:
         """Return whether a place is within the request, or is another name of a repaired file."""
@@ -98,7 +112,7 @@ class RepairStage:
 
     async def _left_of(self, group: list[Finding]) -> tuple[list[Finding], list[Case]]:
         place, examiner, failure = group[0].place, self._examiner, ""
-        if not await self._is_reachable(place):
+        if not (self._may_have_changed(group) and await self._is_reachable(place)):
             return group, []
         for number in (n for n in self._steps.get(place, ()) if n not in self._succeeded):
             if not failure and not self._waits(step := self._plan.steps[number], number):

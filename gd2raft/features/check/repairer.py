@@ -56,7 +56,7 @@ class Repairer:
         failure = await self._rounds(step, fills=fills)
         if not failure and step.does("create", "adopt", directory=True):
             await (self._healer.until_filled(step.site.place) if fills else self._fill(step))
-        await self._healer.create_link_files()
+        await self._healer.create_link_files(step.site.place)
         return failure
 
     async def recount(self, steps: Collection[Step]) -> None:
@@ -73,9 +73,10 @@ class Repairer:
 
     async def _rounds(self, step: Step, *, fills: bool, waits: bool = True) -> str:
         failure, done = "", list[tuple[Verdict, ...]]()
-        for _ in range(ROUNDS):
+        for number in range(ROUNDS):
             try:
-                case = await self._examiner.examine(step.site.place, DEEP)
+                case = None if number else await self._as_planned(step)
+                case = case or await self._examiner.examine(step.site.place, DEEP)
                 choice, actions = _actions(case, step) if case else (Choice(), ())
                 if case and case.healing and waits and all(a.remedy == "spread" for a in actions):
                     if await self._healer.until_healed(case.exams):
@@ -102,6 +103,15 @@ class Repairer:
                 failure = str(error)
                 break
         return f"the repair did not succeed ({failure})"
+
+    async def _as_planned(self, step: Step) -> Case | None:
+        """Return the case of a small file if it looks as the plan says, which saves one lock."""
+        if not step.site.small or step.does("spread", "remove", *PREPARING):
+            return None
+        case = await self._examiner.examine(step.site.place, replace(DEEP, tentative=True))
+        return (
+            case if case and not case.healing and case.judgement.actions == step.actions else None
+        )
 
     def _are_cleared(self, actions: Iterable[Verdict]) -> bool:
         return all(action.cleared in self._clearances for action in actions)
@@ -240,7 +250,7 @@ def _actions(case: Case, step: Step) -> tuple[Choice, tuple[Verdict, ...]]:
     if case.evidence is None:
         chosen = (option.actions for option in case.options if option.choice == step.choice)
         return step.choice, next(chosen, case.judgement.actions)
-    judgement = judge(case.evidence, step.choice)
+    judgement = case.judgement if step.choice == Choice() else judge(case.evidence, step.choice)
 
     def due(found: Judgement) -> tuple[Verdict, ...]:
         return tuple(action for action in found.actions if not _is_for_later(action, step))

@@ -159,7 +159,8 @@ async def get_plan(call: Call) -> Reply:
     findings = await problem_lists.fetch(call, volume, check.peer_id, check.id, check.progress)
     wish = plans.wish(volume, check, paths, source, proven_only=False)
     shown = await asyncio.to_thread(plans.shown, view, volume, check.id, findings, wish)
-    return Reply(body=replace(shown, current=plans.is_current(view, volume, check, findings)))
+    current = plans.is_current(view, volume, check, findings)
+    return Reply(body=replace(shown, current=current, recheck=plans.recheck(check)))
 
 
 @ROUTES.read(f"GET {commands.PATH}-schedule", "check-schedule-get", CheckScheduleInfo)

@@ -25,7 +25,8 @@ from gd2raft.features.check import (
     records,
     repair_events,
 )
-from gd2raft.features.check.bricks import Bricks, Unavailable
+from gd2raft.features.check.bricks import Bricks
+from gd2raft.features.check.channel import Unavailable
 from gd2raft.features.check.damaged_bricks import Tally
 from gd2raft.features.check.records import Run
 from gd2raft.features.check.rules.plan import make as make_plan
@@ -38,7 +39,8 @@ from gd2raft.tasks import cancel_tasks
 WATCH_S, SAVE_S, COMMIT_S, RETRY_S = 0.2, 3.0, 5.0, 1.0
 NEW_RUN_S, BRICK_PATIENCE_S, PEER_PATIENCE_S = 5.0, 30.0, 180.0
 """How long a run waits for a brick that is offline at its start, for one that goes offline later,
-and for a peer, before it continues without the brick.
+and for a peer, before it continues without the brick. It waits at least as long as it has already
+run, and an automatic run waits until the brick returns.
 """
 OFFSETS_MAX = 20
 
@@ -117,10 +119,10 @@ class Execution:
     async def _wait_for(self, error: Unavailable, waited_s: float) -> None:
         stages, name = self._stages, self._bricks.name(error.brick)
         patience_s = BRICK_PATIENCE_S if error.peer_answers else PEER_PATIENCE_S
-        is_new = time.time() - waited_s < stages.run.progress.started + RETRY_S
-        if error.peer_answers and is_new and not (stages.run.progress.files or stages.run.cause):
+        worked_s = time.time() - waited_s - stages.run.progress.started
+        if error.peer_answers and worked_s < RETRY_S and not stages.run.progress.files:
             patience_s = NEW_RUN_S
-        if waited_s < patience_s:
+        if waited_s < max(patience_s, worked_s) or stages.run.cause:
             stages.update(waiting=f"brick {name} ({error})")
             await self._save(self._snapshot())
             await asyncio.sleep(RETRY_S)
@@ -137,7 +139,8 @@ class Execution:
             return commands.STOPPED
         if volume.state is not model.VolumeState.STARTED:
             return "the volume was stopped"
-        if records.layout_of(volume) != own.layout:
+        emptied = set(records.unfilled(view, own.volume)).difference(self._bricks.unfilled)
+        if records.layout_of(volume) != own.layout or emptied:
             return "the bricks of the volume were changed"
         if jobs.under_way(view, volume):
             return "a rebalance or a brick removal began"

@@ -14,13 +14,15 @@ from gd2raft.features.check.commands import GFID_PATH
 from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.file_exam import Options
 from gd2raft.features.check.ledger import Ledger
+from gd2raft.features.check.records import PENDING_FILES_MAX
 from gd2raft.features.check.repair_stage import RepairStage, sets_with
 from gd2raft.features.check.rules.plan import Wish, ancestors
+from gd2raft.features.check.scan.merge import all_of
 from gd2raft.features.check.scan.requests import Impossible
 from gd2raft.features.check.walk import Stretch, Walk
 
 PROBLEMS_MAX = 20_000
-TOO_MANY = f"it ended after {PROBLEMS_MAX} problems; repair them and check again"
+TOO_MANY = f"it ended after {PROBLEMS_MAX} problems; a repair with --wait also finds the rest"
 DEEP_KINDS = ("contents", "fragment", "unreadable", "orphan")
 """A quick check can miss these, so it examines the earlier problems of these kinds again."""
 
@@ -38,7 +40,8 @@ class Stages(Ledger):
             examiner, deep=self.run.progress.deep, offsets=self.offsets, unreadable=self.note_gap
         )
         if self.run.stage == "files":
-            await self._files(examiner, walk)
+            is_limited = self.run.cause and self.run.paths
+            await (self._pending if is_limited else self._files)(examiner, walk)
             self.run = replace(self.run, stage="nameless", item=0, after="")
         if self.run.stage == "nameless":
             if not self.run.paths:
@@ -55,6 +58,24 @@ class Stages(Ledger):
                 if self._is_full():
                     return
             self.run = replace(self.run, item=item + 1, after="")
+
+    async def _pending(self, examiner: Examiner, walk: Walk) -> None:
+        """Examine the files that waited for self-heal, and compare the names in such directories."""
+        bricks, places, counted = examiner.bricks, self.run.paths, set[str]()
+        if len(places) >= PENDING_FILES_MAX:
+            self.note_gap(f"only {len(places)} of the files that changed were examined")
+        while (item := self.run.item) < len(places) and not self._is_full():
+            some = places[item : item + bricks.at_once]
+            gfids = (match[1] for place in some if (match := GFID_PATH.fullmatch(place)))
+            paths = set(await all_of(map(bricks.path_of, gfids))) - {""}
+            for directory in sorted(paths):
+                async for uneven in walk.uneven_names(directory):
+                    paths |= uneven if len(paths) < PROBLEMS_MAX else set()
+            above = {each for path in paths if bricks.has_quota for each in ancestors(path)}
+            await self._record(examiner, await walk.only((paths | above) - counted))
+            counted |= paths | above
+            self.run = replace(self.run, item=item + len(some))
+            self.update(fraction=self.run.item / len(places))
 
     async def _stretches(self, examiner: Examiner, walk: Walk, top: str) -> AsyncIterator[Stretch]:
         path, bricks = exchanged(top), examiner.bricks

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import stat
+import time
 from collections.abc import (
     AsyncGenerator,
     AsyncIterator,
@@ -22,13 +23,17 @@ from gd2raft.core.copies.entries import RANGE_BYTES, Entry, Look, is_within, pos
 from gd2raft.features.check.bricks import BrickSet
 from gd2raft.features.check.cases import Case
 from gd2raft.features.check.examiner import Examiner, Probe
-from gd2raft.features.check.file_exam import FileExam, Options
+from gd2raft.features.check.file_exam import FileExam, Options, is_small
 from gd2raft.features.check.rules import distribution
 from gd2raft.features.check.rules.evidence import look_alike
 from gd2raft.features.check.scan import requests
 from gd2raft.features.check.scan.merge import Window, all_of, windows
 
 LOOKS_AT_ONCE = 50
+SUSPECTS_MAX, SUSPECT_S = 1000, 15.0
+"""Confirming problems takes seconds, so the walk first collects this many, or for this long."""
+Seen = dict[str, dict[int, Look]]
+"""What the bricks of a set have just answered about some paths."""
 
 
 class Stretch(msgspec.Struct, frozen=True):
@@ -47,6 +52,7 @@ class Triage(msgspec.Struct):
     differing: list[list[str]]
     large: list[list[str]]
     spread: list[str] = []
+    bulky: set[str] = set()  # Directories and large files are not examined in batches.
     shards: dict[str, list[str]] = {}
     files: int = 0
     size: int = 0
@@ -72,12 +78,41 @@ class Walk:
         self, top: str, after: str = "", *, below: bool = False
     ) -> AsyncGenerator[Stretch, None]:
         """Examine a path and its contents, or with `below` only its contents."""
+        found, files, size, deadline = list[tuple[Probe, Case]](), 0, 0, 0.0
         async for window, triage in self._windows(top, top if below else after):
-            within = await all_of(self._in_set(subvol, triage) for subvol in self._bricks.sets)
-            found = await self._places(triage, [exam for exams in within for exam in exams])
-            cases = [c for c in await self._examiner.confirmed(found) if self._is_news(c)]
-            cases = [case for case in cases if not self._is_below_misnamed(case.place)]
-            yield Stretch(cases, window.end, triage.files, triage.size, window.fraction)
+            deadline = deadline if found else time.monotonic() + SUSPECT_S
+            found += await self._suspects(triage)
+            files, size = files + triage.files, size + triage.size
+            can_wait = 0 < len(found) < SUSPECTS_MAX and all(case.is_small for _, case in found)
+            if not (can_wait and window.end and time.monotonic() < deadline):
+                yield Stretch(
+                    await self._confirmed(found), window.end, files, size, window.fraction
+                )
+                found, files, size = [], 0, 0
+
+    async def only(self, paths: Collection[str]) -> Stretch:
+        """Examine these paths, but nothing in them."""
+        sets = self._bricks.sets
+        triage = Triage([[] for _ in sets], [[] for _ in sets], sorted(paths), set(paths))
+        return Stretch(await self._confirmed(await self._suspects(triage)), "", len(paths))
+
+    async def uneven_names(self, directory: str) -> AsyncIterator[set[str]]:
+        """Yield the paths in a directory that only some bricks of a set have."""
+        start = requests.ListPage(top=directory, names_only=True)
+        read = partial(self._bricks.ask, type_=requests.Page)
+        async for window in windows(read, self._bricks.online, start):
+            for subvol in self._bricks.sets:
+                names = [{e.path for e in window.entries[subvol.bricks[n]]} for n in subvol.online]
+                if names and (uneven := names[0].union(*names) - names[0].intersection(*names)):
+                    yield uneven
+
+    async def _suspects(self, triage: Triage) -> list[tuple[Probe, Case]]:
+        within = await all_of(self._in_set(subvol, triage) for subvol in self._bricks.sets)
+        return await self._places(triage, [exam for exams in within for exam in exams])
+
+    async def _confirmed(self, found: list[tuple[Probe, Case]]) -> list[Case]:
+        cases = [case for case in await self._examiner.confirmed(found) if self._is_news(case)]
+        return [case for case in cases if not self._is_below_misnamed(case.place)]
 
     async def differing(self, top: str) -> AsyncIterator[str]:
         """Yield the paths below a directory whose listings differ, from the top down."""
@@ -90,9 +125,8 @@ class Walk:
         """Yield the paths that self-heal has yet to finish with, some at a time."""
         async for _, triage in self._windows(top):
             for subvol in self._bricks.sets:
-                paths = await self._still_differing(subvol, triage.differing[subvol.number])
-                exams = [await self._exam(subvol, path, contents=False) for path in paths]
-                if healing := [exam.path for exam in exams if exam and exam.outcome.healing]:
+                exams = await self._exams(subvol, triage.differing[subvol.number], contents=False)
+                if healing := [exam.path for exam in exams if exam.outcome.healing]:
                     yield subvol, healing
 
     async def _windows(
@@ -132,49 +166,65 @@ class Walk:
         deep = self._deep or path in self._recent
         return Options(deep=deep, offset=self._offsets.get(path, 0), advance=advance)
 
-    async def _exam(self, subvol: BrickSet, path: str, *, contents: bool = True) -> FileExam | None:
+    async def _exam(
+        self, subvol: BrickSet, seen: Seen, path: str, *, contents: bool = True
+    ) -> FileExam | None:
         def attempt() -> Awaitable[FileExam]:
-            return FileExam(self._bricks, subvol, path, self._options(path)).run(contents=contents)
+            exam = FileExam(self._bricks, subvol, path, self._options(path))
+            return exam.run(seen.pop(path, None), contents=contents)
 
         return await self._examiner.patiently(path, attempt)
 
+    async def _exams(
+        self, subvol: BrickSet, paths: list[str], *, contents: bool = True
+    ) -> list[FileExam]:
+        exams = list[FileExam | None]()
+        for first in range(0, len(paths), LOOKS_AT_ONCE):
+            seen = await self._still_differing(subvol, paths[first : first + LOOKS_AT_ONCE])
+            small = {path: k for path, k in seen.items() if k and is_small(k.values())}
+            work = partial(self._exam, subvol, small, contents=contents)
+            exams += await self._bricks.each(list(seen), work, small.__contains__)
+        return list(filter(None, exams))
+
     async def _in_set(self, subvol: BrickSet, triage: Triage) -> list[FileExam]:
         """Return the exams that have found something in one set."""
-        differing = await self._still_differing(subvol, triage.differing[subvol.number])
-        paths = dict.fromkeys((*differing, *triage.large[subvol.number]))
-        exams = [await self._exam(subvol, p) for p in paths if not self._is_below_misnamed(p)]
-        return [exam for exam in exams if exam and (exam.outcome.verdicts or exam.outcome.healing)]
+        large = dict.fromkeys(triage.large[subvol.number])
+        differing = (path for path in triage.differing[subvol.number] if path not in large)
+        exams = await self._exams(subvol, [p for p in differing if not self._is_below_misnamed(p)])
+        for path in (path for path in large if not self._is_below_misnamed(path)):
+            exams += filter(None, [await self._exam(subvol, {}, path)])
+        return [exam for exam in exams if exam.outcome.verdicts or exam.outcome.healing]
 
     async def _places(self, triage: Triage, exams: list[FileExam]) -> list[tuple[Probe, Case]]:
-        """Examine the suspect paths in all sets together, from the top down."""
+        """Examine the suspect paths in all sets together, and return them from the top down."""
         done: dict[str, list[FileExam]] = {path: [] for path in await self._spread(triage)}
         for exam in exams:
             done.setdefault(exam.path, []).append(exam)
-        found, examiner = [], self._examiner
-        for path in sorted(done, key=position):
-            options = self._options(path)
-            first = partial(examiner.examine, path, options, done[path])
-            if (case := await examiner.patiently(path, first)) and not case.is_implied:
-                found.append((examiner.probe(path, options), case))
-        return found
+        examiner = self._examiner
+        bulky = triage.bulky | {e.path for e in exams if not is_small(e.found.looks.values())}
 
-    async def _still_differing(self, subvol: BrickSet, paths: list[str]) -> list[str]:
+        async def examine(path: str) -> tuple[Probe, Case] | None:
+            options = self._options(path)
+            case = await examiner.patiently(
+                path, partial(examiner.examine, path, options, done[path])
+            )
+            return (examiner.probe(path, options), case) if case and not case.is_implied else None
+
+        paths = sorted(done, key=position)
+        return list(filter(None, await self._bricks.each(paths, examine, lambda p: p not in bulky)))
+
+    async def _still_differing(self, subvol: BrickSet, paths: list[str]) -> Seen:
         """Read many paths again at once, because most differ only while a client is writing."""
-        left = []
-        for first in range(0, len(paths), LOOKS_AT_ONCE):
-            some = paths[first : first + LOOKS_AT_ONCE]
-            request = requests.LookAt(paths=some, deep=True)
-            try:
-                answers = await self._bricks.ask_set(subvol, request, list[Look])
-            except requests.Impossible:
-                left += some
-                continue
-            await all_of(self._bricks.pace(subvol.bricks[at], files=len(some)) for at in answers)
-            for number, path in enumerate(some):
-                looks = {at: each[number] for at, each in answers.items()}
-                if not await self._is_sound(subvol, path, looks):
-                    left.append(path)
-        return left
+        try:
+            looks = await self._bricks.look_at_all(subvol, paths, deep=True)
+        except requests.Impossible:
+            return {path: {} for path in paths}
+        await all_of(self._bricks.pace(subvol.bricks[at], files=len(paths)) for at in subvol.online)
+        seen = dict(zip(paths, looks, strict=True))
+        sound = await all_of(self._is_sound(subvol, path, seen[path]) for path in paths)
+        return {
+            path: seen[path] for path, is_sound in zip(paths, sound, strict=True) if not is_sound
+        }
 
     async def _is_sound(self, subvol: BrickSet, path: str, looks: dict[int, Look]) -> bool:
         """Return whether a path is flawless on the bricks that have its directory, and they suffice."""
@@ -268,4 +318,6 @@ def sort_out(
         if len(sets) > 1 and not ordinary and distribution.needs_look(xlators, entries):
             triage.spread.append(path)
     triage.files = len(spread)
+    entries_of = ((path, e) for path in triage.spread for e in spread[path].values())
+    triage.bulky = {path for path, e in entries_of if e.is_directory or e.size > RANGE_BYTES}
     return triage

@@ -17,6 +17,8 @@ from gd2raft.features.check.rules.sites import Option, Site
 from gd2raft.features.check.rules.verdicts import ADDITIVE, Choice, Verdict
 
 NEEDS_DIRECTORY = ("adopt", "import", "name", "create", "spread")
+ALONE = ("adopt", "import", "label", "unprotect")
+"""These can affect other names, because they change a directory or a file whose gfid is unknown."""
 AFTER_DIRECTORY = "Its directory must be repaired first."
 AFTER_CONTENTS = "The problems in this directory must be repaired first."
 AFTER_CHECK = (
@@ -180,20 +182,32 @@ def ancestors(place: str) -> Iterator[str]:
         yield (place := posixpath.dirname(place))
 
 
+def together(steps: Sequence[Step]) -> int:
+    """Return how many of the first steps can run at once, because they concern different files."""
+    files: set[str] = set()
+    for count, step in enumerate(steps):
+        own = {*step.site.gfids, *(action.gfid for action in step.actions)} - {""}
+        alone = not step.site.small or step.does(*ALONE) or _rank(step) != _rank(steps[0])
+        if alone or own & files:
+            return max(1, count)
+        files |= own
+    return len(steps)
+
+
+def _rank(step: Step) -> int:
+    if step.does("move"):
+        return 0
+    if step.does("remove", "index", directory=True):
+        return 4
+    if any(action.directory for action in step.actions):
+        return 1
+    return 2 if all(action.remedy in ADDITIVE for action in step.actions) else 3
+
+
 def _in_order(steps: Iterable[Step]) -> list[Step]:
     """Order steps so that nothing is replaced before everything has been added.
 
     Directories are created from the top, and emptied from the bottom.
     """
-
-    def rank(step: Step) -> int:
-        if step.does("move"):
-            return 0
-        if step.does("remove", "index", directory=True):
-            return 4
-        if any(action.directory for action in step.actions):
-            return 1
-        return 2 if all(action.remedy in ADDITIVE for action in step.actions) else 3
-
-    ordered = sorted(steps, key=rank)
-    return [s for s in ordered if rank(s) < 4] + [s for s in reversed(ordered) if rank(s) == 4]
+    ordered = sorted(steps, key=_rank)
+    return [s for s in ordered if _rank(s) < 4] + [s for s in reversed(ordered) if _rank(s) == 4]

@@ -36,6 +36,7 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     crashed: The ids of the peers whose crashes may explain the problems.
     looks_deleted: Whether the check suggests removing the name.
     hides_shards: Whether this may be a sharded file that cannot be found by its gfid.
+    small: Whether it is a small file, which can be repaired together with others.
     failed: Whether a repair has already tried it in vain, or skipped it.
     """
 
@@ -49,6 +50,7 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     crashed: tuple[str, ...] = ()
     looks_deleted: bool = False
     hides_shards: bool = False
+    small: bool = False
     failed: bool = False
 
     @property

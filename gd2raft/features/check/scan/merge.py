@@ -7,6 +7,8 @@ import bisect
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from typing import Generic, NamedTuple, TypeVar
 
+from msgspec.structs import replace
+
 from gd2raft.core.copies.entries import Entry, position
 from gd2raft.features.check.scan.requests import ListPage, Page
 
@@ -30,7 +32,7 @@ async def windows(
     waiting: dict[B, list[Entry]] = {brick: [] for brick in bricks}
 
     async def refill(brick: B) -> None:
-        wanted = ListPage(top=start.top, after=cursors[brick], deep=start.deep)
+        wanted = replace(start, after=cursors[brick])
         pages[brick] = page = await read(brick, wanted)
         waiting[brick] = page.entries
         cursors[brick] = page.entries[-1].path if page.entries else ""

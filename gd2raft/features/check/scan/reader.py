@@ -36,7 +36,7 @@ from gd2raft.core.copies.entries import (
     Twin,
     readable,
 )
-from gd2raft.core.volumes.brick_layout import handle_of
+from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.features.check.scan import digests, flags, handles, usage_counts
 from gd2raft.features.check.scan.attributes import LAYOUT, is_compared
@@ -70,7 +70,7 @@ class Reader:
 
     def page(self, wanted: ListPage) -> Page:
         if self._walk is None or wanted != self._next:
-            self._walk = self._from_top(wanted)
+            self._walk = self._names(wanted) if wanted.names_only else self._from_top(wanted)
         entries, path_bytes, deadline = list[Entry](), 0, time.monotonic() + PAGE_S
         self._bytes_read, self._errors, self._next = 0, [], None
         file_bytes, recent = 0, list[int]()
@@ -102,6 +102,16 @@ class Reader:
         except OSError:
             return True
 
+    def _names(self, wanted: ListPage) -> Walk:
+        top, after = wanted.top.rstrip("/"), wanted.after.rpartition("/")[2]
+        with self._tree.parent_of(wanted.top) as (parent, own_name):
+            if parent is None:
+                return
+            with opened(parent, own_name) as directory:
+                for name, _, _ in () if directory is None else sorted_names(directory, after):
+                    if top or not is_internal(name):
+                        yield Entry(f"{top}/{name}", 0)
+
     def _from_top(self, wanted: ListPage) -> Walk:
         with self._tree.parent_of(wanted.top) as (directory, name):
             if directory is None:
@@ -131,22 +141,22 @@ class Reader:
                 if directory is None:
                     return
                 gfid, first = gfid_of(directory), after[0] if after else ""
-                if first and (path or not is_hidden(first)):
-                    name, inner = first.encode("latin-1"), (span[0], 0.0)
-                    yield from self._below(
-                        directory, name, f"{path}/{first}", after[1:], deep, inner
-                    )
                 placed = of_directory(self._tree, self._setup, directory)
-                for text, place, share in sorted_names(directory, first):
-                    if not path and is_hidden(text):
+                for text, place, share in sorted_names(directory):
+                    if text < first or (not path and is_hidden(text)):
                         continue
                     name, self._fraction = text.encode("latin-1"), span[0] + span[1] * place
+                    inner = (self._fraction, span[1] * share)
+                    if text == first:
+                        yield from self._below(
+                            directory, name, f"{path}/{text}", after[1:], deep, inner
+                        )
+                        continue
                     os.fchdir(directory)
                     if (entry := self._listed(f"{path}/{text}", name, gfid, deep)) is None:
                         continue
                     if entry.path == "/lost+found" and not entry.gfid:  # It is the file system's.
                         continue
-                    inner = (self._fraction, span[1] * share)
                     yield self._for_listing(entry, name, placed)
                     if entry.is_directory:
                         yield from self._below(directory, name, entry.path, [], deep, inner)
@@ -228,29 +238,47 @@ class Reader:
         with digests.reading(name) as file:
             return "" if file is None else digests.of_range(file, 0, fragment=self._setup.dispersed)
 
-    def look(self, path: str, *, deep: bool) -> Look:
-        with self._tree.located(path) as (directory, name):
+    def looks(self, paths: list[str], *, deep: bool) -> list[Look]:
+        """Describe paths. Neighbours in one directory share what is read about it."""
+        found: list[Look] = []
+        for _, group in itertools.groupby(paths, lambda path: path.rpartition("/")[0] or (path,)):
+            found += self._in_directory(list(group), deep)
+        return found
+
+    def _in_directory(self, paths: list[str], deep: bool) -> list[Look]:
+        with self._tree.parent_of(paths[0]) as (directory, _):
             if directory is None:
-                return Look(free=self._free())
-            parent = ROOT_GFID if path == "/" else gfid_of(directory)
-            found = Look()
-            if entry := self._entry(path, os.path.basename(name), parent, deep):
-                with contextlib.suppress(FileNotFoundError):
-                    found = self._named(name, entry, parent, deep)
-            os.fchdir(directory)
+                return [Look(free=self._free())] * len(paths)
+            parent = ROOT_GFID if paths[0] == "/" else gfid_of(directory)
             placed = of_directory(self._tree, self._setup, directory)
-            return replace(
-                found,
-                parent=parent,
-                bypassed=bool(entry and entry.is_link_file)
-                and placed.bypasses(os.path.basename(name)),
-                sought=placed.seeks(os.path.basename(name)),
-                immutable=bool(flags.protecting(name if found.entry else b".")),
-                parent_version=attribute(directory, EC_VERSION)[:8].hex().lstrip("0"),
-                parent_marks=marks.read(b"."),
-                parent_indexed=self._is_listed(b".", parent),
-                free=self._free(),
-            )
+            found = [self._look(directory, parent, placed, path, deep) for path in paths]
+            # The marks are read last, so that they cover every change that the names reflect.
+            shared = {
+                "parent": parent,
+                "parent_version": attribute(directory, EC_VERSION)[:8].hex().lstrip("0"),
+                "parent_marks": marks.read(b"."),
+                "parent_indexed": self._is_listed(b".", parent),
+                "free": self._free(),
+            }
+            return [replace(look, **shared) for look in found]
+
+    def _look(self, directory: int, parent: str, placed: Placement, path: str, deep: bool) -> Look:
+        name, found = path.rpartition("/")[2].encode("latin-1") or b".", Look()
+        if name in (b".", b"..") and path != "/":
+            return found
+        if entry := self._entry(path, name, parent, deep):
+            # Examining an irregular entry can change the working directory.
+            is_plain = entry.gfid and not (entry.fault or entry.is_directory)
+            own = name if is_plain else b"/proc/self/fd/%d/%s" % (directory, name)
+            with contextlib.suppress(FileNotFoundError):
+                found = self._named(own, entry, parent, deep)
+        os.fchdir(directory)
+        return replace(
+            found,
+            bypassed=bool(entry and entry.is_link_file) and placed.bypasses(name),
+            sought=placed.seeks(name),
+            immutable=bool(flags.protecting(name if found.entry else b".")),
+        )
 
     def look_by_gfid(self, path: str, gfid: str, *, deep: bool) -> Look:
         """Describe the file with this gfid as a copy of `path`, unless it is a directory."""

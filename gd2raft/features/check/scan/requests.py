@@ -8,6 +8,7 @@ from gd2raft.core.copies.entries import Entry
 from gd2raft.sunrpc.brick_access import Lock, Login
 
 CHANGED = "the file was renamed or replaced while it was being examined"
+BATCH_BYTES_MAX = 256 << 10
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
@@ -38,12 +39,14 @@ class ListPage(Request, frozen=True, kw_only=True):
     """Returns the Page of `top` and its contents that follows the path `after`.
 
     Files that have changed after the time `changed_since` are listed as recent, unless it is 0.
+    With `names_only`, it lists the names directly in `top`, and reads none of their files.
     """
 
     top: str = "/"
     after: str = ""
     deep: bool = False
     changed_since: float = 0.0
+    names_only: bool = False
 
 
 class Page(msgspec.Struct, frozen=True, kw_only=True):
@@ -175,6 +178,18 @@ class Acquire(Request, frozen=True, kw_only=True):
     lock: Lock
 
 
+class AcquireFree(Request, frozen=True, kw_only=True):
+    """Takes those locks that nobody holds, and returns the others."""
+
+    locks: list[Lock]
+
+
+class Batch(Request, frozen=True, kw_only=True):
+    """Returns a Reply for each of the first requests. The others have not been carried out."""
+
+    requests: list[msgspec.Raw]
+
+
 class Release(Request, frozen=True, kw_only=True):
     pass
 
@@ -222,6 +237,8 @@ AnyRequest = (
     | ListNameless
     | Count
     | Acquire
+    | AcquireFree
+    | Batch
     | Release
     | Mark
     | Change

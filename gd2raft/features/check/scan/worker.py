@@ -29,10 +29,13 @@ from gd2raft.sunrpc.brick_access import Lock
 if TYPE_CHECKING:
     from gd2raft.features.check.scan.connection import Connection
 
-IDLE_S = 60.0
+IDLE_S, BATCH_S = 60.0, 1.0
 LOCK_WAIT_S, LOCK_HOLD_S = 6.0, 15.0
 NICENESS, IO_PRIORITY = 10, 7
 DEPTH_MAX = 5000
+NO_FILE = (errno.ENOENT, errno.ESTALE)
+"""If the brick cannot find a file, no client can lock or change it there either."""
+DECODER = msgspec.json.Decoder(requests.AnyRequest)
 
 
 class Offline(Exception):
@@ -67,19 +70,31 @@ class Session:
             connection.wait(connection.brick.lock(lock))
             self._held.append(lock)
         except OSError as error:
-            # If the brick cannot find the file, no client can lock or change it there either.
-            if error.errno not in (errno.ENOENT, errno.ESTALE):
+            if error.errno not in NO_FILE:
                 self.drop()
                 raise Busy(f"its lock was not granted ({error.strerror or error})") from error
         self.deadline = self.deadline or time.monotonic() + LOCK_HOLD_S
 
-    def release(self) -> None:
+    def acquire_free(self, locks: list[Lock]) -> list[Lock]:
         try:
-            while self._connection and self._held:
-                self._connection.wait(self._connection.brick.unlock(self._held.pop()))
+            connection = self.connection()
+            errors = dict(
+                zip(locks, connection.wait(connection.brick.try_locks(locks)), strict=True)
+            )
         except OSError:
             self.drop()
-        self.deadline = 0.0
+            return locks
+        self._held += (lock for lock in locks if not errors[lock])
+        self.deadline = self.deadline or time.monotonic() + LOCK_HOLD_S
+        return [lock for lock in locks if errors[lock] not in (0, *NO_FILE)]
+
+    def release(self) -> None:
+        try:
+            if self._connection and self._held:
+                self._connection.wait(self._connection.brick.unlock(*reversed(self._held)))
+        except OSError:
+            self.drop()
+        self._held, self.deadline = [], 0.0
 
     def refresh(self, gfid: str, name: bytes = b"") -> None:
         """Make the brick process read a file, or a name in a directory, from the disk again."""
@@ -100,7 +115,8 @@ class Session:
 class Worker:
     def __init__(self, setup: Setup) -> None:
         self._setup, self._tree = setup, Tree(setup.path)
-        self._reader, self._whole = Reader(self._tree, setup), digests.WholeFile()
+        self._reader = Reader(self._tree, setup)
+        self._sums: dict[tuple[str, str], digests.WholeFile] = {}
         self.session = Session(setup)
         self._changes = Changes(self._tree, self._reader, setup.pid, self.session.refresh)
 
@@ -132,7 +148,7 @@ class Worker:
             case requests.LookAt(gfid=gfid, deep=deep) if gfid:
                 return [self._reader.look_by_gfid(path, gfid, deep=deep) for path in request.paths]
             case requests.LookAt():
-                return [self._reader.look(path, deep=request.deep) for path in request.paths]
+                return self._reader.looks(request.paths, deep=request.deep)
             case requests.Digest():
                 return self._digests(request)
             case requests.Cut():
@@ -156,6 +172,10 @@ class Worker:
                 return self._count(request)
             case requests.Acquire():
                 self.session.acquire(request.lock)
+            case requests.AcquireFree():
+                return self.session.acquire_free(request.locks)
+            case requests.Batch():
+                return self._batch(request)
             case requests.Release():
                 self.session.release()
             case requests.Mark():
@@ -191,10 +211,22 @@ class Worker:
             return requests.Digests(values, min(read, size), digests.hole_end(file, offsets.stop))
 
     def _sum(self, request: requests.Sum) -> Summed:
-        if request.restart:
-            self._whole = digests.WholeFile()
-        with self._reader.file(request.path, request.gfid) as file:
-            return self._whole.advance(file)
+        key = request.path, request.gfid
+        begun = self._sums.pop(key, None)
+        whole = digests.WholeFile() if begun is None or request.restart else begun
+        with self._reader.file(*key) as file:
+            if not (summed := whole.advance(file)).digest:
+                self._sums[key] = whole
+        return summed
+
+    def _batch(self, batch: requests.Batch) -> list[Reply]:
+        replies, size, deadline = [], 0, time.monotonic() + BATCH_S
+        for request in batch.requests:
+            replies.append(reply := self.reply(DECODER.decode(request)))
+            size += len(reply.value)
+            if size > requests.BATCH_BYTES_MAX or time.monotonic() > deadline:
+                break
+        return replies
 
 
 def main() -> None:
@@ -213,15 +245,15 @@ def main() -> None:
 
 def _serve(worker: Worker, source: BinaryIO) -> bool:
     """Answer the requests about one brick. Return True if an empty line has ended them."""
-    decoder, reply = msgspec.json.Decoder(requests.AnyRequest), Reply()
+    reply = Reply()
     while True:
         _send(reply)
         left_s = max(0.0, worker.session.deadline - time.monotonic())
-        if worker.session.deadline and not select.select([source], [], [], left_s)[0]:
+        if worker.session.deadline and not (left_s and select.select([source], [], [], left_s)[0]):
             worker.session.drop()
         if not (line := _next_line(source)).strip():
             return bool(line)
-        reply = worker.reply(decoder.decode(line))
+        reply = worker.reply(DECODER.decode(line))
 
 
 def _next_line(source: BinaryIO) -> bytes:
