@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import random
+import signal
 import time
+
+import psutil
 
 from bench.rig.sides import wait_for
 from bench.size.growth import expect
-from bench.size.volume import NAME, ROUTE, WAIT_S, Volume, cpu_s
+from bench.size.volume import NAME, ROUTE, WAIT_S, Volume
 
 CHANGED = 10
 
@@ -35,27 +39,35 @@ def reboot(volume: Volume, seed: int) -> dict[str, float]:
 
 
 def restart(volume: Volume) -> dict[str, float]:
-    """Kill all daemons half way through a check, and compare its CPU time with an ordinary one's.
-
-    The daemons' own start counts as repeated work too.
-    """
-    before = cpu_s()
+    """Kill all daemons half way through a check, and compare its listings with an ordinary one's."""
     total = volume.run("check")["files"]
-    ordinary_s, before = cpu_s() - before, cpu_s()
+    ordinary = _listed_bytes()
     started = volume.call("POST", f"{ROUTE}/check", {"rate-limit": 0})["started"]
-    volume.until("half of the files are checked", lambda: volume.report()["files"] >= total * 0.45)
-    time.sleep(1.0)  # The progress has just been stored, which would be the best case.
+    volume.until("half of the files are checked", lambda: volume.report()["files"] >= total / 2)
+    time.sleep(1.5)  # The progress has just been stored, which would be the best case.
     expect("the check before the restart", volume.report()["result"], "running")
-    interrupted_s = cpu_s() - before
+    volume.peer.process.send_signal(signal.SIGSTOP)  # The workers would exit with the daemon.
+    time.sleep(2.0)
+    first_half = _listed_bytes()
     for peer in volume.pool.peers:
         peer.kill()
-    time.sleep(2.0)  # The workers exit, and take their CPU time along.
-    before = cpu_s()
     for peer in volume.pool.peers:
         peer.start()
     wait_for("the daemon answers", volume.peer.status, WAIT_S, 0.5)
     volume.until("the check ends", lambda: volume.report()["ended"])
-    interrupted_s += cpu_s() - before
+    both = sum({**ordinary, **first_half, **_listed_bytes()}.values())
     found = [volume.report()[key] for key in ("started", "result", "files")]
     expect("the check after the restart", found, [started, "consistent", total])
-    return {"files": len(volume.files), "ordinary_s": ordinary_s, "interrupted_s": interrupted_s}
+    usual = sum(ordinary.values())
+    return {"files": len(volume.files), "ordinary_bytes": usual, "interrupted_bytes": both - usual}
+
+
+def _listed_bytes() -> dict[psutil.Process, int]:
+    """Return how much each worker has written. A worker outlives its check by a few seconds."""
+    found = {}
+    for process in psutil.Process().children(recursive=True):
+        with contextlib.suppress(psutil.Error):
+            if "scan.worker" in " ".join(process.cmdline()):
+                found[process] = process.io_counters().write_chars
+    expect("the number of workers", len(found), 3)
+    return found

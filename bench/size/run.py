@@ -74,11 +74,13 @@ def _reboot(options: argparse.Namespace, directory: Path, outcome: Outcome) -> N
 def _restart(options: argparse.Namespace, directory: Path, outcome: Outcome) -> None:
     with volume.filled(directory / "restart", options.files[1], b"") as filled:
         outcome.figures["restart"] = found = interruptions.restart(filled)
-    more, usual = found["interrupted_s"], found["ordinary_s"]
+    more, usual = found["interrupted_bytes"] / 1e6, found["ordinary_bytes"] / 1e6
     what = (
         f"work repeated after `kill -9` of all daemons, in a check of {found['files']} empty files"
     )
-    outcome.add(what, f"{more:.1f} against {usual:.1f} CPU s", more / usual - 1, REPEATED_GOAL)
+    outcome.add(
+        what, f"{more:.1f} against {usual:.1f} MB of listings", more / usual - 1, REPEATED_GOAL
+    )
 
 
 PARTS: dict[str, Callable[[argparse.Namespace, Path, Outcome], None]] = {
