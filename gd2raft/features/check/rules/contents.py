@@ -1,25 +1,16 @@
-"""Decides from digests which copies or fragments of a range of a file are wrong.
-
-Fragment i of a dispersed file is the value at i + 1 of a polynomial over GF(256), whose
-coefficients are the file's data. Each chunk of a fragment holds the eight bit planes of its symbols
-one after the other. A fragment's digest is the CRC of each plane. A CRC is linear, so the digests
-lie on a polynomial of the same degree, and the fragments are verified without being sent anywhere.
-"""
+"""Decides from digests which copies or fragments of a range of a file are wrong."""
 
 from __future__ import annotations
 
-import functools
 import itertools
 from collections.abc import Collection, Hashable, Mapping, Sequence
 
 import msgspec
 from msgspec.structs import replace
 
+from gd2raft.core.copies import parity
 from gd2raft.core.copies.entries import CHUNK_BYTES, UNREADABLE, SetShape
 
-PLANES, PLANE_BITS = 8, 32
-POLYNOMIAL = 0x11D
-_REDUCTION = sum(1 << PLANE_BITS * bit for bit in range(PLANES + 1) if POLYNOMIAL >> bit & 1)
 
 Pairs = frozenset[tuple[int, int]]
 
@@ -94,7 +85,7 @@ def agree(shape: SetShape, digests: Mapping[int, str]) -> bool:
     if shape.kind != "disperse":
         return len(set(digests.values())) <= 1
     same_length = len(set(map(_length, digests.values()))) <= 1
-    return same_length and _fit(sorted(digests), _sums(digests), shape.fragments)
+    return same_length and parity.fit(sorted(digests), _sums(digests), shape.fragments)
 
 
 def piece_ends(shape: SetShape, digests: Mapping[int, str]) -> list[int]:
@@ -150,7 +141,7 @@ def _wrong_pieces(shape: SetShape, digests: Mapping[int, str]) -> frozenset[int]
     # Any `fragments` values fit a polynomial, so a proof needs at least one more.
     for count in range(len(sums) - 1, shape.fragments, -1):
         groups = itertools.combinations(sorted(sums), count)
-        if fitting := [bricks for bricks in groups if _fit(bricks, sums, shape.fragments)]:
+        if fitting := [bricks for bricks in groups if parity.fit(bricks, sums, shape.fragments)]:
             return frozenset(sums.keys() - set(fitting[0])) if len(fitting) == 1 else None
     return None
 
@@ -180,47 +171,3 @@ def _length(digest: str) -> int:
 
 def _sums(digests: Mapping[int, str]) -> dict[int, int]:
     return {brick: int(digest.partition(":")[2] or "0", 16) for brick, digest in digests.items()}
-
-
-def _fit(bricks: Sequence[int], sums: Mapping[int, int], fragments: int) -> bool:
-    basis = tuple(bricks[:fragments])
-    for other in bricks[fragments:]:
-        expected = 0
-        for brick, weight in zip(basis, _weights(basis, other), strict=True):
-            expected ^= _scaled(sums[brick], weight)
-        if expected != sums[other]:
-            return False
-    return True
-
-
-@functools.lru_cache(maxsize=4096)
-def _weights(basis: tuple[int, ...], other: int) -> list[int]:
-    """Return the Lagrange coefficients that give the fragment `other` from those of `basis`."""
-    weights = []
-    for brick in basis:
-        above = below = 1
-        for each in basis:
-            if each != brick:
-                above = _product(above, (other + 1) ^ (each + 1))
-                below = _product(below, (brick + 1) ^ (each + 1))
-        weights.append(next(q for q in range(256) if _product(q, below) == above))
-    return weights
-
-
-def _product(value: int, factor: int) -> int:
-    return _multiplied(value, factor, 1, POLYNOMIAL)
-
-
-def _scaled(planes: int, factor: int) -> int:
-    return _multiplied(planes, factor, PLANE_BITS, _REDUCTION)
-
-
-def _multiplied(value: int, factor: int, plane_bits: int, reduction: int) -> int:
-    result = 0
-    while factor:
-        if factor & 1:
-            result ^= value
-        value <<= plane_bits
-        value ^= (value >> PLANES * plane_bits) * reduction
-        factor >>= 1
-    return result

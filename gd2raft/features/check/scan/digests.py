@@ -10,18 +10,16 @@ import itertools
 import os
 import stat
 import struct
-import zlib
 from collections.abc import Iterator
 
 import xxhash
 
 from gd2raft.brick.tree import GONE, attribute
 from gd2raft.core.copies.entries import CHUNK_BYTES, RANGE_BYTES, UNREADABLE, Summed
-from gd2raft.features.check.rules.contents import PLANE_BITS, PLANES, Piece
+from gd2raft.core.copies.parity import plane_sums
+from gd2raft.features.check.rules.contents import Piece
 
 ZERO_RUN = bytes(4)
-PLANE_BYTES = CHUNK_BYTES // PLANES
-CHUNKS_AT_ONCE = 128
 SUM_RANGES = 8
 DISK_ERRORS = (errno.EIO, errno.EBADMSG, errno.EUCLEAN)
 SIGNATURE = struct.Struct("=bQ32s")
@@ -99,23 +97,7 @@ def _of_zeros(fragment: bool) -> str:
 
 
 def _of_data(data: memoryview, fragment: bool) -> str:
-    return f"{len(data)}:{_plane_sums(data) if fragment else xxhash.xxh3_128_hexdigest(data)}"
-
-
-def _plane_sums(data: memoryview) -> str:
-    sums, chunks = [0] * PLANES, len(data) // CHUNK_BYTES
-    for first in range(0, chunks, CHUNKS_AT_ONCE):
-        pieces = _splitter(min(CHUNKS_AT_ONCE, chunks - first)).unpack_from(
-            data, first * CHUNK_BYTES
-        )
-        for plane in range(PLANES):
-            sums[plane] = zlib.crc32(b"".join(pieces[plane::PLANES]), sums[plane])
-    return f"{sum(value << PLANE_BITS * plane for plane, value in enumerate(sums)):x}"
-
-
-@functools.cache
-def _splitter(chunks: int) -> struct.Struct:
-    return struct.Struct(f"{PLANE_BYTES}s" * PLANES * chunks)
+    return f"{len(data)}:{plane_sums(data) if fragment else xxhash.xxh3_128_hexdigest(data)}"
 
 
 class WholeFile:
