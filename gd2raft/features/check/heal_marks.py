@@ -79,7 +79,8 @@ def listing(shape: SetShape, file: File) -> Changes:
     A directory also gets the data counter, which makes self-heal compare all its names.
     """
     if shape.is_dispersed:
-        return [(at, {EC_DIRTY: [1, 1]}) for at in file.copies]
+        has_data = file.is_regular or file.is_directory  # Self-heal clears no other data counter.
+        return [(at, {EC_DIRTY: [int(has_data), 1]}) for at in file.copies]
     return [
         (at, {against(name): [int(file.is_directory and counts[NAMES] > 0), 0, 0]})
         for at, look in file.copies.items()
