@@ -6,6 +6,7 @@ it is in flight, so a drain (gluster/brick_drain.py) would miss it. The option s
 
 from __future__ import annotations
 
+import asyncio
 import uuid
 
 from gd2raft.commands import disk_copies, volume_clone
@@ -22,6 +23,8 @@ from gd2raft.gluster import volfile_delivery
 COMMAND_S = 60.0
 DELIVERY_S = 10.0
 DELIVERY_ATTEMPTS = 5
+UNLOCK_S = 2.0
+"""By default, a client stores the version for its last unmarked change a second after that change."""
 
 
 async def mark_all_changes(
@@ -37,6 +40,7 @@ async def mark_all_changes(
     change = VolumeSet(volume=volume.name, options={OPTIMISTIC: "off"})
     await context.run_command(SET.name, change, timeout_s)
     await _await_clients(context, volume)
+    await asyncio.sleep(UNLOCK_S)
     return [
         f"option {OPTIMISTIC} of volume {volume.name} is now off, because a safe copy of a "
         "dispersed volume needs that"
