@@ -304,6 +304,10 @@ class Pool(Site):
 
     def boot(self, peers: Sequence[int], restored: Sequence[Disk] = ()) -> None:
         """Start the peers after a power cut. The `restored` disks are replaced by their backups."""
+        self.power_up(peers, restored)
+        self.until_connected()
+
+    def power_up(self, peers: Sequence[int], restored: Sequence[Disk] = ()) -> None:
         for at in peers:
             for disk in (self.state_disks[at], self.brick_disks[at]):
                 disk.remount(from_backup=disk in restored)
@@ -312,7 +316,6 @@ class Pool(Site):
             self.start_daemon(at)
         for at in peers:
             self.until_answers(at)
-        self.until_connected()
 
 
 @contextlib.contextmanager

@@ -2,8 +2,6 @@
 
 Two volumes take turns. Their XFS bricks are on loop devices and differ only in that option. The
 cost is that of flushing the disk, so put --folder on the kind of disk that holds your bricks.
-
-With --dispersed, it measures what syncing each fragment costs a disperse 2+1 volume instead.
 """
 
 from __future__ import annotations
@@ -15,42 +13,18 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import NamedTuple
 
 from bench.common import arguments, report
 from bench.common.proof import proved
 from bench.rig import ours
 from bench.rig.namespaces import why_not as no_rig
-from bench.rig.sides import Brick, fresh_bricks, wait_for
-from gd2raft.daemon.controllers import fragments
+from bench.rig.sides import fresh_bricks, wait_for
 from gd2raft.devices import command_lines
 
-WSYNC = command_lines.MOUNT_OPTIONS
-PLAIN = WSYNC.replace(",wsync", "")
-UNSYNCED = {fragments.OPTION: "off"}
-
-
-class Side(NamedTuple):
-    """A volume. `notices` has the codes under which health must name its bricks."""
-
-    title: str
-    mount_options: str
-    options: dict[str, str]
-    notices: tuple[str, ...]
-
-
-NAMES, FRAGMENTS = "NAMES_NOT_DURABLE", fragments.NOT_DURABLE
-REPLICATED = {
-    "plain": Side("without wsync", PLAIN, {}, (NAMES,)),
-    "wsync": Side("with wsync", WSYNC, {}, ()),
+OPTIONS = {
+    "plain": command_lines.MOUNT_OPTIONS.replace(",wsync", ""),
+    "wsync": command_lines.MOUNT_OPTIONS,
 }
-DISPERSED = {
-    "wsync-off": Side("wsync, unsynced", WSYNC, UNSYNCED, (FRAGMENTS,)),
-    "wsync-on": Side("wsync, synced", WSYNC, {}, ()),
-    "plain-off": Side("no wsync, unsynced", PLAIN, UNSYNCED, (NAMES, FRAGMENTS)),
-    "plain-on": Side("no wsync, synced", PLAIN, {}, (NAMES,)),
-}
-"""Each volume is compared with the one before it, in pairs."""
 
 
 def _overwrite(directory: Path, number: int) -> None:
@@ -59,37 +33,26 @@ def _overwrite(directory: Path, number: int) -> None:
         os.fsync(file.fileno())
 
 
-def _write_large(directory: Path, number: int) -> None:
-    block = os.urandom(1 << 20)
-    with open(directory / "large", "wb", buffering=0) as file:
-        file.writelines([block] * 32)
-        os.fsync(file.fileno())
-
-
 WORK: dict[str, Callable[[Path, int], object]] = {
     "create a 4 KiB file": lambda top, n: (top / f"new{n}").write_bytes(b"x" * 4096),
     "rename": lambda top, n: (top / f"new{n}").rename(top / f"old{n}"),
     "delete": lambda top, n: (top / f"old{n}").unlink(),
     "overwrite 1 MiB and fsync": _overwrite,
-    "write 32 MiB and fsync": _write_large,
 }
 
 
 @dataclass
 class Outcome:
-    """`rows` has the median milliseconds of each operation on each of the sides."""
+    """`rows` has the median milliseconds of each operation, without and with the option."""
 
-    titles: list[str]
-    rows: dict[str, list[float]] = field(default_factory=dict)
+    rows: dict[str, tuple[float, float]] = field(default_factory=dict)
     violations: list[str] = field(default_factory=list)
 
     def table(self) -> list[list[str]]:
-        table = [["operation"], *([what] for what in self.rows)]
-        for at in range(0, len(self.titles), 2):
-            table[0] += [*self.titles[at : at + 2], "ratio"]
-            for row, ms in zip(table[1:], self.rows.values(), strict=True):
-                row += [f"{ms[at]:.1f} ms", f"{ms[at + 1]:.1f} ms", f"{ms[at + 1] / ms[at]:.2f}"]
-        return table
+        return [["operation", "without wsync", "with wsync", "ratio"]] + [
+            [what, f"{plain:.1f} ms", f"{wsync:.1f} ms", f"{wsync / plain:.2f}"]
+            for what, (plain, wsync) in self.rows.items()
+        ]
 
 
 def main(words: list[str]) -> int:
@@ -104,48 +67,41 @@ def main(words: list[str]) -> int:
         default=Path("/var/tmp"),
         help="where the images of the bricks go",
     )
-    parser.add_argument("--dispersed", action="store_true", help="measure synced fragments")
     parser.add_argument("--keep", action="store_true", help="keep the images and logs")
     parser.set_defaults(seed=0)
     arguments.output(parser)
     options = parser.parse_args(words)
-    volumes, section = "two replica 3", ("wsync", "The cost of wsync")
-    if options.dispersed:
-        volumes, section = "four disperse 2+1", ("fragments", "The cost of synced fragments")
-    repeat = f"wsync{' --dispersed' * options.dispersed} --count {options.count}"
     facts = [
-        f"One client of {volumes} volumes, whose XFS bricks are loop devices on one disk.",
+        "One client of two replica 3 volumes, whose XFS bricks are loop devices on one disk.",
         f"The volumes take turns, and each figure is the median of {options.count} operations.",
     ]
     return proved(
         "wsync",
         options,
         f"{options.count} operations",
-        lambda directory: _measure(directory, options.count, options.dispersed),
+        lambda directory: _measure(directory, options.count),
         cannot=no_rig() or ours.why_not(),
         show=lambda outcome: report.show(outcome.table()),
         write_docs=lambda outcome: report.write_section(
-            *section, facts, report.markdown(outcome.table()), repeat=repeat
+            "wsync", "The cost of wsync", facts, report.markdown(outcome.table())
         ),
         as_json=lambda outcome: {"ms": outcome.rows, "violations": outcome.violations},
     )
 
 
-def _measure(directory: Path, count: int, dispersed: bool) -> Outcome:
-    sides = DISPERSED if dispersed else REPLICATED
-    outcome = Outcome([side.title for side in sides.values()])
+def _measure(directory: Path, count: int) -> Outcome:
+    outcome = Outcome()
     with ours.Gd2raft(3, directory, keep=True) as pool:
-        mounts = [_mounted_volume(pool, name, side) for name, side in sides.items()]
+        mounts = [_mounted_volume(pool, name) for name in OPTIONS]
         for what, work in WORK.items():
             turns = [[_ms(work, mount, n) for mount in mounts] for n in range(count)]
-            outcome.rows[what] = list(map(statistics.median, zip(*turns, strict=True)))
+            plain, wsync = map(statistics.median, zip(*turns, strict=True))
+            outcome.rows[what] = plain, wsync
         pool.peers[0].status()  # This drops a connection that the daemon has closed as idle.
         findings = pool.peers[0].call("GET", "/v1/health")["findings"]
-    for code in (NAMES, FRAGMENTS):
-        texts = [each["what"] for each in findings if each["code"] == code]
-        for name, side in sides.items():
-            if sum(f"/{name}" in text for text in texts) != 3 * (code in side.notices):
-                outcome.violations.append(f"{code} is wrong about the bricks of {name}: {texts}")
+    named = [each["what"] for each in findings if each["code"] == "NAMES_NOT_DURABLE"]
+    if len(named) != 3 or any("/wsync" in text for text in named):
+        outcome.violations.append(f"health should name only the bricks without wsync: {named}")
     return outcome
 
 
@@ -155,28 +111,15 @@ def _ms(work: Callable[[Path, int], object], mount: Path, number: int) -> float:
     return 1000 * (time.monotonic() - began)
 
 
-def _create_dispersed(pool: ours.Gd2raft, name: str, bricks: list[Brick]) -> None:
-    entries = [
-        {"peerid": p.id, "path": str(b.path)} for p, b in zip(pool.peers, bricks, strict=True)
-    ]
-    subvolume = {"type": "disperse", "disperse-redundancy": 1, "bricks": entries}
-    pool.peers[0].call("POST", "/v1/volumes", {"name": name, "subvols": [subvolume], "force": True})
-
-
-def _mounted_volume(pool: ours.Gd2raft, name: str, side: Side) -> Path:
+def _mounted_volume(pool: ours.Gd2raft, name: str) -> Path:
     hosts = [peer.host for peer in pool.peers]
     bricks = fresh_bricks(hosts, name)
     for host, brick in zip(hosts, bricks, strict=True):
         image = str(host.directory / f"{name}.img")
         host.run(["truncate", "-s", "1G", image])
         host.run(command_lines.mkfs(image, arbiter=False))
-        host.run(["mount", "--mkdir", "-o", f"loop,{side.mount_options}", image, brick.path])
-    if name in DISPERSED:
-        _create_dispersed(pool, name, bricks)
-    else:
-        pool.create(name, bricks)
-    for key, value in side.options.items():
-        pool.set(name, key, value)
+        host.run(["mount", "--mkdir", "-o", f"loop,{OPTIONS[name]}", image, brick.path])
+    pool.create(name, bricks)
     pool.start(name)
     (target := (host := hosts[0]).directory / f"mount-{name}").mkdir()
     host.run(

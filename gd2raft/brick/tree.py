@@ -49,6 +49,14 @@ def gfid_of(file: bytes | int) -> str:
     return f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
 
 
+def hole_end(file: int, offset: int) -> int:
+    """Return the position of the next data, or the file's size if none follows."""
+    try:
+        return os.lseek(file, offset, os.SEEK_DATA)
+    except OSError as error:
+        return os.fstat(file).st_size if error.errno == errno.ENXIO else offset
+
+
 def status_of(file: bytes | str, directory: int | None = None) -> os.stat_result | None:
     try:
         return os.lstat(file, dir_fd=directory)

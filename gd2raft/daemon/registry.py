@@ -134,7 +134,7 @@ def _built_in() -> Feature:
             *QUERIES,
             DIRTY_ROOT,
             UNRECORDED,
-            fragments.VERSIONS,
+            *fragments.QUERIES,
             half_created.REMOVE,
             missing_links.MISSING,
             missed_writes.WRITTEN,

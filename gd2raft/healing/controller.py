@@ -21,7 +21,14 @@ from gd2raft.core import model
 from gd2raft.core.volumes import heal_blockers, heal_progress
 from gd2raft.core.volumes.heal_progress import Progress
 from gd2raft.feature_context import FeatureContext
-from gd2raft.healing import half_created, marking, missing_links, passes, stalled_files
+from gd2raft.healing import (
+    half_created,
+    marking,
+    missing_links,
+    passes,
+    special_files,
+    stalled_files,
+)
 from gd2raft.observe.brick_disk import Disk
 from gd2raft.observe.local_watch import LocalWatch
 from gd2raft.process.disk_calls import DISKS
@@ -146,6 +153,7 @@ class Healing:
             )
             await marking.mark_unrecorded(self._context, volume, brick, survivors)
             await half_created.remove_from_accused(self._context, volume, brick, reading.files)
+            await special_files.unblock(self._context, volume, brick, reading.files)
             gfids = work.progress.stalled
             work.stalled = await DISKS.run(brick.path, stalled_files.names, brick.path, gfids)
             # A failure must not leave a search whose marks have already been subtracted.

@@ -31,11 +31,9 @@ def answers(monkeypatch: pytest.MonkeyPatch) -> Iterator[threading.Event]:
 
 def peer_in(directory: Path) -> machine.Machine:
     config = Config(localstatedir=str(directory), hooksdir=str(directory))
-    nothing: Any = SimpleNamespace(
-        keys=list, status=None, problem=str, problems=list, troubles=list
-    )
+    nothing: Any = SimpleNamespace(keys=list, status=None, problem=str, problems=list)
     pool: Any = SimpleNamespace(view=Pool().view, peer_id=peer_id(1))
-    return machine.Machine(config, pool, nothing, nothing, nothing, nothing)
+    return machine.Machine(config, pool, nothing, nothing, nothing)
 
 
 async def is_silent(peer: machine.Machine, *, patient: bool = False) -> bool:

@@ -3,87 +3,145 @@
 from __future__ import annotations
 
 import os
+import struct
 from pathlib import Path
 
 import pytest
 from kit import stale_copies as copies
 from kit.backups import findings, power_off, set_option
+from kit.crashes import is_settled
 from kit.pool import MakePool
 from kit.waiting import until
 
-from bench.integrity import disks, limits, outages
+from bench.integrity import disks
 from bench.integrity.cell import DAMAGED, Cell, Rendezvous
-from bench.integrity.pool import PEERS, pools
+from bench.integrity.pool import PEERS, Pool, pools
 from bench.integrity.volume_types import TYPES
+from gd2raft.brick import heal_index, marks
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import HELD, INDEX, handle_of, is_entry
-from gd2raft.daemon.controllers.fragments import NOT_DURABLE, OPTION
+from gd2raft.durable_files import create_durably
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 
-def notices(cell: Cell) -> int:
-    found = until(lambda: cell.pool.rest("GET", "/v1/health"), "health answers")["findings"]
-    return sum(each["code"] == NOT_DURABLE for each in found)
+class Overwritten:
+    """A volume whose first brick has not stored the latest bytes of any file but "sound"."""
+
+    def __init__(self, pool: Pool) -> None:
+        pool.create(kind := TYPES["disperse21"], sets=1)
+        self.pool, self.volume = pool, kind.name
+        self.cell = Cell(kind, [pool], Rendezvous(1), victim=0)
+        pool.stop_spinning(self.volume)
+        pool.gluster("volume", "set", self.volume, "disperse.background-heals", "0")
+        pool.gluster("volume", "heal", self.volume, "disable")
+        pool.clients.until_connected(mount := pool.fresh_mount(self.volume))
+        root, sizes = pool.client.path(mount), [600] * 6 + [3 * RANGE_BYTES]
+        places = map(pool.locate, pool.bricks_of(self.volume))
+        self.brick, _, self._survivor = (pool.hosts[at].path(path) for at, path in places)
+        self.wanted = {f"f{number}": os.urandom(size) for number, size in enumerate(sizes)}
+        self.lost = list(self.wanted)
+        self.wanted["sound"] = os.urandom(3 * RANGE_BYTES)
+        for name, content in self.wanted.items():
+            (root / name).write_bytes(content[:-500] + bytes(500) if name in self.lost else content)
+        until(self._is_unmarked, "no mark is left")
+        pool.write_back([0], disks.BRICKS)
+        self._overwrite(root, self.lost[3:])
+        create_durably(self.brick.with_name("other"), b"This commits the file system's log.")
+        self._overwrite(root, self.lost[:3])  # Without wsync, these lose their change times too.
+        self._fragments = {name: (self.brick / name).read_bytes() for name in self.wanted}
+        pool.clients.unmount(mount)
+
+    def _overwrite(self, root: Path, names: list[str]) -> None:
+        for name in names:
+            with (root / name).open("r+b") as file:
+                file.write(self.wanted[name])
+        until(self._is_unmarked, "no mark is left")
+
+    def _is_unmarked(self) -> bool:
+        return not any(map(is_entry, os.listdir(self.brick / INDEX)))
+
+    def cut_power(self, *peers: int) -> None:
+        self.pool.cut_power(peers)
+        for peer in peers:
+            self.pool.reset_connections(peer)
+
+    def boot(self, *peers: int) -> Path:
+        self.pool.boot(peers)
+        self.pool.clients.until_connected(mount := self.pool.fresh_mount(self.volume))
+        return self.pool.client.path(mount)
+
+    def stale(self) -> list[str]:
+        return [n for n, data in self._fragments.items() if (self.brick / n).read_bytes() != data]
+
+    def outdated(self) -> list[str]:
+        own, other, version = self.brick, self._survivor, marks.fragment_version
+        return [n for n in self.wanted if version(f"{own}/{n}")[0] != version(f"{other}/{n}")[0]]
 
 
-def test_files_that_are_older_than_the_protection_survive_a_power_cut(tmp_path: Path) -> None:
-    with pools(tmp_path, [PEERS], disks.XFS) as (pool,):
-        cell = Cell(TYPES["disperse21"], [pool], Rendezvous(1), victim=0)
-        cell.set_up("1", sets=1)
-        cell.expect_outage()
-        pool.stop_spinning(cell.volume)
-        pool.gluster("volume", "set", cell.volume, OPTION, "off")
-        until(lambda: notices(cell) == PEERS, "health names the risk")
-        cell.workload.add_late_files()
-        pool.gluster("volume", "reset", cell.volume, OPTION)
-        until(lambda: not notices(cell), "the bricks have been converted")
-
-        outages.outage_with_reader(cell, changes=1)
-
-        cell.judge()
-        assert limits.ADVISED_REPAIR not in cell.limits_met
-
-
-def test_the_stale_fragments_of_an_unprotected_brick_are_found_and_repaired_without_a_source(
+def test_only_the_stale_fragments_of_a_crashed_brick_are_outdated_before_it_serves(
     tmp_path: Path,
 ) -> None:
-    sizes = [600] * 4 + [3 * RANGE_BYTES]
-    wanted = {f"f{number}": os.urandom(size) for number, size in enumerate(sizes)}
+    with pools(tmp_path, [PEERS], disks.XFS_WITHOUT_WSYNC) as (pool,):
+        files = Overwritten(pool)
+        for _ in range(2):  # The second cut must not undo the marks.
+            files.cut_power(0)
+            root = files.boot(0)
+            assert files.outdated() == files.stale() == files.lost
+            assert [n for n, data in files.wanted.items() if (root / n).read_bytes() != data] == []
+        assert pool.gd2("peer", "ok-to-stop", pool.hosts[1].name, check=False).returncode
+
+        pool.gluster("volume", "heal", files.volume, "enable")
+        until(lambda: not pool.problems(files.volume), "the volume is healthy", 120, every=1)
+        assert files.outdated() == files.stale() == []
+
+
+def test_no_fragment_is_outdated_on_the_word_of_a_brick_that_crashed_too(tmp_path: Path) -> None:
     with pools(tmp_path, [PEERS], disks.XFS) as (pool,):
-        pool.create(kind := TYPES["disperse21"], sets=1)
-        cell = Cell(kind, [pool], Rendezvous(1), victim=0)
-        pool.stop_spinning(cell.volume)
-        pool.gluster("volume", "set", cell.volume, OPTION, "off")
-        until(lambda: notices(cell) == PEERS, "health names the risk")
-        pool.clients.until_connected(mount := pool.fresh_mount(cell.volume))
-        root = pool.client.path(mount)
-        brick = pool.hosts[0].path(pool.locate(pool.bricks_of(cell.volume)[0])[1])
-        for name, content in wanted.items():
-            (root / name).write_bytes(os.urandom(len(content)))
-        pool.write_back([0], disks.BRICKS)
-        for name, content in wanted.items():
-            with (root / name).open("r+b") as file:
-                file.write(content)
-        until(lambda: not any(map(is_entry, os.listdir(brick / INDEX))), "no mark is left")
-        fragments = {name: (brick / name).read_bytes() for name in wanted}
-        pool.clients.unmount(mount)
-        pool.cut_power([0])
-        pool.reset_connections(0)
-        pool.brick_disks[0].remount()
-        lost = [name for name in wanted if (brick / name).read_bytes() != fragments[name]]
-        assert lost == list(wanted)
+        files = Overwritten(pool)
+        files.cut_power(0, 1)
+        pool.power_up([1])
+        until(lambda: online(pool, files.volume) == 2, "the second brick serves again", 60, every=1)
+        files.boot(0)
+        assert (files.outdated(), files.stale()) == ([], files.lost)
+        pool.gluster("volume", "heal", files.volume, "enable")
+        assert DAMAGED in {finding.code for finding in files.cell.settle(until=DAMAGED)}
 
-        pool.boot([0])
-        assert DAMAGED in {finding.code for finding in cell.settle(until=DAMAGED)}
-        until(lambda: len(pool.problems(cell.volume)) == 1, "the check has ended", 90)
-        pool.gd2("volume", "repair", cell.volume, "--wait")
-        cell.settle()
 
-        assert [name for name in lost if (brick / name).read_bytes() != fragments[name]] == []
-        root = pool.client.path(pool.fresh_mount(cell.volume))
-        assert [name for name in wanted if (root / name).read_bytes() != wanted[name]] == []
+def online(pool: Pool, volume: str) -> int:
+    return sum(brick["online"] for brick in pool.rest("GET", f"/v1/volumes/{volume}/bricks") or ())
+
+
+def test_a_delayed_version_and_the_marks_of_special_files_are_healed(make_pool: MakePool) -> None:
+    pool = make_pool(3).start().form()
+    options = {
+        "disperse.other-eager-lock-timeout": "60",
+        "performance.enable-least-priority": "off",
+    }
+    root = copies.filled(pool, "v", options, disperse=3)
+    bricks = [peer.brick_directory("v") for peer in pool.peers]
+    (root / "dir/quiet").mkdir()
+    (root / "other").mkdir()
+    (root / "dir/quiet/name").symlink_to("target")
+    with pytest.raises(OSError, match="No data"):  # A lock whose last use is a read leaves no mark.
+        os.getxattr(root / "dir/quiet", "user.absent")
+    power_off(pool[1])
+    os.mkfifo(root / "other/pipe")
+    for brick in (bricks[0], bricks[2]):  # The repair of 1.0.0 left such a mark.
+        link = os.fsencode(brick / "dir/quiet/name")
+        os.setxattr(link, marks.EC_DIRTY, struct.pack(">qq", 1, 0), follow_symlinks=False)
+        heal_index.add(str(brick), gfid_of(link))
+    os.listdir(pool.mount("v").path / "dir/quiet")  # The first client has to unlock it.
+    quiet = [str(brick / "dir/quiet") for brick in bricks]
+    until(lambda: len(set(map(marks.fragment_version, quiet))) == 2, "one version is behind")
+    assert set(map(marks.fragment_dirty, quiet)) == {(0, 0)}
+
+    pool[1].start().ready()
+    until(lambda: "stale fragment" in str(pool[0].get("/v1/events")), "the directory is marked", 60)
+    until(lambda: all(map(is_settled, bricks)), "no mark is left", 90)
+    assert len(set(map(marks.fragment_version, quiet))) == 1
+    assert (bricks[1] / "other/pipe").is_fifo()
 
 
 def test_unhealed_files_that_are_renamed_during_a_second_outage_keep_their_bytes(

@@ -1,22 +1,34 @@
-"""The sync flags and the holds of fragments, on real files."""
+"""The search, the examination and the holds of fragments, on real files."""
 
 from __future__ import annotations
 
+import asyncio
 import os
 import shutil
+import struct
 import subprocess
+import time
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
+import msgspec
 import pytest
 
-from gd2raft.brick import heal_index
+from bench.integrity.fragments import encode
+from gd2raft.brick import heal_index, marks
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
+from gd2raft.core.volumes.generations import Generation, Stamp
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.daemon.controllers import fragments
-from gd2raft.gluster.fragments import holds, sync_flags
+from gd2raft.gluster import crash_note
+from gd2raft.gluster.fragments import changed_files, examination, holds, on_disk, testimony
 from gd2raft.gluster.fragments.holds import Fragment
+from gd2raft.gluster.fragments.survivors import Survivors, TooFew
+from gd2raft.process.disk_calls import DISKS
+from gd2raft.queries.kind import UNSUPPORTED, Answered
 
 pytestmark = [pytest.mark.root, pytest.mark.system]
 
@@ -50,44 +62,108 @@ def create(brick: Path, name: str, first_byte: int) -> Path:
     return path
 
 
-def convert(brick: Path, synced: bool) -> None:
-    assert any(sync_flags.advance(str(brick), synced).done for _ in range(100))
-
-
-def test_a_file_that_is_created_behind_the_conversion_gets_the_flag_too(
-    brick: Path, monkeypatch: pytest.MonkeyPatch
+def test_the_search_finds_only_the_recent_changes_of_its_own_brick(
+    brick: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
 ) -> None:
-    monkeypatch.setattr(sync_flags, "PART_S", 0.0)
-    (brick / "dir").mkdir()
-    register(brick, brick / "dir", gfid_with(0xF0))
-    old = create(brick, "dir/old", 0x80)
-    assert [sync_flags.advance(str(brick), True).after for _ in range(2)] == ["00/00", "80/00"]
-    behind = create(brick, "dir/behind", 0x10)
-    assert not sync_flags.has_flag(behind)
-
-    convert(brick, True)
-    new = create(brick, "dir/new", 0x20), create(brick, ".glusterfs/gd2-new", 0x30)
-    assert all(map(sync_flags.has_flag, (old, behind, *new)))
-    convert(brick, False)
-    assert [path for path in brick.rglob("*") if sync_flags.has_flag(path)] == []
-
-
-def test_a_copy_of_a_brick_is_converted_again(brick: Path) -> None:
-    create(brick, "file", 0x10)
-    convert(brick, True)
-    subprocess.run(["cp", "-a", brick, copy := brick.with_name("copy")], check=True)
-    assert not sync_flags.has_flag(copy / "file")
-    convert(copy, True)
-    assert sync_flags.has_flag(copy / "file")
-
-
-def test_pipes_and_the_targets_of_symbolic_links_are_left_alone(brick: Path) -> None:
+    monkeypatch.setattr(changed_files, "PAGE_S", 0.0)
+    monkeypatch.setattr(changed_files, "INODES_AT_ONCE", 4)
+    written = create(brick, "written", 1)
+    since = int(create(brick, "old", 2).stat().st_ctime) + 1
+    while written.stat().st_ctime < since:
+        time.sleep(0.05)
+        written.write_text("later")
     os.mkfifo(brick / "pipe")
-    register(brick, brick / "pipe", gfid_with(0x10))
-    (outside := brick.with_name("outside")).touch()
-    (brick / handle_of(gfid_with(0))).symlink_to(outside)
-    convert(brick, True)
-    assert not sync_flags.has_flag(outside)
+    register(brick, brick / "pipe", gfid_with(3))
+    (other := brick.with_name("other")).mkdir()
+    create(other, "file", 4)
+
+    pages = [changed_files.page(str(brick), since)]
+    while position := pages[-1].position:
+        assert position.isdigit() == ("xfs" in request.node.name)
+        pages.append(changed_files.page(str(brick), since, position))
+    assert len(pages) > 2
+    assert {g for page in pages for g in page.gfids} == {ROOT_GFID, gfid_with(1), gfid_with(3)}
+
+
+class Set:
+    """The directories of a 4+2 set, whose first brick has crashed. Only the network is replaced."""
+
+    def __init__(self, directory: Path) -> None:
+        self.bricks = [directory / str(at) for at in range(6)]
+        self.context: Any = SimpleNamespace(disks=DISKS)
+        self.answers: dict[int, Answered] = {}
+
+    def add(
+        self, number: int, stale: tuple[int, ...], versions: tuple[int, ...] = (1,) * 6
+    ) -> None:
+        old, new = (encode(os.urandom(5000), 4, 6) for _ in range(2))
+        for at, brick in enumerate(self.bricks):
+            brick.mkdir(exist_ok=True)
+            (file := create(brick, str(number), number)).write_bytes(
+                (old if at in stale else new)[at]
+            )
+            os.setxattr(file, marks.EC_VERSION, struct.pack(">QQ", versions[at], 1))
+
+    def outdated(self) -> list[int]:
+        bricks = [SimpleNamespace(id=str(at), peer_id=str(at)) for at in range(6)]
+        subvol: Any = SimpleNamespace(bricks=bricks, data_count=4)
+        stamp, path = Stamp(brick="0", seen={"2": Generation(number=7)}), str(self.bricks[0])
+        survivors = Survivors(self._ask, "v", subvol, stamp, 0)
+        assert asyncio.run(examination.Examination(self.context, path, survivors).after_crash(0))
+        numbers = sorted(int(file.name) for file in self.bricks[0].glob("[0-9]"))
+        return [number for number in numbers if not on_disk.states(path, [gfid_with(number)])]
+
+    async def _ask(self, peer: str, _volume: str, _name: str, sent: Any, _s: float) -> Answered:
+        question = msgspec.convert(sent, testimony.Question)
+        found = await testimony.read(self.context, str(self.bricks[int(peer)]), question)
+        special = self.answers.get(int(peer), Answered())
+        value = msgspec.to_builtins(found) | {"online": True} | special.value
+        return Answered(value=value, error=special.error)
+
+
+def test_a_fragment_is_outdated_only_if_enough_others_can_rebuild_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    files = Set(tmp_path)
+    files.add(1, stale=(0,))
+    files.add(2, stale=())
+    files.add(3, stale=(4,))
+    files.add(4, stale=(0,), versions=(2, 2, 2, 2, 1, 1))
+    files.add(5, stale=(0,), versions=(2, 1, 1, 1, 1, 1))
+    files.add(6, stale=(0, 5), versions=(2, 2, 2, 2, 2, 1))
+    assert files.outdated() == files.outdated() == [1, 6]
+
+    monkeypatch.setattr(examination, "COMPARE_S", 0.0)
+    assert files.outdated() == [1, 2, 3, 6]
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        Answered(error="unreachable"),
+        Answered(error="too old", value={"kind": UNSUPPORTED}),
+        Answered(value={"online": False}),
+        Answered(value={"unverified": {"number": 7}}),
+    ],
+)
+def test_two_crashed_bricks_need_all_four_others(tmp_path: Path, answer: Answered) -> None:
+    files = Set(tmp_path)
+    files.add(1, stale=(0, 1))
+    files.answers = {1: Answered(value={"crashed": True}), 2: answer}
+    with pytest.raises(TooFew):
+        files.outdated()
+    files.answers[2] = Answered(value={"unverified": {"number": 6}})  # That was an earlier crash.
+    assert files.outdated() == [1]
+
+
+def test_a_crash_is_remembered_until_the_brick_has_been_examined() -> None:
+    stamp = Stamp(brick="b", boot="first").started("run", 0).advanced(at=5000, source=False, port=1)
+    for boot in ("second", "second", "third"):
+        stamp = stamp.returning(boot, 9000).advanced(at=9000, source=False, port=1)
+    assert stamp.ended is not None
+    assert crash_note.lost_since(crash_note.Note("second").stopped(), stamp.ended) == 4400
+    assert crash_note.lost_since(crash_note.Note(earlier={"first": 7000}), stamp.ended) == 6400
+    assert crash_note.lost_since(crash_note.Note("first").stopped(), stamp.ended) is None
 
 
 def test_holds_continue_after_their_deadline_and_a_release_finishes_a_deletion(

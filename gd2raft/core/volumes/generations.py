@@ -40,17 +40,48 @@ class Generation(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     port: int = 0
 
 
+class Ended(msgspec.Struct, frozen=True, kw_only=True):
+    """The time of a run's last generation, and the `boot` and `booted_at` of its stamp."""
+
+    at: float
+    boot: str
+    booted_at: float
+
+
 class Stamp(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What a brick knows about its own history, and about that of its witnesses.
 
     runs: The id and the first number of each recent run, oldest first.
     seen: The latest generation of each witness while both bricks were running, by brick id.
+
+    Only the bricks of dispersed volumes have the other fields (gluster/fragments/examination.py).
+
+    boot, booted_at: The id of the machine's boot, and the time of the brick's first start in it.
+    ended: The last run that served clients, until the brick has been examined.
+    unverified: The latest generation at which the brick started after a crash without that.
     """
 
     brick: str
     own: Generation = Generation()
     runs: tuple[tuple[str, int], ...] = ()
     seen: dict[str, Generation] = {}
+    boot: str = ""
+    booted_at: float = 0.0
+    ended: Ended | None = None
+    unverified: Generation | None = None
+
+    def returning(self, boot: str, now: float) -> Stamp:
+        """Return the stamp of a brick that is about to start, and has yet to be examined."""
+        last = Ended(at=self.own.at, boot=self.boot or boot, booted_at=self.booted_at)
+        ended = self.ended or (last if self.runs else None)
+        return replace(
+            self, boot=boot, ended=ended, booted_at=self.booted_at if last.boot == boot else now
+        )
+
+    def outlived(self, witness: str, generation: Generation | None) -> bool:
+        """Return whether this brick was still running after a witness had that generation."""
+        seen = self.seen.get(witness, Generation())
+        return not generation or (seen.epoch, seen.number) > (generation.epoch, generation.number)
 
     def includes(self, generation: Generation | None) -> bool:
         """Return whether the brick has everything that it had at that generation."""

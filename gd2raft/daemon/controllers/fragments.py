@@ -8,28 +8,36 @@ import time
 from collections.abc import Iterator
 
 import msgspec
+import structlog
 
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import enabled
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.volume_paths import Gfid
+from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Query
-from gd2raft.gluster.fragments import holds, sync_flags
+from gd2raft.gluster.fragments import holds, testimony
+from gd2raft.gluster.fragments.examination import Examination
 from gd2raft.gluster.fragments.holds import Fragment
+from gd2raft.gluster.fragments.survivors import Survivors, TooFew
 from gd2raft.gluster.generations.gate import Gate
 from gd2raft.gluster.generations.local_brick import LocalBrick
+from gd2raft.healing import assistance
 from gd2raft.tasks import loop_time
 
-OPTION = "user.sync-fragments"
-NOT_DURABLE = "FRAGMENTS_NOT_DURABLE"
+PATIENCE_S = 10.0
+"""A crashed brick waits this long for enough other bricks to answer."""
+DELAYED_S = 120.0
+"""The changes of this long before a stop are examined for versions that a client had yet to store."""
 HOLD_S = 5.0
 """A brick waits this long for its holds. The rest are made while it runs."""
-DISK_S, RETRY_S, LOOK_S, PAUSE_S = 10.0, 10.0, 2.0, 0.2
+DISK_S, RETRY_S, LOOK_S = 10.0, 10.0, 2.0
 REST_FACTOR = 10
 """The pause between two looks at all holds is this many times as long as a look."""
 GFIDS_AT_ONCE = 500
+
+log = structlog.get_logger("fragments")
 
 
 class Wanted(msgspec.Struct, frozen=True):
@@ -43,14 +51,8 @@ class Fragments:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
         self._unheld: dict[str, Iterator[str]] = {}
-        self._troubles: dict[str, str] = {}
-
-    def troubles(self) -> list[str]:
-        """Describe the bricks on which a power cut can leave stale fragments."""
-        return [f"brick {path} {text}" for path, text in sorted(self._troubles.items()) if text]
 
     def forget(self, key: Key) -> None:
-        self._troubles.pop(key.part, None)
         self._unheld.pop(key.part, None)
 
     async def before_start(self, path: str) -> None:
@@ -60,22 +62,38 @@ class Fragments:
         if enabled(self._context.view(), "held-fragments"):
             with contextlib.suppress(OSError):
                 await self._hold(path, holds.hold_unhealed(path))
-        for controller in CONTROLLERS:
-            self._context.wake(controller.name, local.volume.name)
+        with contextlib.suppress(OSError):
+            await self._examine(local)
+        self._context.wake(CONTROLLER.name, local.volume.name)
 
-    async def set_flags(self, path: str) -> float | None:
-        if (local := self._brick(path)) is None:
-            return None
-        try:
-            trouble, done = await self._context.disks.run(path, _advance, path, local.volume)
-        except FileNotFoundError:  # Its disk is not mounted. The brick's start causes another call.
-            self._troubles[path] = ""
-            return RETRY_S if local.running else None
-        except OSError as error:
-            self._troubles[path] = f"cannot be set to sync its writes: {error.strerror}"
-            return RETRY_S
-        self._troubles[path] = trouble
-        return None if done else PAUSE_S
+    async def _examine(self, local: LocalBrick) -> None:
+        if (stamp := local.stamp) is None or stamp.ended is None:
+            return
+        context, path, complete = self._context, local.brick.path, False
+        since = await testimony.lost_since(context, stamp)
+        subvol = next(subvol for subvol in local.volume.subvols if local.brick in subvol.bricks)
+        ask, patience_s = (
+            context.instance(Gate).exchange.ask_peer,
+            0 if since is None else PATIENCE_S,
+        )
+        work = Examination(
+            context, path, Survivors(ask, local.volume.name, subvol, stamp, patience_s)
+        )
+        with contextlib.suppress(TooFew, OSError):
+            if since is None:
+                await work.after_stop(stamp.ended.at - DELAYED_S)
+            else:
+                log.info("comparing a crashed brick with its set before it starts", brick=path)
+                complete = await work.after_crash(since)
+                log.info("compared a crashed brick", brick=path, outdated=work.outdated)
+        if not (verified := complete or since is None):
+            log.warning(
+                "a crashed brick starts unverified; wait for the automatic check", brick=path
+            )
+        if count := work.outdated + work.listed:
+            change = f"marked {counted(count, 'stale fragment')} for self-heal"
+            assistance.record(context, local.volume, local.brick, change)
+        await local.note_examined(verified=verified)
 
     async def tend_holds(self, path: str) -> float | None:
         """Make the remaining holds, and release those that the set no longer needs."""
@@ -120,24 +138,6 @@ def _keys(context: FeatureContext, name: str) -> list[Key]:
     return [Key(name, brick.path) for brick in context.bricks(volume.with_joining())]
 
 
-def _is_synced(volume: model.Volume) -> bool:
-    """A misspelled value protects, because `user.*` options are not validated."""
-    return truth(volume.options.get(OPTION, "on")) is not False
-
-
-def _advance(path: str, volume: model.Volume) -> tuple[str, bool]:
-    """Work on the flags. Return why the brick is unprotected, and whether the work has ended."""
-    mount, synced, done = sync_flags.mount_of(path), _is_synced(volume), True
-    trouble = f"is on {mount.fstype}, and is mounted without sync"
-    if mount.fstype in sync_flags.INHERITING:
-        done = (progress := sync_flags.advance(path, synced)).done
-        percent = int(progress.after[:2] or "0", 16) * 10 // 256 * 10
-        trouble = "" if done else f"is being converted (pass {progress.number}, {percent}% done)"
-    if not synced:
-        trouble = f"does not sync its writes, because volume {volume.name} has {OPTION} off"
-    return trouble if sync_flags.needs_flags(mount) else "", done
-
-
 def _finishes(steps: Iterator[str]) -> bool:
     deadline = time.monotonic() + HOLD_S
     return all(time.monotonic() < deadline for _ in steps)
@@ -160,20 +160,12 @@ async def _fragments(
 
 
 VERSIONS = Query("fragment-versions", _fragments, arguments=Wanted, members_only=True)
-CONTROLLERS: tuple[KeyedController, ...] = (
-    KeyedController(
-        name="sync flags of fragments",
-        keys=_keys,
-        reconcile=lambda context, key: context.instance(Fragments).set_flags(key.part),
-        forget=lambda context, key: context.instance(Fragments).forget(key),
-        watches_own_volumes=True,
-        needs_current_state=False,
-    ),
-    KeyedController(
-        name="holds on unhealed fragments",
-        keys=_keys,
-        reconcile=lambda context, key: context.instance(Fragments).tend_holds(key.part),
-        watches_own_volumes=True,
-        needs_current_state=False,
-    ),
+QUERIES = (VERSIONS, testimony.QUERY)
+CONTROLLER: KeyedController = KeyedController(
+    name="holds on unhealed fragments",
+    keys=_keys,
+    reconcile=lambda context, key: context.instance(Fragments).tend_holds(key.part),
+    forget=lambda context, key: context.instance(Fragments).forget(key),
+    watches_own_volumes=True,
+    needs_current_state=False,
 )

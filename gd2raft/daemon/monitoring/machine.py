@@ -14,7 +14,6 @@ from gd2raft import tasks
 from gd2raft.certificates import own_certificate
 from gd2raft.config import Config
 from gd2raft.core.wording import some
-from gd2raft.daemon.controllers.fragments import NOT_DURABLE, Fragments
 from gd2raft.devices.manager import Storage
 from gd2raft.gluster import crash_note
 from gd2raft.gluster import machine_notices as machine
@@ -43,7 +42,6 @@ class Machine:
         processes: ProcessManager,
         quorum: ServerQuorum,
         storage: Storage,
-        fragments: Fragments,
     ) -> None:
         self._directories = {
             "logs (logdir)": config.logdir,
@@ -63,7 +61,6 @@ class Machine:
         self._processes = processes
         self._quorum = quorum
         self._storage = storage
-        self._fragments = fragments
 
     async def notices(self, *, patient: bool = False) -> list[methods.Notice]:
         """Return the notices. A `patient` caller waits until a silent disk counts as hung."""
@@ -77,8 +74,7 @@ class Machine:
             )
             found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
         found = [*found, *_failing_tasks(peer.name if peer else me)]
-        unsynced = [(NOT_DURABLE, text) for text in self._fragments.troubles()]
-        found += _of_storage(peer.name if peer else me, [*self._storage.problems(), *unsynced])
+        found += _of_storage(peer.name if peer else me, self._storage.problems())
         if problem := self._quorum.problem():
             text = f"peer {peer.name if peer else me} {problem}"
             found.append(machine.MachineNotice(SERVER_QUORUM_LOST, text))

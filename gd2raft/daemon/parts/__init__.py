@@ -188,14 +188,7 @@ class Parts:
 
     def _make_servers(self, config: Config, pool: PoolMembership) -> None:
         """Create the REST and ONC RPC servers, and the observer that they report from."""
-        self.machine = Machine(
-            config,
-            pool,
-            self.local.processes,
-            self.local.quorum,
-            self.storage,
-            self.local.context.instance(fragments.Fragments),
-        )
+        self.machine = Machine(config, pool, self.local.processes, self.local.quorum, self.storage)
         reach = Reach(pool, self.link.connections, self.link.names)
         self.network = NetworkChecks(
             pool,
@@ -302,7 +295,7 @@ class Parts:
         own: tuple[AnyController, ...] = (
             Evacuation().controller(),
             rolled_back_bricks.CONTROLLER,
-            *fragments.CONTROLLERS,
+            fragments.CONTROLLER,
             self_heal.controller(self.local.context, self.observer.local),
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.local.gluster.certificates),

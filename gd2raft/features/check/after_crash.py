@@ -61,7 +61,7 @@ class AfterCrash:
 
     async def stop(self) -> None:
         if self._note is not None:
-            await self._save(replace(self._note, boot=""))
+            await self._save(self._note.stopped())
             self._note = None
 
     async def _report(self, volume: model.Volume, note: Note) -> bool:

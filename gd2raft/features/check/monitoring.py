@@ -40,7 +40,7 @@ PENDING = Code(
     Severity.WARNING,
     "A peer has crashed or lost power, or a rebalance has failed to move a file. Until the "
     "automatic check has finished, deleted or replaced files can reappear or be unreadable. See [automatic checks](../operate/check.md#automatic-checks).",
-    "If the bricks lack wsync or do not sync their fragments, leave the files and names alone that "
+    "If the bricks lack wsync or several peers have crashed, leave the files and names alone that "
     "changed just before the crash. The check starts once all bricks are online, so bring a missing "
     "peer back or replace it. `gd2 volume check VOLUME status` shows its progress.",
     remark="check pending",

@@ -42,7 +42,7 @@ class Reports(msgspec.Struct, frozen=True):
 class Exchange:
     def __init__(self, bricks: LocalBricks, ask_peer: AskPeer) -> None:
         self._bricks = bricks
-        self._ask_peer = ask_peer
+        self.ask_peer = ask_peer
         self.query = PeerQuery("brick-generations", self._answer, Reports)
 
     async def with_peer(
@@ -50,7 +50,7 @@ class Exchange:
     ) -> list[Report] | None:
         """Exchange stamps with a peer. Return its reports, or None if it did not answer."""
         sent = Reports([_report(local, stamp) for local, stamp in own], from_disk)
-        answer = await self._ask_peer(
+        answer = await self.ask_peer(
             peer_id, "", self.query.name, msgspec.to_builtins(sent), QUERY_S
         )
         if (reply := self.query.decode({peer_id: answer}).values.get(peer_id)) is None:

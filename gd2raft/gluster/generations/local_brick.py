@@ -17,6 +17,7 @@ from gd2raft.core import model
 from gd2raft.core.volumes import generations, suspect_copies
 from gd2raft.core.volumes.generations import Generation, Memory, Rollback, Stamp
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster import crash_note
 from gd2raft.gluster.generations import stamp_file
 from gd2raft.process.disk_calls import BRIEF, DISKS
 
@@ -130,7 +131,19 @@ class LocalBrick:
         """Note that a new process serves the brick, which has this stamp."""
         if self.rollback is not None and not self.rollback.witness:
             self._remember(replace(self.memory, lost=self.rollback.lacks))
+        if self.volume.kind == "disperse" and self._context.processes.status(self.brick.path).pid:
+            stamp = replace(stamp, boot=crash_note.boot_id(), ended=None)
+        elif self.volume.kind == "disperse":
+            stamp = stamp.returning(crash_note.boot_id(), time.time())
         self.stamp, self.seen, self.reported, self._has_run = stamp, {}, {}, False
+
+    async def note_examined(self, *, verified: bool) -> None:
+        """Record that the fragments need no further examination. Raises OSError."""
+        async with self.lock:
+            if (stamp := self.stamp) is not None:
+                unverified = stamp.unverified if verified else stamp.own
+                self.stamp = replace(stamp, ended=None, unverified=unverified)
+                await self.store(advance=False)
 
     async def store(self, *, advance: bool) -> None:
         """Write the stamp, with a new generation or only with those of the witnesses.

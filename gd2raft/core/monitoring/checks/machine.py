@@ -109,16 +109,6 @@ NAMES_NOT_DURABLE = Code(
     "the peer in maintenance. A remount does not apply it. btrfs has no such option, so keep "
     "databases on XFS, and accept the limit with `gd2 health acknowledge NAMES_NOT_DURABLE`.",
 )
-FRAGMENTS_NOT_DURABLE = Code(
-    "FRAGMENTS_NOT_DURABLE",
-    Severity.INFO,
-    "A brick of a dispersed volume does not sync its writes. After a power cut of its peer, clients "
-    "can read wrong bytes from recently written files until you have repaired them. "
-    "See [dispersed volumes](../reference/details/dispersed.md).",
-    "Wait if the brick is being converted. Otherwise run `gd2 volume reset VOLUME "
-    "user.sync-fragments`, and use XFS, ext4 or the mount option sync. If you accept the risk, repair "
-    "the files that changed just before a power cut before you use them again.",
-)
 PROCESS_OUTDATED = Code(
     "PROCESS_OUTDATED",
     Severity.INFO,

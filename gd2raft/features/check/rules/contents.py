@@ -11,7 +11,6 @@ from msgspec.structs import replace
 from gd2raft.core.copies import parity
 from gd2raft.core.copies.entries import CHUNK_BYTES, UNREADABLE, SetShape
 
-
 Pairs = frozenset[tuple[int, int]]
 
 

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 import xxhash
 
-from gd2raft.brick.tree import GONE, attribute
+from gd2raft.brick.tree import GONE, attribute, hole_end
 from gd2raft.core.copies.entries import CHUNK_BYTES, RANGE_BYTES, UNREADABLE, Summed
 from gd2raft.core.copies.parity import plane_sums
 from gd2raft.features.check.rules.contents import Piece
@@ -81,14 +81,6 @@ def has_data(name: bytes) -> bool:
 
 def is_hole(file: int, offset: int) -> bool:
     return hole_end(file, offset) >= offset + RANGE_BYTES
-
-
-def hole_end(file: int, offset: int) -> int:
-    """Return the position of the next data, or the file's size if none follows."""
-    try:
-        return os.lseek(file, offset, os.SEEK_DATA)
-    except OSError as error:
-        return os.fstat(file).st_size if error.errno == errno.ENXIO else offset
 
 
 @functools.cache

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, BinaryIO
 import msgspec
 import psutil
 
-from gd2raft.brick.tree import Tree
+from gd2raft.brick.tree import Tree, hole_end
 from gd2raft.core.copies.entries import RANGE_BYTES, Summed
 from gd2raft.features.check.scan import attributes, digests, handles, requests, usage_counts
 from gd2raft.features.check.scan.changes import Changes
@@ -208,7 +208,7 @@ class Worker:
             read = sum(not digests.is_hole(file, at) for at in offsets) * RANGE_BYTES
             values = [digests.of_range(file, at, fragment=self._setup.dispersed) for at in offsets]
             size = os.fstat(file).st_size
-            return requests.Digests(values, min(read, size), digests.hole_end(file, offsets.stop))
+            return requests.Digests(values, min(read, size), hole_end(file, offsets.stop))
 
     def _sum(self, request: requests.Sum) -> Summed:
         key = request.path, request.gfid

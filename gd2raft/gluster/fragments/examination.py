@@ -1,0 +1,143 @@
+"""Compares a returning brick's recent changes with the rest of its set, before the brick starts.
+
+A client raises a directory's version only when it unlocks it, and leaves no mark if a brick has
+stopped in between. Such entries are listed for self-heal after every outage.
+
+A crash also undoes writes without a trace in the marks. It can undo their change times too, so the
+other bricks then search as well. Fragments that the others contradict are outdated. Sound ones stay
+usable, because a second failure before the heal would otherwise lose their files.
+
+Every step can be repeated, so an interrupted examination simply starts again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import time
+from collections.abc import Iterable, Iterator
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from gd2raft.durable_files import sync_file_system
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.fragments import on_disk, testimony, verdicts
+from gd2raft.gluster.fragments.survivors import Survivors
+from gd2raft.gluster.fragments.testimony import Question, Testimony
+from gd2raft.gluster.fragments.verdicts import Verdict
+from gd2raft.tasks import loop_time
+
+T = TypeVar("T")
+SEARCH_S, CRASH_SEARCH_S = 5.0, 600.0
+COMPARE_S = 300.0
+"""The files that have not been compared by then, which are the largest, are outdated unseen."""
+FILES_AT_ONCE, RANGES_AT_ONCE = 200, 64
+
+
+class Examination:
+    """The methods raise TooFew or OSError. `listed` and `outdated` count what has been changed."""
+
+    def __init__(self, context: FeatureContext, path: str, survivors: Survivors) -> None:
+        self._context, self._path, self._survivors = context, path, survivors
+        self._doubtful: dict[str, tuple[int, list[int]]] = {}  # The length and the sources.
+        self.listed = self.outdated = 0
+
+    async def after_stop(self, since: float) -> None:
+        await self._survivors.find()
+        await self._search(since, crashed=False)
+
+    async def after_crash(self, since: float) -> bool:
+        """Return whether the search was complete."""
+        await self._survivors.find()
+        complete = await self._search(since, crashed=True)
+        await self._compare()
+        for gfids in _batches(list(self._doubtful), FILES_AT_ONCE):
+            found = await self._judge(gfids)  # The other bricks may have changed meanwhile.
+            await self._outdate([gfid for gfid in found if found[gfid] is not Verdict.LEAVE])
+        if self.outdated:
+            await self._context.disks.run(self._path, sync_file_system, self._path)
+        return complete
+
+    async def _search(self, since: float, *, crashed: bool) -> bool:
+        searching = [self._survivors.own, *(self._survivors.bricks if crashed else ())]
+        positions = dict.fromkeys(searching, "")
+        deadline = loop_time() + (CRASH_SEARCH_S if crashed else SEARCH_S)
+        while positions and loop_time() < deadline:
+            answers = await self._ask(Question(since=since, age_s=time.time() - since), positions)
+            pages = {at: answer.changed for at, answer in answers.items()}
+            positions = {at: page.position for at, page in pages.items() if page.position}
+            changed = {g for page in pages.values() for g in page.gfids if g not in self._doubtful}
+            for gfids in _batches(changed, FILES_AT_ONCE):
+                found = await self._judge(gfids)
+                if crashed:
+                    await self._outdate([gfid for gfid in found if found[gfid] is Verdict.OUTDATE])
+        return not positions
+
+    async def _judge(self, gfids: list[str]) -> dict[str, Verdict]:
+        """List the entries that are behind, and return what a crash would mean for each."""
+        answers, needed = await self._ask(Question(states=gfids)), self._survivors.needed
+        found, unmarked = {}, []
+        for gfid, own in answers.pop(self._survivors.own).states.items():
+            others = {at: each.states[gfid] for at, each in answers.items() if gfid in each.states}
+            found[gfid] = verdicts.after_crash(own, others, needed)
+            if found[gfid] is Verdict.COMPARE and own.length:
+                self._doubtful[gfid] = own.length, verdicts.sources(own, others, needed)
+            if verdicts.lacks_mark(own, others, needed):
+                unmarked.append(gfid)
+        if unmarked:
+            await self._ask(Question(mark=unmarked))
+            self.listed += len(unmarked)
+        return found
+
+    async def _compare(self) -> None:
+        own, needed, deadline = self._survivors.own, self._survivors.needed, loop_time() + COMPARE_S
+        for ranges in _batches(self._ranges(), RANGES_AT_ONCE):
+            if loop_time() >= deadline:
+                return
+            answers, stale = await self._ask(Question(sums=ranges)), set()
+            for number, (gfid, offset) in enumerate(ranges):
+                length, sources = self._doubtful[gfid]
+                sums = {at: answers[at].sums[number] for at in (own, *sources) if at in answers}
+                if verdicts.is_contradicted(own, sums, needed):
+                    stale.add(gfid)
+                if offset + on_disk.RANGE_BYTES >= length:
+                    del self._doubtful[gfid]
+            await self._outdate(sorted(stale))
+
+    def _ranges(self) -> Iterator[tuple[str, int]]:
+        for gfid in sorted(self._doubtful, key=self._doubtful.__getitem__):
+            for offset in range(0, self._doubtful[gfid][0], on_disk.RANGE_BYTES):
+                if gfid not in self._doubtful:
+                    break
+                yield gfid, offset
+
+    async def _outdate(self, gfids: list[str]) -> None:
+        """The marks on the other bricks make `ok-to-stop` and the holds protect their fragments."""
+        if not gfids:
+            return
+        await self._ask(Question(mark=gfids))
+        await self._context.disks.run(self._path, on_disk.outdate, self._path, gfids)
+        self.outdated += len(gfids)
+        for gfid in gfids:
+            self._doubtful.pop(gfid, None)
+
+    async def _ask(
+        self, question: Question, positions: dict[int, str] | None = None
+    ) -> dict[int, Testimony]:
+        """Return the answers of the survivors and of the returning brick, which read in parallel."""
+
+        def of(at: int) -> Question:
+            return replace(question, position=(positions or {}).get(at))
+
+        own = self._survivors.own
+        found, others = await asyncio.gather(
+            testimony.read(self._context, self._path, of(own)), self._survivors.ask(of)
+        )
+        return others | {own: found}
+
+
+def _batches(items: Iterable[T], size: int) -> Iterator[list[T]]:
+    rest = iter(items)
+    while batch := list(itertools.islice(rest, size)):
+        yield batch

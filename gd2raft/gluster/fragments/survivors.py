@@ -1,0 +1,75 @@
+"""Queries the bricks of a set that are online and have not lost writes in the same power cut.
+
+This needs no quorum. A brick that fails to answer is left out for good, unless it is needed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+import msgspec
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.core.volumes.generations import Stamp
+from gd2raft.gluster.fragments.testimony import QUERY, Question, Testimony
+from gd2raft.gluster.generations.exchange import AskPeer
+from gd2raft.tasks import loop_time
+
+GREETING_S, QUERY_S, AGAIN_S = 3.0, 20.0, 0.3
+
+
+class TooFew(Exception):
+    """The other bricks cannot rebuild a fragment, and clients may be waiting for this brick."""
+
+
+class Survivors:
+    """`stamp` is that of the returning brick. `bricks` has the others by their positions."""
+
+    def __init__(
+        self,
+        ask_peer: AskPeer,
+        volume: str,
+        subvol: model.Subvolume,
+        stamp: Stamp,
+        patience_s: float,
+    ) -> None:
+        self._ask_peer, self._volume, self._stamp = ask_peer, volume, stamp
+        self._patience_s, self.needed = patience_s, subvol.data_count
+        self.own = [brick.id for brick in subvol.bricks].index(stamp.brick)
+        self.bricks = {at: brick for at, brick in enumerate(subvol.bricks) if at != self.own}
+
+    async def find(self) -> None:
+        await self.ask(lambda _: Question(), GREETING_S)
+
+    async def ask(
+        self, question: Callable[[int], Question], timeout_s: float = QUERY_S
+    ) -> dict[int, Testimony]:
+        """Return the answers of enough bricks, or raise TooFew."""
+        found, deadline = dict[int, Testimony](), loop_time() + self._patience_s
+        while True:
+            asked = sorted(self.bricks.keys() - found.keys())
+            answers = await asyncio.gather(
+                *(self._one(at, question(at), timeout_s) for at in asked)
+            )
+            for at, answer in zip(asked, answers, strict=True):
+                if answer is None:
+                    del self.bricks[at]
+                elif answer.online:
+                    found[at] = answer
+            if len(found) >= self.needed:
+                self.bricks = {at: self.bricks[at] for at in found}
+                return found
+            if len(self.bricks) < self.needed or loop_time() >= deadline:
+                raise TooFew
+            await asyncio.sleep(AGAIN_S)
+
+    async def _one(self, at: int, question: Question, timeout_s: float) -> Testimony | None:
+        """Return None if it is pointless to wait for the brick."""
+        brick = self.bricks[at]
+        sent = msgspec.to_builtins(replace(question, brick=brick.id))
+        answer = await self._ask_peer(brick.peer_id, self._volume, QUERY.name, sent, timeout_s)
+        found = QUERY.decode({brick.peer_id: answer}).values.get(brick.peer_id, Testimony())
+        survived = not found.crashed and self._stamp.outlived(brick.id, found.unverified)
+        return found if survived and not answer.unsupported else None
