@@ -69,7 +69,7 @@ BENCHMARKS = {
     ),
     "wsync": (
         "bench.wsync.run",
-        "Measure what the bricks' mount option wsync and synced fragments cost clients.",
+        "Measure what the bricks' mount option wsync costs clients.",
     ),
     "check": (
         "bench.check.run",
