@@ -105,6 +105,9 @@ def test_an_ordinary_login_reaches_the_server_as_it_was_typed(tls: ssl.SSLContex
     [
         ("mailtos://u:hu/sh", "%2F"),
         ("mailtos://u@example.com:hu?sh", "%3F"),
+        ("mailtos://u:12?b", "%3F"),
+        ("mailtos://u@example.com:12?b=c", "%3F"),
+        ("jsons://u:12?b", "%3F"),
         ("mailtos://u:hüsh", "ASCII"),
         ("mailto://u:hush", "with mailtos://"),
     ],
@@ -124,7 +127,8 @@ def test_each_address_gets_a_message_once_although_others_refuse_it() -> None:
     with mail_server() as box:
         url = f"{box.url}&to=b@example.com&cc=c@example.com"
         box.unknown = {"b@example.com", "c@example.com"}
-        assert "550" in asyncio.run(delivery.notify(url, MESSAGE, receipts))
+        why = asyncio.run(delivery.notify(url, MESSAGE, receipts))
+        assert "550" in why and "[recipient 2]" in why and "example" not in why
         box.unknown = set()
         assert asyncio.run(delivery.notify(url, replace(MESSAGE, receipts=(*receipts,)))) == ""
     assert [mail["To"].partition("@")[0] for mail in box.mails] == ["hush-admin", "b", "c"]

@@ -10,12 +10,17 @@ MAIL = re.compile(
     r"(?P<host>(?:\[[^\]]*\]|[^/:@#]*)(?::[0-9]+)?)(?P<path>/[^#]*)?",
     re.IGNORECASE,
 )
+LOGIN_IN_QUERY = re.compile(r"(?:^|&)[^=&]*@|@[^&@]*\?")
+"""Finds the rest of a login that a `?` has cut: `@` in a parameter's name, or before another `?`."""
 RECIPIENTS = ("to", "cc", "bcc")
 
 
 def misspelling(url: str) -> str:
-    """Explain why a mail URL cannot be divided into its parts, or return ""."""
-    if not url.lower().startswith("mailto") or MAIL.fullmatch(url.partition("?")[0]):
+    """Explain why a URL cannot be divided into its parts, or return ""."""
+    start, _, query = url.partition("?")
+    if "/" not in start.partition("://")[2] and LOGIN_IN_QUERY.search(query):
+        return "a ? in the user or the password would end the server's name. Write it as %3F"
+    if not url.lower().startswith("mailto") or MAIL.fullmatch(start):
         return ""
     return (
         "it does not begin with mailtos://USER:PASSWORD@HOST:PORT. In the user and the password, "
@@ -29,8 +34,9 @@ def corrected(url: str) -> str:
     parameters = query.split("&") if query else []
     for prefix in (f"{name}=" for name in RECIPIENTS):
         if len(repeated := [each for each in parameters if each.lower().startswith(prefix)]) > 1:
+            first = parameters.index(repeated[0])
             parameters = [each for each in parameters if each not in repeated]
-            parameters.append(prefix + ",".join(each[len(prefix) :] for each in repeated))
+            parameters.insert(first, prefix + ",".join(each[len(prefix) :] for each in repeated))
     if mail := MAIL.fullmatch(start):
         login = ":".join(quote(each, safe="%") for each in (mail["login"] or "").split(":", 1))
         start = f"{mail['scheme']}{login and login + '@'}{mail['host']}{mail['path'] or ''}"

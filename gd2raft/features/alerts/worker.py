@@ -167,8 +167,19 @@ def request(url: str) -> None:
         raise Failure(str(error.reason)) from None
 
 
+def _recipients(url: str) -> list[str]:
+    """Return the recipients of a mail URL in lower case, in the order in which it names them."""
+    start, _, query = url.lower().partition("?")
+    if not start.startswith("mailto"):
+        return []
+    lists = [*start.split("/")[3:], *re.findall(r"(?:^|&)(?:to|cc|bcc)=([^&]*)", query)]
+    return re.findall(r"[^\s,;<>@]+@[^\s,;<>]+", unquote(",".join(lists)))
+
+
 def without_url(text: str, url: str) -> str:
     """Hide every part of the URL but its scheme and the names of its parameters.
+
+    A mail recipient is shown by its position, because every role can read the reason.
 
     >>> without_url("Bad token a/b1 to reach example.com", "x://a%2Fb1@example.com?to=me")
     'Bad token [hidden] to reach [hidden]'
@@ -176,7 +187,10 @@ def without_url(text: str, url: str) -> str:
     parts = re.split(r"[?&][\w+:-]+=|[/:@?&,#]", url.partition("://")[2])
     forms = sorted({*parts, *map(unquote, parts)} - {""}, key=len, reverse=True)
     patterns = (re.escape(f) if len(f) > 5 else rf"(?<!\w){re.escape(f)}(?!\w)" for f in forms)
-    return re.sub("|".join([r"\w+://\S+", *patterns]), "[hidden]", text, flags=re.IGNORECASE)
+    labels = {each: f"[recipient {at}]" for at, each in enumerate(_recipients(url), 1)}
+    addresses = map(re.escape, sorted(labels, key=len, reverse=True))
+    secret = re.compile("|".join([r"\w+://\S+", *addresses, *patterns]), re.IGNORECASE)
+    return secret.sub(lambda found: labels.get(found[0].lower(), "[hidden]"), text)
 
 
 ACTIONS: dict[str, Callable[..., object]] = {f.__name__: f for f in (validate, notify, request)}
