@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import PurePosixPath
 
-from gd2raft.core.wording import some
 from gd2raft.mount_table import Mount
 
 OPTIONS = {"xfs": ("wsync", "dirsync"), "ext4": ("dirsync", "sync"), "ext3": ("dirsync", "sync")}
@@ -26,15 +25,18 @@ def missing(fstype: str, options: Iterable[str]) -> list[str]:
 
 
 def troubles(table: Sequence[Mount], bricks: Iterable[str]) -> Iterator[str]:
-    """Describe each mount that can lose names of these bricks. No disk is accessed."""
-    points, held = {mount.point: mount for mount in table}, dict[str, list[str]]()
+    """Describe each mount that can lose names of these bricks. No disk is accessed.
+
+    The text names no brick, so that an acknowledged notice does not return with each new volume.
+    """
+    points, held = {mount.point: mount for mount in table}, set[str]()
     for brick in bricks:
         above = (brick, *map(str, PurePosixPath(brick).parents))
         point = next((path for path in above if path in points or path == SCRATCH), SCRATCH)
         if point != SCRATCH:
-            held.setdefault(point, []).append(brick)
-    for point, paths in held.items():
-        mount, subject = points[point], f"{point}, which holds {some(paths, 3)},"
+            held.add(point)
+    for point in sorted(held):
+        mount, subject = points[point], f"{point}, which holds bricks,"
         if mount.fstype in IMPOSSIBLE:
             yield f"{subject} is {mount.fstype}, where no option protects the last renames"
         for option in missing(mount.fstype, mount.options.split(",")):

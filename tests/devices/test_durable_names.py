@@ -63,9 +63,7 @@ def test_a_mount_that_health_accepts_keeps_its_names(
         assert sorted(os.listdir(brick)) == (["head.lock", "journal"] if lacking else ["head"])
     finally:
         run("umount", root)
-    assert troubles == [f"{root}, which holds {brick}, is mounted without {lacking}"] * bool(
-        lacking
-    )
+    assert troubles == [f"{root}, which holds bricks, is mounted without {lacking}"] * bool(lacking)
 
 
 def test_btrfs_is_named_whatever_its_options_and_temporary_bricks_are_not() -> None:
@@ -74,4 +72,6 @@ def test_btrfs_is_named_whatever_its_options_and_temporary_bricks_are_not() -> N
         mount_table.Mount("0:2", "/", "/run", "tmpfs", "tmpfs", "rw"),
     ]
     (text,) = durable_names.troubles(table, ["/run/brick", "/tmp/brick", "/running"])
-    assert text.startswith("/, which holds /running, is btrfs")
+    assert text.startswith("/, which holds bricks, is btrfs")
+    assert list(durable_names.troubles(table, ["/run/brick", "/tmp/brick"])) == []
+    assert list(durable_names.troubles(table, ["/running", "/new"])) == [text], "it is a new notice"
