@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import shlex
 import stat
@@ -16,6 +15,9 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.share import checks, files, records
 from gd2raft.features.share.commands.shares import ShareAdd, ShareSet, existing
 from gd2raft.features.share.commands.step_kinds import serving_peers
+from gd2raft.process.mount import MountFailed
+
+STAT_S = 10.0
 
 
 def open_volume(view: model.View, name: str) -> str:
@@ -93,8 +95,14 @@ async def _unwritable(context: FeatureContext, request: ShareAdd | ShareSet) -> 
     volume = context.view().volume(share.volume)
     if isinstance(request, ShareSet) or share.read_only or volume is None:
         return []
-    async with context.mounts.shared(volume, client_pid=0, timeout_s=checks.MOUNT_S) as root:
-        found = await asyncio.to_thread(os.lstat, f"{root}{share.path}")
+    try:
+        async with context.mounts.shared(volume, client_pid=0, timeout_s=checks.MOUNT_S) as root:
+            found = await context.disks.run(root, os.lstat, f"{root}{share.path}", timeout_s=STAT_S)
+    except (MountFailed, OSError):
+        return [
+            f"the permissions of {share.path} could not be read, so share users may be unable to "
+            "write in it. Check the volume with `gd2 health`."
+        ]
     if found.st_mode & (stat.S_IWGRP if found.st_gid == records.GROUP_ID else stat.S_IWOTH):
         return []
     directory = shlex.quote(files.directory_of(share))

@@ -86,8 +86,9 @@ class SmbStatus(Shape, frozen=True, kw_only=True):
 
 def _share_info(share: records.Share, problem: str = "") -> ShareInfo:
     fields = msgspec.structs.asdict(share)
-    lists = {name: [*fields[name]] for name in (*shares.USER_LISTS, "networks")}
-    return ShareInfo(**fields | lists, problem=problem)
+    for name in (*shares.USER_LISTS, "networks"):
+        fields[name] = [*fields[name]]
+    return ShareInfo(**fields, problem=problem)
 
 
 def _user_info(user: records.User) -> ShareUserInfo:
