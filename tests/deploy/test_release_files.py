@@ -46,16 +46,14 @@ def run(*words: str | Path, cwd: Path = ROOT, **variables: str) -> subprocess.Co
 
 
 @pytest.mark.fast
-def test_the_links_of_the_administrators_pages_work_in_the_installed_manual() -> None:
-    """Only links to source code need a checkout."""
-    for_developers = re.compile(r"bench/|docs/(design/|rpc|porting|contributing|releasing|bench)")
-    pages = [p for p in INSTALLED if p.suffix == ".md" and not for_developers.match(str(p))]
+def test_every_link_works_in_the_installed_manual() -> None:
+    pages = [path for path in INSTALLED if path.suffix == ".md"]
     present = INSTALLED | {parent for path in INSTALLED for parent in path.parents}
     broken = [
         f"{page}: {target}"
         for page in pages
         for target in re.findall(r"\]\((?!https?:)([^)#]+)", (ROOT / page).read_text())
-        if Path(os.path.normpath(page.parent / target)) not in present and target[-3:] != ".py"
+        if Path(os.path.normpath(page.parent / target)) not in present
     ]
     assert len(pages) > 100 and broken == []
     assert Path("docs/deploy/kubernetes/driver.yaml") in INSTALLED
