@@ -18,8 +18,12 @@ def connected(*bricks):
 
 @pytest.mark.parametrize(
     ("afterwards", "code"),
-    [(connected([], []), 0), (connected([], ["web1"]), 1)],
-    ids=["unmounted", "without the changed brick"],
+    [
+        (connected([], []), 0),
+        (connected([], ["web1"]), 1),
+        ((200, [{"error": "no answer"}] * 2), 1),
+    ],
+    ids=["unmounted", "without the changed brick", "unknown"],
 )
 def test_only_a_client_that_lacks_bricks_stops_the_change(gd2, peer, monkeypatch, afterwards, code):
     monkeypatch.setattr(tls_commands, "CLIENTS_S", 0.0)
@@ -36,3 +40,16 @@ def test_only_a_client_that_lacks_bricks_stops_the_change(gd2, peer, monkeypatch
     }
     result = gd2("volume", "tls", "v", "off", peers=peer)
     assert (result.code, "web1" in result.err) == (code, bool(code))
+
+
+def test_no_brick_is_switched_while_a_client_has_only_some(gd2, peer, monkeypatch):
+    monkeypatch.setattr(tls_commands, "CLIENTS_S", 0.0)
+    peer.answers |= {
+        f"GET {VOLUME}": (200, {"state": "Started", "type": "Replicate"}),
+        f"GET {VOLUME}/status/clients": connected(["web1"], []),
+        f"GET {VOLUME}/bricks": (200, [{"online": True}]),
+        f"GET {VOLUME}/heal-count": (200, []),
+        f"GET {VOLUME}/tls": (200, {"tls": "on"}),
+    }
+    result = gd2("volume", "tls", "v", "off", peers=peer)
+    assert result.code == 1 and "not connected to all bricks: web1" in result.err

@@ -35,7 +35,11 @@ def change(session: Session, volume: str, wanted: str, bar: Bar, *, force: bool)
     """Switch the bricks one after another. If the command is repeated, it resumes where it was."""
     info = session.get("volumes", volume).data
     serves = info["state"] == "Started" and info["type"] != "Distribute"
-    users = with_all(clients(session, volume)) if serves else set()
+    connected = [each for each in clients(session, volume) if each is not None] if serves else []
+    users, joining = with_all(connected), with_some(connected)
+    if joining and session.get("volumes", volume, "tls").data["tls"] == "changing":
+        joining = set()  # They may lack the switched bricks until the change is reverted.
+    users |= joining
     if wanted == "on":
         session.confirm(
             f"Machines that mount {volume} need a certificate first (gd2 client certificate NAME)"
@@ -44,6 +48,12 @@ def change(session: Session, volume: str, wanted: str, bar: Bar, *, force: bool)
     dispersed = "Disperse" in info["type"]
     if serves:
         wait_healed(session, volume, dispersed=dispersed, down_s=LOOK_EVERY_S)
+    if not force and (missing := lacking_bricks(session, volume, joining)):
+        raise Problem(
+            f"these clients are not connected to all bricks: {', '.join(sorted(missing))}",
+            hint="they could lose the volume while a brick restarts. Follow `gd2 health`, or add "
+            "`force` to continue without them",
+        )
     body = {"tls": wanted, **({"force": True} if force else {})}
     while True:
         session.write("POST", "volumes", volume, "tls", body=body)
@@ -98,26 +108,38 @@ def is_healed(session: Session, volume: str, *, dispersed: bool) -> bool:
 
 def check_clients(session: Session, volume: str, users: set[str], wanted: str) -> None:
     """Raise Problem unless all clients reconnect to the switched bricks in time."""
+    if missing := lacking_bricks(session, volume, users):
+        raise Problem(
+            "these clients have not connected to the bricks that were switched: "
+            f"{', '.join(sorted(missing))}",
+            hint="they can reach only the other bricks, so their writes may fail. Give them "
+            "a certificate, or remount if they already have one or need none, then run the "
+            f"same command again. To revert instead, run: gd2 volume tls {volume} "
+            f"{'off' if wanted == 'on' else 'on'}",
+        )
+
+
+def lacking_bricks(session: Session, volume: str, users: set[str]) -> set[str]:
+    """Wait for these machines to connect to all bricks, and return those that do not in time."""
     end = time.monotonic() + CLIENTS_S
-    while missing := users & with_some(clients(session, volume)):
-        if time.monotonic() > end:
-            raise Problem(
-                "these clients have not connected to the bricks that were switched: "
-                f"{', '.join(sorted(missing))}",
-                hint="they can reach only the other bricks, so their writes may fail. Give them "
-                "a certificate, or remount if they already have one or need none, then run the "
-                f"same command again. To revert instead, run: gd2 volume tls {volume} "
-                f"{'off' if wanted == 'on' else 'on'}",
-            )
+    while users:
+        found = clients(session, volume)
+        known = [each for each in found if each is not None]
+        missing = users & with_some(known) if known == found else users
+        if not missing or time.monotonic() > end:
+            return missing
         time.sleep(LOOK_EVERY_S)
+    return set()
 
 
-def clients(session: Session, volume: str) -> list[set[str]]:
-    """Return, for each brick, the set of client machines that are connected to it."""
-    found = []
+def clients(session: Session, volume: str) -> list[set[str] | None]:
+    """Return the client machines of each brick, or None for a brick that has not answered."""
+    found: list[set[str] | None] = []
     for brick in session.get("volumes", volume, "status", "clients").data:
         using = (c for c in (brick.get("details") or {}).get("client", []) if not c.get("service"))
-        found.append({c["hostname"].rpartition(":")[0] for c in using})
+        found.append(
+            None if brick.get("error") else {c["hostname"].rpartition(":")[0] for c in using}
+        )
     return found
 
 
