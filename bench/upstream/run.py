@@ -24,7 +24,7 @@ from pathlib import Path
 from bench.common import arguments, report
 from bench.upstream import attempt, suites
 from bench.upstream.attempt import Result, Settings
-from bench.upstream.summary import History, show, summarize
+from bench.upstream.summary import History, Summary, show, summarize
 
 HERE = Path(__file__).parent
 RESULTS = "results.jsonl"
@@ -85,12 +85,32 @@ def main(words: list[str]) -> int:
             run_all(failed, reference, asked.jobs, of_glusterd)
     summary = summarize(tests, history, known, of_glusterd)
     show(summary, history, of_glusterd)
+    by_suite = {}
     for suite in suites.NAMES:
         if own := [test for test in tests if suites.suite_of(settings.source, test) == suite]:
-            print(f"{suite}, {len(own)} tests: {summarize(own, history, known, of_glusterd)}")
+            by_suite[suite] = summarize(own, history, known, of_glusterd)
+            print(f"{suite}, {len(own)} tests: {by_suite[suite]}")
+    if asked.write_docs:
+        write_docs(asked.daemon, by_suite, {t: history[t] for t in tests if t not in known})
     if asked.json:
         print(json.dumps(asdict(summary)))
     return 1 if summary.unexpected_failures or summary.not_run else 0
+
+
+def write_docs(daemon: str, by_suite: Mapping[str, Summary], history: History) -> None:
+    """Publish the totals, and every attempt of each test in `history` that has ever failed."""
+    facts = [f"`{suite}` under {daemon}: {summary}." for suite, summary in by_suite.items()]
+    commits = sorted({commit for summary in by_suite.values() for commit in summary.commits})
+    facts.append(f"The tests last ran at {', '.join(commits)}.")
+    rows = [
+        [f"`{test}`", ", ".join(f"{each.outcome} at {each.commit}" for each in results)]
+        for test, results in sorted(history.items())
+        if any(each.failed for each in results)
+    ]
+    table = report.markdown([["failed test that is not a known difference", "attempts"], *rows])
+    report.write_section(
+        "upstream", "GlusterFS's own tests", facts, table, repeat="upstream SOURCE"
+    )
 
 
 def parse(words: list[str]) -> tuple[argparse.Namespace, list[str]]:
@@ -110,7 +130,7 @@ def parse(words: list[str]) -> tuple[argparse.Namespace, list[str]]:
     add("--out", type=Path, default=Path("/var/tmp/gd2raft-upstream"), help="results and logs")
     add("--resume", action="store_true", help="keep the passes in --out and run the other tests")
     add("--summary", action="store_true", help="run nothing, and summarize the results in --out")
-    arguments.output(parser, docs="")
+    arguments.output(parser)
     asked = parser.parse_intermixed_args(words)
     if not (asked.source / "tests/include.rc").exists():
         parser.error(f"{asked.source} has no tests/include.rc; name GlusterFS's unpacked source")
