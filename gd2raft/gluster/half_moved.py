@@ -39,6 +39,7 @@ from gd2raft.process.disk_calls import DISKS
 CLIENT_PID = -4
 """Root squashing does not apply to this client."""
 RESTORE_S = 60.0
+ATTEMPTS, RETRY_S = 5, 3.0
 TWO_NAMES = 3
 """The link count of such a file on a brick, where its handle is one more link."""
 
@@ -74,28 +75,36 @@ class HalfMoved:
         return found
 
     async def restore(self, job: Job, files: Sequence[Flagged]) -> None:
+        """Try several times, because a mount can fail on a busy peer and nothing else corrects modes."""
+        for _ in range(ATTEMPTS):
+            try:
+                await self._restore_once(job, files)
+                return
+            except (QueryFailed, TimeoutError) as error:
+                cause = str(error)
+            await asyncio.sleep(RETRY_S)
+        log.warning(
+            "an interrupted migration may have changed the modes of these files; "
+            "set them again with `chmod` through a mount",
+            volume=job.volume,
+            files={file.path.decode(errors="replace"): f"{file.mode:o}" for file in files},
+            cause=cause,
+        )
+
+    async def _restore_once(self, job: Job, files: Sequence[Flagged]) -> None:
         if (volume := self._context.view().volume(job.volume)) is None:
             return
-        try:
-            async with asyncio.timeout(RESTORE_S):
-                paths = await through_mount(
-                    self._context,
-                    volume,
-                    CLIENT_PID,
-                    lambda root: list(_restore(root, files)),
-                    shared=False,
-                )
-            if paths:
-                journal.record_soon(
-                    self._context, "MODES_RESTORED", volume.name, paths=", ".join(paths)
-                )
-        except (QueryFailed, TimeoutError) as error:
-            log.warning(
-                "an interrupted migration may have changed the modes of these files; "
-                "set them again with `chmod` through a mount",
-                volume=volume.name,
-                files={file.path.decode(errors="replace"): f"{file.mode:o}" for file in files},
-                cause=str(error),
+        async with asyncio.timeout(RESTORE_S):
+            paths = await through_mount(
+                self._context,
+                volume,
+                CLIENT_PID,
+                lambda root: list(_restore(root, files)),
+                shared=False,
+            )
+        if paths:
+            journal.record_soon(
+                self._context, "MODES_RESTORED", volume.name, paths=", ".join(paths)
             )
 
 
