@@ -64,7 +64,7 @@ def test_a_body_that_is_not_json_is_refused_with_the_position(
     status, message, fields = post(rest, body)
     assert (status, fields["code"]) == (400, "bad-request")
     assert message.startswith("unable to parse the request")
-    assert says in message
+    assert says in message.lower()
 
 
 @pytest.mark.parametrize(
