@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+import yaml
 from kit.pool import open_pool
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -39,7 +40,8 @@ def test_the_rules_are_valid_and_alert_when_they_should(tmp_path: Path) -> None:
 
 
 def expressions() -> Iterator[str]:
-    yield from re.findall(r"expr: (.+)", ALERTS.read_text())
+    for group in yaml.safe_load(ALERTS.read_text())["groups"]:
+        yield from (rule["expr"] for rule in group["rules"])
     for panel in json.loads(DASHBOARD.read_text())["panels"]:
         yield from (target["expr"] for target in panel["targets"])
 

@@ -103,7 +103,9 @@ groups:
           description: "New files will fail even if there is free space. Delete files, or add bricks and rebalance."
 
       - alert: GlusterHealNotProgressing
-        expr: min_over_time(gd2raft_brick_heal_pending[1h]) > 0 and gd2raft_brick_heal_pending >= gd2raft_brick_heal_pending offset 1h unless on (job, volume) delta(gd2raft_refill_done_ratio[1h]) > 0
+        expr: >-
+          min_over_time(gd2raft_brick_heal_pending[1h]) > 0 and gd2raft_brick_heal_pending >= gd2raft_brick_heal_pending
+          offset 1h unless on (job, volume) delta(gd2raft_refill_done_ratio[1h]) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
