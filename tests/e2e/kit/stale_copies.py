@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
-from kit.pool import NO_SPINNING, Pool
+from kit.pool import Pool
 from kit.waiting import until
 
 OLD = {"dir/changed": "old", "dir/deleted": "old", "deleted": "old", "kept": "same"}
@@ -23,7 +23,7 @@ def files(root: Path) -> dict[str, str]:
 
 def filled(pool: Pool, name: str, options: dict[str, str] | None = None, **layout: object) -> Path:
     """Create a volume with the OLD files, and return its mount."""
-    pool.made(name, options=NO_SPINNING | (options or {}), **layout)
+    pool.made(name, options=options or {}, **layout)
     bricks = pool.online(name)
     root = pool.mount(name).path
     clients = root.glob(f".meta/graphs/active/{name}-client-*/private")

@@ -1,0 +1,120 @@
+"""The tuning and the progress of a refill, and the traps of copying a brick instead."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from kit import stale_copies as copies
+from kit.crashes import is_settled
+from kit.peer import Peer
+from kit.pool import Pool
+from kit.repair import tree
+from kit.volfile import volfile
+from kit.waiting import until
+
+from bench.common.browser import open_page
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
+
+MIB = 1 << 20
+WHOLE = b"data-self-heal-algorithm full"
+
+
+@pytest.fixture(autouse=True)
+def _restored(pool: Pool) -> Iterator[None]:
+    yield
+    pool.restore()
+
+
+def refill_of(peer: Peer) -> dict[str, Any]:
+    return until(lambda: peer.get("/v1/refills"), "the refill is measured")[0]
+
+
+def settle(pool: Pool, name: str) -> None:
+    until(lambda: all(is_settled(p.brick_directory(name)) for p in pool.peers), "no mark is left")
+
+
+def test_an_empty_replica_is_filled_with_whole_files_and_shows_its_progress(pool: Pool) -> None:
+    root, peer = copies.filled(pool, "v", replica=3), pool[2]
+    with (root / "dir/image").open("wb") as image:
+        image.write(os.urandom(2 * MIB))
+        image.truncate(32 * MIB)
+    files, client = len(copies.OLD) + 1, volfile(pool[0], "v")
+    settle(pool, "v")
+    peer.gd2_done("volume", "heal", "v", "disable")
+    peer.gd2_done("volume", "reset-brick", "v", peer.brick("v"), "refill")
+
+    found = refill_of(peer)
+    assert (found["files"], found["files-done"], found["size"] // MIB) == (files, 0, 2)
+    assert f"waiting, 0 of {files} files, 0 B of 2.0 MiB" in peer.gd2("status").prose
+    assert "gd2raft_refill_done_bytes{" in peer.text("/metrics")
+    until(lambda: WHOLE in volfile(pool[0], "shd/v"), "a source's daemon is tuned")
+    assert WHOLE not in volfile(peer, "shd/v") and volfile(pool[0], "v") == client
+    with open_page() as page:
+        page.log_in(peer.address, (peer.state / "auth").read_text().strip())
+        page.find("td", f"0 of {files}")
+        page.click("td a", "v")
+        page.find("[data-key=Check]")
+        page.find("td", "0 B of 2.0 MiB")
+
+    peer.gd2_done("volume", "profile", "v", "start")
+    peer.gd2_done("volume", "heal", "v", "enable")
+    peer.gd2_done("volume", "heal", "v", "--wait")
+    calls = peer.gd2_done("volume", "profile", "v", "info").out
+    assert "WRITE" in calls and "RCHECKSUM" not in calls
+    assert tree(peer.brick_directory("v") / "dir") == tree(root / "dir")
+    assert (peer.brick_directory("v") / "dir/image").stat().st_blocks * 512 < 3 * MIB
+    until(lambda: not pool[0].get("/v1/refills"), "the refill has ended")
+    assert WHOLE not in volfile(pool[0], "shd/v")
+
+
+@pytest.mark.parametrize("layout", [{"replica": 2, "arbiter": 1}, {"disperse": 3}], ids=str)
+def test_an_arbiter_or_a_fragment_has_a_progress_that_ends(pool: Pool, layout: Any) -> None:
+    name, peer = min(layout), pool[2]
+    copies.filled(pool, name, **layout)
+    peer.gd2_done("volume", "heal", name, "--wait")
+    peer.gd2_done("volume", "reset-brick", name, peer.brick(name), "refill")
+    found = refill_of(peer)
+    assert (found["files"], found["size"] > 0) == (len(copies.OLD), name == "disperse")
+    assert b"shd-max-threads" not in volfile(pool[0], f"shd/{name}")
+    until(lambda: not peer.get("/v1/refills"), "the refill has ended")
+
+
+@pytest.mark.skipif(not shutil.which("rsync"), reason="needs rsync")
+def test_a_moved_brick_never_becomes_the_source_of_what_changed_meanwhile(pool: Pool) -> None:
+    root, peer = copies.filled(pool, "m", replica=3), pool[2]
+    brick, name = peer.brick_directory("m"), peer.brick("m")
+    for path in ("missed", "shortened", "removed", "dir/removed"):
+        (root / path).write_text("the longer, old contents")
+    settle(pool, "m")
+    peer.gd2_done("volume", "heal", "m", "disable")
+    pool[1].kill_process(pool.brick_status("m")[1]["pid"], signal.SIGTERM)
+    link = root / ".meta/graphs/active/m-client-1/private"
+    until(lambda: "connected = 0" in link.read_text(), "the mount has lost a replica")
+    (root / "missed").write_text("new")
+    peer.gd2_done("volume", "start", "m", "force")
+    until(lambda: "connected = 1" in link.read_text(), "the mount reaches the lagging replica")
+    peer.gd2_done("volume", "reset-brick", "m", name, "start", "accept-loss")
+    (root / "shortened").write_text("new")
+    (root / "removed").unlink()
+    (root / "dir/removed").unlink()
+    (root / "dir").rename(root / "renamed")
+    old, expected = brick.rename(f"{brick}-old"), copies.files(root)
+
+    def commit_copy_of(source: Path) -> Any:
+        shutil.rmtree(brick, ignore_errors=True)
+        subprocess.run(["rsync", "-aHAXS", "--numeric-ids", f"{source}/", brick], check=True)
+        return peer.gd2("volume", "reset-brick", "m", name, name, "commit", "force")
+
+    assert "'/missed' differs" in commit_copy_of(pool[1].brick_directory("m")).prose
+    assert commit_copy_of(old).code == 0
+    peer.gd2_done("volume", "heal", "m", "enable")
+    peer.gd2_done("volume", "heal", "m", "--wait")
+    assert copies.files(brick) == copies.files(pool.mount("m", 2).path) == expected
