@@ -14,7 +14,7 @@ from gd2raft.core.volumes.option_values import truth
 
 LEAST_THREADS = "performance.least-prio-threads"
 NO_LIMIT = "64"
-WHOLE_FILES = {"cluster.data-self-heal-algorithm": "full"}
+WHOLE_FILES = {"cluster.data-self-heal-algorithm": "full", "cluster.self-heal-window-size": "32"}
 SEVERAL_FILES = {"cluster.shd-max-threads": "2"}
 """This applies to each source. More threads gained little, and made clients wait longer."""
 
