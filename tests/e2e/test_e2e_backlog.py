@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from kit.network import reaches_all
 from kit.peer import Peer
-from kit.pool import NO_SPINNING, MakePool
+from kit.pool import MakePool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -41,7 +41,7 @@ def test_a_backlog_does_not_hide_the_file_that_has_no_fragment_to_spare(
     peer = pool.start().form()[0]
     no_heal = {"cluster.disperse-self-heal-daemon": "off", "disperse.background-heals": "0"}
     layout = {"peers": (0, 1, 2, 0, 2, 2), "disperse": 6, "disperse_redundancy": 2}
-    made = pool.made("v", options=NO_SPINNING | no_heal, **layout)["subvols"][0]["bricks"]
+    made = pool.made("v", options=no_heal, **layout)["subvols"][0]["bricks"]
     bricks = [f"{brick['host']}:{brick['path']}" for brick in made]
     mount = pool.mount("v")
     reaches_all(mount.path, "probe", [Path(brick["path"]) for brick in made])
@@ -75,7 +75,7 @@ def test_heal_info_outlasts_its_deadline_or_shows_unknown_counts(make_pool: Make
     peer = pool[0]
     peer.altered(SHORT_DEADLINES, after_imports=True)
     pool.start()
-    options = NO_SPINNING | {"cluster.self-heal-daemon": "off"}
+    options = {"cluster.self-heal-daemon": "off"}
     pool.made("v", peers=(0, 0), replica=2, options=options)
     stop(peer, peer.brick("v-1"))
     mount = pool.mount("v")
@@ -98,7 +98,7 @@ def test_a_check_that_ends_at_its_limit_vouches_for_no_brick(make_pool: MakePool
     peer.altered(
         "import gd2raft.features.check.stages as s; s.PROBLEMS_MAX = 2", after_imports=True
     )
-    pool.start().made("v", peers=(0, 0), replica=2, options=NO_SPINNING)
+    pool.start().made("v", peers=(0, 0), replica=2)
     mount, second = pool.mount("v"), peer.brick_directory("v-1")
     reaches_all(mount.path, "probe", [peer.brick_directory("v"), second])
     for name in "abc":

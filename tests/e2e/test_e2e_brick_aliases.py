@@ -13,7 +13,7 @@ import pytest
 from kit.devices import equip
 from kit.judges import Judges, verdict
 from kit.peer import Peer
-from kit.pool import NO_SPINNING, MakePool, Mount, Pool
+from kit.pool import MakePool, Mount, Pool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -22,7 +22,7 @@ SHAPES: dict[str, dict[str, Any]] = {
     "replica": {"replica": 3},
     "arbiter": {"replica": 3, "arbiter": 1},
     "disperse": {"disperse": 3},
-    "sharded": {"replica": 3, "options": {"features.shard": "on", **NO_SPINNING}},
+    "sharded": {"replica": 3, "options": {"features.shard": "on"}},
 }
 
 
@@ -61,7 +61,7 @@ def test_open_files_lose_nothing_when_bricks_are_replaced_on_their_hosts(
     make_pool: MakePool, shape: str
 ) -> None:
     pool = make_pool(3).start().form()
-    pool.made("v", **{"options": NO_SPINNING, **SHAPES[shape]})
+    pool.made("v", **SHAPES[shape])
     pool.online("v")
     mount = pool.mount("v")
     graph = graph_of(mount)
@@ -86,7 +86,7 @@ def test_writes_under_a_lock_reach_a_new_brick_through_a_descriptor_from_before(
     make_pool: MakePool, shape: str, how: str
 ) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0, 0], options=NO_SPINNING, **SHAPES[shape])
+    pool.made("v", peers=[0, 0, 0], **SHAPES[shape])
     brick, peer, mount = min(pool.online("v")), pool[0], pool.mount("v")
     (mount.path / "a/b").mkdir(parents=True)
     with (mount.path / "a/b/db").open("w+b", buffering=0) as file:
@@ -106,7 +106,7 @@ def test_files_stay_deleted_although_the_mount_reaches_the_new_brick_after_self_
     make_pool: MakePool, how: str
 ) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0, 0], replica=3, options=NO_SPINNING)
+    pool.made("v", peers=[0, 0, 0], replica=3)
     brick, peer, mount = max(pool.online("v")), pool[0], pool.mount("v")
     names = {f"file{number}" for number in range(300)}
     for name in names:
@@ -123,7 +123,7 @@ def test_files_stay_deleted_although_the_mount_reaches_the_new_brick_after_self_
 def test_a_brick_leaves_a_failed_device_for_another_one_on_its_peer(make_pool: MakePool) -> None:
     pool = equip(make_pool(4).start().form(), "3GiB")
     pool[0].gd2_done("volume", "create", "v", "--size", "1GiB", "--replica", "3")
-    options = {"user.protect-open-files": "on", **NO_SPINNING}
+    options = {"user.protect-open-files": "on"}
     pool[0].must("POST", "/v1/volumes/v/options", {"options": options})
     pool[0].must("POST", "/v1/volumes/v/start")
     bricks = set(pool.online("v"))
@@ -144,7 +144,7 @@ def test_a_brick_leaves_a_failed_device_for_another_one_on_its_peer(make_pool: M
 
 def test_services_and_reports_reach_a_brick_by_its_alias(make_pool: MakePool) -> None:
     pool = make_pool(3).start().form()
-    pool.made("v", replica=3, options=NO_SPINNING)
+    pool.made("v", replica=3)
     peer, mount = pool[1], pool.mount("v")
     for words in ("bitrot v enable", "bitrot v signing-time 1", "profile v start"):
         peer.gd2_done("volume", *words.split())
@@ -177,7 +177,7 @@ def test_the_old_path_can_be_used_again_and_each_brick_obeys_only_its_own_comman
     peer.gd2_done("volume", "set", "all", "cluster.brick-multiplex", multiplex)
 
     def create(name: str, *directories: str) -> Mount:
-        body = {"name": name, "replica": 3, "force": True, "options": NO_SPINNING}
+        body = {"name": name, "replica": 3, "force": True}
         peer.must("POST", "/v1/volumes", body | {"bricks": list(map(peer.brick, directories))})
         peer.must("POST", f"/v1/volumes/{name}/start")
         return pool.mount(name)

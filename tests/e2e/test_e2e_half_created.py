@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 import pytest
-from kit.pool import NO_SPINNING, MakePool
+from kit.pool import MakePool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -15,7 +15,7 @@ def test_files_without_a_gfid_are_removed_only_if_they_are_empty_and_were_delete
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
-    pool.made("v", replica=3, options=NO_SPINNING)
+    pool.made("v", replica=3)
     pool.online("v")
     root, brick, copy = pool.mount("v").path, pool[1].brick("v"), pool[1].brick_directory("v")
     names = ["journal", "directory", "link", os.fsdecode(b"caf\xe9")]

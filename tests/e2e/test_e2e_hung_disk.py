@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from kit.disks import shell
 from kit.peer import Peer
-from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.pool import MakePool, Pool
 from kit.waiting import pause, until
 
 pytestmark = pytest.mark.real
@@ -92,7 +92,7 @@ def test_commands_health_and_self_heal_work_beside_a_hung_disk(
     shell(peer, f"mount -o loop {healthy}.img {healthy}")
     pool.start().form()
     for name in "vw":
-        pool.made(name, replica=3, options=NO_SPINNING)
+        pool.made(name, replica=3)
     pool[0].gd2_done("volume", "quota", "v", "enable")
     pool[0].gd2_done("volume", "quota", "v", "limit-usage", "/", "100MB")
     keep_writing(pool, "v")

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from kit.pool import NO_SPINNING, MakePool, Mount, Pool
+from kit.pool import MakePool, Mount, Pool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -22,8 +22,8 @@ HEAL_S = 60.0
 def test_a_volume_is_inspected_and_healed(make_pool: MakePool) -> None:
     """The parts share one pool."""
     pool = make_pool(3).start().form()
-    pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
-    pool.made("v2", peers=(0, 1), replica=2, options=NO_SPINNING)
+    pool.made("v1", peers=(0, 1, 2), replica=3)
+    pool.made("v2", peers=(0, 1), replica=2)
     pool.online("v1")
     mount = pool.mount("v1")
     (mount.path / "f").write_bytes(os.urandom(1 << 20))

@@ -9,7 +9,7 @@ import pytest
 from kit.backups import findings, power_off
 from kit.network import reaches_all
 from kit.peer import Peer
-from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.pool import MakePool, Pool
 from kit.repair import kill_machine
 from kit.waiting import until
 
@@ -29,7 +29,7 @@ def refused(peer: Peer, line: str) -> str:
 def second_is_behind(pool: Pool, name: str, count: int, **layout: int) -> list[str]:
     """The bricks of a new volume whose file is "old" on the second one, and "new" on the others."""
     peer = pool[0]
-    made = pool.made(name, peers=[0] * count, options=NO_SPINNING, **layout)
+    made = pool.made(name, peers=[0] * count, **layout)
     bricks = [f"{b['host']}:{b['path']}" for b in made["subvols"][0]["bricks"]]
     volume(peer, f"heal {name} disable")
     mount = pool.mount(name)
@@ -88,7 +88,7 @@ def test_a_forced_peer_replace_neither_drops_nor_overwrites_the_last_complete_co
         "import gd2raft.steps.brick_redundant as step; step.HEAL_S = 0", after_imports=True
     )
     pool.start().form()
-    pool.made("v", peers=(1, 0, 0), replica=2, arbiter=1, options=NO_SPINNING)
+    pool.made("v", peers=(1, 0, 0), replica=2, arbiter=1)
     volume(peer, "heal v disable")
     mount, behind = pool.mount("v"), peer.brick_directory("v")
     reaches_all(mount.path, "old", [behind, lost.brick_directory("v")])
@@ -127,7 +127,7 @@ def test_a_copy_that_is_known_to_have_missed_writes_does_not_silently_become_the
         "import gd2raft.steps.brick_redundant as step; step.HEAL_S = 0", after_imports=True
     )
     pool.start().form()
-    pool.made("v", replica=2, options=NO_SPINNING)
+    pool.made("v", replica=2)
     mount = pool.mount("v")
     reaches_all(mount.path, "old", [peer.brick_directory("v") for peer in pool.peers])
     if maintenance:

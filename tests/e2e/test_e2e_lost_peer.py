@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from kit.peer import Peer
-from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.pool import MakePool, Pool
 from kit.repair import fill, healed, kill_machine, tree
 from kit.waiting import until
 
@@ -61,7 +61,7 @@ def test_a_peer_with_a_damaged_log_is_replaced_as_the_message_advises(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
-    pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
+    pool.made("v1", peers=(0, 1, 2), replica=3)
     pool.online("v1")
     mount = pool.mount("v1")
     fill(mount.path, "before")

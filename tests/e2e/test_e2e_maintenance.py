@@ -40,7 +40,7 @@ def reboot(pool: Pool, peer: Peer) -> None:
 
 def test_three_peers_go_through_maintenance_one_at_a_time(make_pool: MakePool) -> None:
     pool = make_pool(3).start().form()
-    pool.made("v", replica=3, options=NO_SPINNING)
+    pool.made("v", replica=3)
     pool.made("scratch", peers=[0])
     first, second, third = pool.peers
 
@@ -124,7 +124,7 @@ def test_three_peers_go_through_maintenance_one_at_a_time(make_pool: MakePool) -
 
 def test_a_pool_of_two_hands_the_vote_over_and_keeps_accepting_changes(make_pool: MakePool) -> None:
     pool = make_pool(2).start().form()
-    pool.made("v", replica=2, options=NO_SPINNING)
+    pool.made("v", replica=2)
     first, second = pool.peers
     assert [note["reason"] for note in verdict(second, first.address)["warnings"]] == ["voters"]
     first.gd2_done("volume", "set", "v", "cluster.server-quorum-type", "server")
@@ -169,7 +169,7 @@ def test_the_old_connections_of_an_idle_mount_are_not_waited_for(make_pool: Make
 
 def test_a_dispersed_volume_is_healed_under_a_writing_client(make_pool: MakePool) -> None:
     pool = make_pool(3).start().form()
-    pool.made("v", disperse=3, options=NO_SPINNING)
+    pool.made("v", disperse=3)
     first, second, third = pool.peers
     with writing(pool.mount("v").path, every_s=0.2, files=4) as writer:
         first.gd2_done("peer", "maintenance", second.address, "enter", "--wait")

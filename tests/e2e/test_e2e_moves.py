@@ -14,7 +14,7 @@ import pytest
 from kit.backups import copy_state
 from kit.moves import known_at, move, other_address, place_of, settle_at
 from kit.peer import PEER_PORT, REST_PORT, Peer
-from kit.pool import NO_SPINNING, MakePool, Pool, open_pool
+from kit.pool import MakePool, Pool, open_pool
 from kit.traffic import writing
 from kit.waiting import pause, until
 from searches import LONG
@@ -81,7 +81,7 @@ def test_a_voter_with_a_brick_moves_under_a_running_writer_and_nothing_fails(
     three: Pool,
 ) -> None:
     pool = three
-    pool.made("v", replica=3, options=NO_SPINNING)
+    pool.made("v", replica=3)
     pool.online("v")
     mover = follower(pool)
     mount = pool.mount("v", peer=pool.peers.index(pool.leader()))
@@ -358,7 +358,7 @@ def test_a_machine_that_gets_another_address_under_a_running_daemon_keeps_its_br
         peer.configure(peeraddress=f":{PEER_PORT}", clientaddress=f":{REST_PORT}")
     pool.start().form()
     # (42 s is the time that writes would wait)
-    pool.made("v", replica=3, options={"network.ping-timeout": "4", **NO_SPINNING})
+    pool.made("v", replica=3, options={"network.ping-timeout": "4"})
     pids = sorted(pool.online("v").values())
     mover = follower(pool)
     mount = pool.mount("v", peer=pool.peers.index(pool.leader()))

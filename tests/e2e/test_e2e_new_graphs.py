@@ -75,7 +75,7 @@ def test_a_copy_that_missed_writes_after_a_graph_switch_is_healed_when_its_daemo
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
-    pool.made("v", replica=3, options=NO_SPINNING)
+    pool.made("v", replica=3)
     pool.online("v")
     mount = pool.mount("v")
     writer = Writer(mount.path)

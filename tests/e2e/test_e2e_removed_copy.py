@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from kit.backups import findings, power_off
 from kit.network import reaches_all
-from kit.pool import NO_SPINNING, MakePool
+from kit.pool import MakePool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -20,7 +20,6 @@ def test_health_forgets_what_a_removed_brick_has_missed(make_pool: MakePool) -> 
         bricks = [pool[peer].brick(f"{name}-{number}") for number, peer in enumerate(peers)]
         leaving[name] = bricks[-1]
         survivor.gd2_done("volume", "create", name, "replica", str(len(peers)), *bricks, "force")
-        survivor.must("POST", f"/v1/volumes/{name}/options", {"options": NO_SPINNING})
         survivor.gd2_done("volume", "start", name)
         survivor.gd2_done("volume", "heal", name, "disable")  # It would drop the old entries.
         mounts[name] = pool.mount(name)

@@ -9,7 +9,7 @@ import shutil
 import signal
 
 import pytest
-from kit.pool import NO_SPINNING, MakePool, Mount, Pool
+from kit.pool import MakePool, Mount, Pool
 from kit.repair import HEAL_S, fill, healed, kill_machine, tree
 from kit.waiting import until
 
@@ -24,7 +24,7 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(4).start().form()
-    pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
+    pool.made("v1", peers=(0, 1, 2), replica=3)
     pool.online("v1")
     mount = pool.mount("v1")
     fill(mount.path, "before")
@@ -55,7 +55,7 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
 def test_bricks_are_repaired_with_all_peers_up(make_pool: MakePool) -> None:
     """The parts share one pool. Each part but the last leaves a healthy volume."""
     pool = make_pool(4).start().form()
-    pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
+    pool.made("v1", peers=(0, 1, 2), replica=3)
     # Bricks are stopped below, and the self-heal daemon may hold a lock while it waits for one of
     # them.
     pool.made(
@@ -63,7 +63,7 @@ def test_bricks_are_repaired_with_all_peers_up(make_pool: MakePool) -> None:
         peers=(1, 2, 3),
         disperse=3,
         disperse_redundancy=1,
-        options={"network.ping-timeout": "10", **NO_SPINNING},
+        options={"network.ping-timeout": "10"},
     )
     pool.online("v1")
     mount, ec = pool.mount("v1"), pool.mount("ec", 1)

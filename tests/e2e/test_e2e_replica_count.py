@@ -129,7 +129,7 @@ def same(old: Path, new: Path, *, contents: bool = True) -> bool:
 
 def test_the_replica_count_is_reduced_and_the_path_can_be_used_again(make_pool: MakePool) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0, 0], replica=3, options=NO_SPINNING)
+    pool.made("v", peers=[0, 0, 0], replica=3)
     pool.online("v")
     mount = pool.mount("v").path
     (mount / "file").write_bytes(b"kept")
@@ -149,7 +149,7 @@ def test_a_brick_that_was_removed_by_force_stops_when_its_daemon_returns(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
-    pool.made("v", replica=3, options=NO_SPINNING)
+    pool.made("v", replica=3)
     pids = pool.online("v")
     third = pool[2].brick("v")
     pool[2].kill()

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from kit.pool import NO_SPINNING, MakePool
+from kit.pool import MakePool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -49,7 +49,7 @@ def test_a_file_that_is_written_throughout_an_outage_is_not_read_from_the_return
     make_pool: MakePool, shape: dict[str, Any], healing: str
 ) -> None:
     pool = make_pool(shape["replica"]).start().form()
-    options = {"cluster.self-heal-daemon": healing, **READS_THE_SECOND, **NO_SPINNING}
+    options = {"cluster.self-heal-daemon": healing, **READS_THE_SECOND}
     pool.made("v", options=options, **shape)
     pid, mount = pool.online("v")[pool[1].brick("v")], pool.mount("v")
     state = mount.path / ".meta/graphs/active/v-client-1/private"
@@ -69,7 +69,7 @@ def test_a_brick_is_not_read_either_if_it_returns_after_a_failure_of_the_network
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3, "namespaces").start().form()
-    options = {"cluster.self-heal-daemon": "off", **READS_THE_SECOND, **NO_SPINNING}
+    options = {"cluster.self-heal-daemon": "off", **READS_THE_SECOND}
     pool.made("v", replica=3, options=options)
     pool[0].gd2_done("volume", "set", "v", "group", "fast-failover")
     pool.online("v")
@@ -89,7 +89,7 @@ def test_bricks_that_outlive_their_daemons_are_not_accused_of_missing_writes(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(2).start().form()
-    pool.made("v", replica=2, options={"cluster.self-heal-daemon": "off", **NO_SPINNING})
+    pool.made("v", replica=2, options={"cluster.self-heal-daemon": "off"})
     pool.online("v")
     with (pool.mount("v").path / "image").open("w+b", buffering=0) as file:
         for peer in pool.peers:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from kit.old_releases import unpacked
 from kit.peer import Peer
-from kit.pool import NO_SPINNING, MakePool, Mount, Pool
+from kit.pool import MakePool, Mount, Pool
 from kit.waiting import until
 from releases import RELEASES
 from searches import long_only
@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 def replicate(peer: Peer, name: str, *options: str) -> None:
     bricks = [peer.brick(f"{name}-{number}") for number in (0, 1)]
-    body = {"name": name, "bricks": bricks, "replica": 2, "force": True, "options": NO_SPINNING}
+    body = {"name": name, "bricks": bricks, "replica": 2, "force": True}
     peer.must("POST", "/v1/volumes", body)
     if options:
         peer.gd2_done("volume", "set", name, *options)

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from kit.pool import NO_SPINNING, MakePool
+from kit.pool import MakePool
 
 pytestmark = pytest.mark.real
 
@@ -24,7 +24,7 @@ def test_links_with_a_new_owner_are_healed(
     make_pool: MakePool, shape: dict[str, Any], granular: str
 ) -> None:
     pool = make_pool(shape["replica"]).start().form()
-    pool.made("v", options={"cluster.granular-entry-heal": granular, **NO_SPINNING}, **shape)
+    pool.made("v", options={"cluster.granular-entry-heal": granular}, **shape)
     pool.online("v")
     top, brick = pool.mount("v").path / "top", pool[1].brick("v")
     top.mkdir()

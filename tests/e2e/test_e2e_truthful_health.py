@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from kit.network import defaults, knows, probe, replicated
 from kit.peer import Peer
-from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.pool import MakePool, Pool
 from kit.repair import kill_machine
 from kit.stale_copies import OLD, files, filled
 from kit.traffic import writing
@@ -63,7 +63,7 @@ def test_a_failed_disk_is_replaced_as_advised_and_the_volume_is_degraded_until_h
 ) -> None:
     peer, new = pool[0], spare_disk / "new"
     with xfs_disk(pool[2].brick_directory("v")) as disk:
-        options = NO_SPINNING | {"storage.health-check-interval": "1"}
+        options = {"storage.health-check-interval": "1"}
         pool.made("v", replica=3, options=options)
         pool.online("v")
         root = pool.mount("v").path

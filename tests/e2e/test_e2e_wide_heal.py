@@ -6,7 +6,7 @@ import signal
 from pathlib import Path
 
 import pytest
-from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.pool import MakePool, Pool
 from kit.waiting import until
 from searches import long_only
 
@@ -19,7 +19,7 @@ def create(pool: Pool, name: str, sets: list[tuple[int, ...]], **layout: int) ->
     """Create and start a volume with sets on these peers. Return the bricks' directories."""
     places = [[(pool[p], f"{name}-{n}") for p in peers] for n, peers in enumerate(sets)]
     bricks = [peer.brick(directory) for each in places for peer, directory in each]
-    request = {"name": name, "bricks": bricks, "force": True, "options": NO_SPINNING, **layout}
+    request = {"name": name, "bricks": bricks, "force": True, **layout}
     pool[0].must("POST", "/v1/volumes", request)
     pool[0].must("POST", f"/v1/volumes/{name}/start")
     pool.online(name)

@@ -18,8 +18,8 @@ OPEN: list[Pool] = []
 """Pools of this test process, so that a failed test can show their logs."""
 VOLUME_ID = "trusted.glusterfs.volume-id"
 NO_SPINNING = {"performance.enable-least-priority": "off"}
-"""Options for a volume that is healed or rebalanced. By default a brick serves such requests by one
-thread, and its other threads spin while any are queued."""
+"""Options for a volume that may lack redundancy. Its bricks serve internal clients with one thread,
+and their other threads spin while such requests are queued."""
 
 
 class Mount:
