@@ -14,9 +14,10 @@ from bench.common import arguments, report
 from bench.common.proof import proved
 from bench.rig import ours
 from bench.rig.namespaces import why_not as no_rig
-from bench.size import growth, interruptions, volume
+from bench.size import growth, interruptions, refill, volume
 
 GROWTH_GOAL, PROBLEM_GOAL, EXAMINED_GOAL, REPEATED_GOAL = 1.3, 100, 1999, 0.1
+REFILL_GOAL, P99_GOAL = 0.5, 1.5
 OPERATIONS = {
     "check": "a quick check of sound files",
     "compare": "the comparison of `reset-brick commit force`",
@@ -83,8 +84,25 @@ def _restart(options: argparse.Namespace, directory: Path, outcome: Outcome) -> 
     )
 
 
+def _refill(options: argparse.Namespace, directory: Path, outcome: Outcome) -> None:
+    found = refill.measure(options.refill_mib, options.refill_files)
+    outcome.figures |= found
+    for name, what in (
+        ("large", f"{options.refill_mib} MiB in {refill.LARGE_FILES} files"),
+        ("small", f"{options.refill_files} files of 4 KiB"),
+    ):
+        ratios, sides = found["ours_over_theirs"], found["refill"][name]
+        pair = {k: f"{own} against {sides['glusterd'][k]}" for k, own in sides["gd2raft"].items()}
+        times = f"{pair['seconds']} s, with {pair['cpu_s']} s of CPU time"
+        outcome.add(f"refill of {what}", times, ratios[f"refill_{name}"], REFILL_GOAL)
+        waits = f"{pair['p99_ms']} ms, of {pair['requests']} requests"
+        outcome.add("a client's p99 meanwhile", waits, ratios[f"refill_{name}_p99"], P99_GOAL)
+    outcome.facts += refill.FACTS
+
+
 PARTS: dict[str, Callable[[argparse.Namespace, Path, Outcome], None]] = {
     "growth": _growth,
+    "refill": _refill,
     "reboot": _reboot,
     "restart": _restart,
 }
@@ -111,6 +129,12 @@ def main(words: list[str]) -> int:
     parser.add_argument(
         "--directory", type=arguments.directory, default="/var/tmp", help="where the bricks go"
     )
+    for flag, default, what in (
+        ("--refill-mib", refill.LARGE_MIB, "the size of all large files"),
+        ("--refill-files", refill.SMALL_FILES, "the number of small files"),
+    ):
+        text = f"{what} of a refill (default %(default)s)"
+        parser.add_argument(flag, type=arguments.count, default=default, help=text)
     parser.add_argument("--keep", action="store_true", help="keep the bricks and logs")
     arguments.seed(parser, "decides which files change")
     arguments.output(parser)
