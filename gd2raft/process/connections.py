@@ -1,4 +1,4 @@
-"""Resets the TCP sockets of another process, as `ss --kill` does.
+"""Lists and resets the TCP sockets of other processes, as `ss --info` and `ss --kill` do.
 
 A killed process keeps its sockets until its last thread has left the kernel. That never happens
 while a thread waits for a hung disk, so its clients would keep waiting.
@@ -7,20 +7,81 @@ while a thread waits for a hung disk, so its clients would keep waiting.
 from __future__ import annotations
 
 import errno
+import ipaddress
 import os
 import socket
 import struct
 from collections.abc import Iterator
 from collections.abc import Set as AbstractSet
+from typing import NamedTuple
+
+from gd2raft.core.addresses import canonical
 
 _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _SOCK_DESTROY = 4, 20, 21
 _REQUEST_DUMP, _REQUEST_ACK = 0x301, 0x005
 _NLMSG_ERROR, _NLMSG_DONE = 2, 3
-_ALL_STATES = 0xFFFFFFFF
+_ALL_STATES, _ESTABLISHED = 0xFFFFFFFF, 1
+_INET_DIAG_INFO = 2
 _HEADER = struct.Struct("=IHH8x")  # nlmsghdr
-_REQUEST = struct.Struct("=BBxxI48s")  # inet_diag_req_v2
+_REQUEST = struct.Struct("=BBBxI48s")  # inet_diag_req_v2
 _SOCKET = struct.Struct("=4x48s16xI")  # From inet_diag_msg: the socket's id and its inode
 _REPLY_S, _REPLY_BYTES = 5.0, 1 << 16
+_ENDS = struct.Struct("!HH16s16s")  # The first fields of inet_diag_sockid
+_ATTRIBUTE = struct.Struct("=HH")  # rtattr
+_INFO = struct.Struct("=68xI28xI16xQQ12xIII56xI")  # The fields of tcp_info that `_connection` names
+
+
+class Counts(NamedTuple):
+    """Totals since a connection began. The first two are bytes, and the others data segments."""
+
+    sent: int = 0
+    received: int = 0
+    segments_in: int = 0
+    segments_out: int = 0
+    resent: int = 0
+    resent_needlessly: int = 0
+
+
+class Connection(NamedTuple):
+    inode: int
+    local: str
+    port: int
+    remote: str
+    remote_port: int
+    rtt_s: float
+    least_rtt_s: float
+    counts: Counts
+
+
+def established() -> dict[int, Connection]:
+    """Return the established TCP connections by the inodes of their sockets. Raises OSError."""
+    found: list[Connection] = []
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, _NETLINK_SOCK_DIAG) as kernel:
+        kernel.settimeout(_REPLY_S)
+        for family in (socket.AF_INET, socket.AF_INET6):
+            listed = _request(
+                kernel, _SOCK_DIAG_BY_FAMILY, _REQUEST_DUMP, family, states=1 << _ESTABLISHED
+            )
+            found += (_connection(family, reply) for reply in listed)
+    return {each.inode: each for each in found if each.inode}
+
+
+def _connection(family: int, reply: bytes) -> Connection:
+    socket_id, inode = _SOCKET.unpack_from(reply)
+    port, remote_port, *ends = _ENDS.unpack_from(socket_id)
+    size = 4 if family == socket.AF_INET else 16
+    # Importing pysyncobj replaces socket.inet_ntop with a function that works only on Windows.
+    local, remote = (canonical(str(ipaddress.ip_address(end[:size]))) for end in ends)
+    at, info = _SOCKET.size, b""
+    while at < len(reply):
+        length, kind = _ATTRIBUTE.unpack_from(reply, at)
+        if kind == _INET_DIAG_INFO:
+            info = reply[at + _ATTRIBUTE.size : at + length]
+        at += (length + 3) & ~3
+    fields = _INFO.unpack_from(info.ljust(_INFO.size, b"\0"))  # An old kernel has fewer fields.
+    rtt_us, resent, sent, received, least_us, segments_in, segments_out, needless = fields
+    counts = Counts(sent, received, segments_in, segments_out, resent, needless)
+    return Connection(inode, local, port, remote, remote_port, rtt_us / 1e6, least_us / 1e6, counts)
 
 
 def reset(inodes: AbstractSet[int]) -> None:
@@ -38,10 +99,15 @@ def reset(inodes: AbstractSet[int]) -> None:
 
 
 def _request(
-    kernel: socket.socket, kind: int, flags: int, family: int, socket_id: bytes = b""
+    kernel: socket.socket,
+    kind: int,
+    flags: int,
+    family: int,
+    socket_id: bytes = b"",
+    states: int = _ALL_STATES,
 ) -> Iterator[bytes]:
     """Send one request and yield its replies. A socket that has closed meanwhile is no error."""
-    body = _REQUEST.pack(family, socket.IPPROTO_TCP, _ALL_STATES, socket_id)
+    body = _REQUEST.pack(family, socket.IPPROTO_TCP, 1 << (_INET_DIAG_INFO - 1), states, socket_id)
     kernel.send(_HEADER.pack(_HEADER.size + len(body), kind, flags) + body)
     data = b""
     while data := data or kernel.recv(_REPLY_BYTES):

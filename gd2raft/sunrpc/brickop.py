@@ -29,6 +29,7 @@ class BrickOp(IntEnum):
     XLATOR_DEFRAG = 6
     NODE_BITROT = 11
     ATTACH = 12
+    DUMP_METRICS = 13
     SVC_ATTACH = 14
     SVC_DETACH = 15
 

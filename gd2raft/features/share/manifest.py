@@ -34,6 +34,6 @@ FEATURE = Feature(
     routes=rest.ROUTES,
     replies=rest.REPLIES,
     steps=(*checks.STEPS, *report.STEPS),
-    queries=(report.QUERY,),
+    queries=(report.QUERY, report.SESSIONS),
     controllers=(server.CONTROLLER, health.CONTROLLER, cluster_lock.CONTROLLER),
 )

@@ -15,11 +15,22 @@ USERS = f"{CONFIGURATION}users/"
 GROUPS = f"{CONFIGURATION}groups/"
 SHARES = f"{CONFIGURATION}shares/"
 STATUS = f"{model.FEATURES}share/status"
+SESSIONS_QUERY = "share-sessions"
+"""The query that lists the sessions of one peer, for other features."""
 
 GROUP, GROUP_ID = "gd2share", 70000
 """The group of all shared files. Our ids lie above those from which `useradd` chooses."""
 EVERYONE = "@all"
 """The built-in group of all share users."""
+
+
+class Session(model.Record, frozen=True, kw_only=True):
+    """A user's connection to a share, and the smbd process that serves it. It is never stored."""
+
+    share: str
+    user: str
+    address: str
+    pid: int
 
 
 class Setup(model.Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -15,7 +15,7 @@ from gd2raft.features.share import files, programs, records
 from gd2raft.features.share.commands import step_kinds
 from gd2raft.features.share.commands.step_kinds import Follow
 from gd2raft.features.share.server import Server
-from gd2raft.gluster.diagnostics.query import PeerQuery
+from gd2raft.gluster.diagnostics.query import PeerQuery, QueryFailed
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.tasks import loop_time
 
@@ -45,6 +45,7 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
 
 class _ServerId(msgspec.Struct):
     vnn: str
+    pid: str = "0"
 
 
 class _Session(msgspec.Struct):
@@ -132,12 +133,30 @@ async def _samba_status(part: str) -> _SambaStatus:
         return _SambaStatus()
 
 
-async def _clients(number: str) -> list[Client]:
+async def _sessions(number: str) -> list[records.Session]:
     logins, shares = await asyncio.gather(_samba_status("--processes"), _samba_status("--shares"))
     users = {key: session.username for key, session in logins.sessions.items()}
     own = (each for each in shares.tcons.values() if each.server_id.vnn == number)
-    found = (Client(each.service, users.get(each.session_id, ""), each.machine) for each in own)
-    return sorted(client for client in found if client.share != "IPC$")
+    return [
+        records.Session(
+            share=each.service,
+            user=users.get(each.session_id, ""),
+            address=each.machine,
+            pid=int(each.server_id.pid),
+        )
+        for each in own
+        if each.service != "IPC$"
+    ]
+
+
+async def _clients(number: str) -> list[Client]:
+    return sorted(Client(each.share, each.user, each.address) for each in await _sessions(number))
+
+
+async def _own_sessions(context: FeatureContext, _: object) -> dict[str, list[records.Session]]:
+    if not (number := await programs.attempt("ctdb", "pnn", timeout_s=TOOL_S)):
+        raise QueryFailed("CTDB does not run; see `gd2 share status`")
+    return {"sessions": await _sessions(number.strip())}
 
 
 async def _obstacle(context: FeatureContext, share: str) -> str:
@@ -171,6 +190,7 @@ async def _hand_over(context: StepContext, arguments: Arguments) -> Facts:
 
 
 QUERY = PeerQuery("share-report", look, Wanted)
+SESSIONS = PeerQuery(records.SESSIONS_QUERY, _own_sessions)
 STEPS = (
     StepCode(step_kinds.FOLLOW, _follow),
     StepCode(step_kinds.HAND_OVER, _hand_over, nothing_to_undo),
