@@ -108,6 +108,7 @@ TREE = {
             "check": Leaf("check_commands:check", "Compare the bricks, and list what is damaged."),
             "repair": Leaf("check_commands:repair", "Repair the problems that a check has found."),
             "kept": Leaf("kept_commands:kept", "List, restore or purge what repairs have kept."),
+            "diagnose": Leaf("diagnose_commands:diagnose", "Find out why a volume is slow."),
             "profile": Leaf(
                 "inspect_commands:profile", "Record call counts and latencies on the bricks."
             ),
@@ -134,7 +135,14 @@ TREE = {
             "group": Leaf("option_commands:group", "Manage named groups of volume options."),
         },
         # The abbreviations were unambiguous in earlier releases.
-        {"expand": "add-brick", "g": "get", "i": "info", "t": "top", "rep": "replace-brick"},
+        {
+            "expand": "add-brick",
+            "d": "delete",
+            "g": "get",
+            "i": "info",
+            "t": "top",
+            "rep": "replace-brick",
+        },
     ),
     "snapshot": Branch(
         "Take, mount, restore and schedule volume snapshots.",

@@ -32,7 +32,9 @@ FOLLOWED += " KEPT_COPIES_FILL_BRICK ORPHANED_SHARDS_FILL_BRICK"  # See test_e2e
 FOLLOWED += " BRICK_LINKS_BROKEN"  # See test_e2e_copied_bricks.py.
 FOLLOWED += " BRICK_HANGS"  # See test_e2e_hung_brick.py.
 FOLLOWED += " TIMEOUTS_UNSAFE"  # See test_e2e_timeouts.py.
-ONLY_INSPECTS = re.compile(r"\b(status|info|list|show|get|schedule)\b|^ssh (?!.*systemctl)")
+ONLY_INSPECTS = re.compile(
+    r"\b(status|info|list|show|get|schedule|diagnose)\b|^ssh (?!.*systemctl)"
+)
 
 
 @pytest.mark.fast

@@ -28,6 +28,7 @@ from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.open_files import OpenFiles
 from gd2raft.daemon.registry import registry
 from gd2raft.features.check import records as check
+from gd2raft.features.diagnose import records as diagnose
 from gd2raft.features.georep import records as sessions
 from gd2raft.features.kept import records as kept
 from gd2raft.features.open_files import records as open_files
@@ -165,6 +166,7 @@ def pool() -> Pool:
     brick = next(iter(pool.view().volume("v1").bricks()))
     usage = kept.BrickUsage(volume="v1", brick=brick.id, path=brick.path, size=1)
     for key, record in {
+        diagnose.SLOW + "v1": diagnose.Outliers(layout=""),
         smart.DISKS + node2: smart.Disks(),
         kept.USAGE + node2: kept.Usage(bricks=(usage,)),
         share.NODES + node2: share.Node(address="10.0.0.2"),

@@ -92,6 +92,7 @@ Feature = Literal[
     "kept-copies",
     "shares",
     "share-groups",
+    "speed-watch",
     "paused-shares",
     "held-fragments",
     "recent-contents",
@@ -187,6 +188,8 @@ FEATURES: Mapping[Feature, int] = {
     "shares": 7,
     # An older daemon ignores groups, readers, writers and streams, so it would admit other users.
     "share-groups": 8,
+    # An older daemon cannot measure its bricks, and would not clear a finding about a slow one.
+    "speed-watch": 8,
     # An older daemon would keep a stopped volume mounted, and let it be deleted under its shares.
     "paused-shares": 8,
     # An older daemon would neither release its holds nor tell other peers when to release theirs.

@@ -24,6 +24,7 @@ HOUSEKEEPING = (
     f"{model.FEATURES}alerts/status/",
     f"{model.FEATURES}check/due/",
     f"{model.FEATURES}check/filling/",
+    f"{model.FEATURES}diagnose/",
     f"{model.FEATURES}kept/usage/",
     f"{model.FEATURES}open_files/",
     f"{model.FEATURES}smart/",

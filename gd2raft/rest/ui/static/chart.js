@@ -11,15 +11,16 @@ function round_up(value, base) {
   return power * [1, 2, 5, 10].find((times) => power * times >= value);
 }
 
-export function chart(title, series, text, base) {
+// The chart spans at least `span_s` seconds, and its scale reaches at least the value `reach`.
+export function chart(title, series, text, base, { span_s = 60, reach = 0 } = {}) {
   const points = series.flatMap(([, values]) => values);
   const end = Math.max(...points.map(([at]) => at));
-  const begin = Math.min(...points.map(([at]) => at), end - 60);
+  const begin = Math.min(...points.map(([at]) => at), end - span_s);
   const most = Math.max(...points.map(([, v]) => v), 1);
-  const top = round_up(Math.max(most, 100), base);
+  const top = round_up(Math.max(most, reach, 100), base);
   const x = (at) => ((at - begin) / (end - begin)) * WIDTH;
   const y = (v) => HEIGHT * (1 - v / top);
-  const at = (seconds) => new Date(seconds * 1000).toLocaleTimeString([], { timeStyle: "short" });
+  const at = (seconds) => new Date(seconds * 1000).toLocaleTimeString([], { timeStyle: span_s < 60 ? "medium" : "short" });
   return h("figure", { class: "chart" },
     h("figcaption", {}, h("strong", {}, title), series.map(([label, values], i) =>
       h("span", { class: `key line${i}` }, `${label} ${text(values.at(-1)[1])}`))),

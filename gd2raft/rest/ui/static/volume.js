@@ -3,6 +3,7 @@
 import { ask, get, part } from "./api.js";
 import { chart } from "./chart.js";
 import { forced, named } from "./create.js";
+import * as diagnose from "./diagnose.js";
 import { h } from "./dom.js";
 import { bytesOf, count, size } from "./format.js";
 import * as georep from "./georep.js";
@@ -20,7 +21,7 @@ import { mounting, options } from "./volume_options.js";
 import { findings_of, shape, state_of } from "./volumes.js";
 
 // Each feature has `sources`, the routes that it needs by name, and `show`, which gets their answers.
-const FEATURES = [check, kept, snapshots, georep, quota];
+const FEATURES = [diagnose, check, kept, snapshots, georep, quota];
 const BRICKS_SHOWN = 30;
 const EACH_BRICK_MS = 200; // Each refresh queries the peers of all bricks several times.
 let name = "";
@@ -73,7 +74,7 @@ export function show(redraw) {
     h("section", { class: "card" }, h("h2", {}, "Bricks"), bricks === undefined ? loading() : brick_table(volume, bricks || [], heals || [], redraw)),
     started && mounting(volume),
     started && h("section", { class: "card" }, h("h2", {}, "The last hour"), busy(history)),
-    FEATURES.map((feature) => feature.show(volume, now)),
+    FEATURES.map((feature) => feature.show(volume, now, redraw)),
     options(volume),
     h("section", { class: "card" }, h("h2", {}, "What has changed"), events(events_of(live.events, name))),
   ];
