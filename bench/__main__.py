@@ -59,6 +59,10 @@ BENCHMARKS = {
         "bench.outage.run",
         "Measure how long clients wait for a dead server, a dead client or a hung disk.",
     ),
+    "diagnose": (
+        "bench.diagnose.run",
+        "Check that `volume diagnose` names the causes of slowness that are planted at random.",
+    ),
     "share": (
         "bench.share.run",
         "Measure an SMB share's pause in a failover, and compare its speed with a plain Samba.",

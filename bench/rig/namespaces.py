@@ -469,6 +469,11 @@ class Rig:
         self._ip(["tuntap add tap0 mode tap", "link set tap0 master br0 up"])
         return self._switch.pid
 
+    def switch_network(self) -> contextlib.AbstractContextManager[None]:
+        """Move only this thread into the bridge's network, where host N has the port pN."""
+        assert self._switch
+        return _network_of(self._switch.pid)
+
     def unplug(self, host: Host) -> None:
         """Cut the host off from the others, as if its cable were pulled; it still reaches itself."""
         self._ip([f"link set p{host.number} down"])
