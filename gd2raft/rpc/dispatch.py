@@ -274,7 +274,9 @@ class IncomingCalls:
         task.add_done_callback(lambda _: work.close())
 
     async def _run_call(self, frame: wire.CallFrame, method: Method[Any, Any], work: Work) -> None:
-        deadline_s = min(frame.deadline_ms / 1000, self._endpoint.limits.call_deadline_s_max)
+        deadline_s = frame.deadline_ms / 1000
+        if not method.long:
+            deadline_s = min(deadline_s, self._endpoint.limits.call_deadline_s_max)
         try:
             async with asyncio.timeout(deadline_s) as timeout:
                 reply = await work

@@ -42,6 +42,7 @@ class Method(Generic[Req, Rep]):
 
     `join` allows it on a join-mode connection, whose other end is not a member of the pool yet.
     `guest` allows it for a caller that has the pool's key but is not a member.
+    `long` exempts it from the cap on the deadline of a call.
 
     >>> PING = Method(1, "peer.ping", Empty, Empty)
     """
@@ -53,6 +54,7 @@ class Method(Generic[Req, Rep]):
     one_way: bool = False
     join: bool = False
     guest: bool = False
+    long: bool = False
 
     def __post_init__(self) -> None:
         if not 0 < self.number <= NUMBER_MAX:

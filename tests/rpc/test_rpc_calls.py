@@ -420,3 +420,23 @@ def test_frames_and_bytes_are_counted_per_method_and_per_peer() -> None:
             assert count.bytes_in == len(wire.encode(wire.CallFrame(1, 1, 30000, Say("x"))))
 
     run(main())
+
+
+def test_only_a_long_method_may_exceed_the_cap_on_deadlines() -> None:
+    long = Method(ECHO.number, "test.long", Say, Say, long=True)
+
+    async def slow(_: Connection, request: Say) -> Say:
+        await asyncio.sleep(0.01)
+        return request
+
+    async def main() -> None:
+        limits = RpcLimits(call_deadline_s_max=0)
+        async with serving({SLOW: slow, long: slow}, limits=limits) as server:
+            raw = await RawPeer.open(server.address)
+            await raw.agree()
+            for number, method in enumerate((SLOW, long), 1):
+                raw.send(wire.CallFrame(number, method.number, 60_000, Say("x")))
+                assert isinstance(await raw.frame_but_ping(), wire.Error) != method.long
+            await raw.close()
+
+    run(main())
