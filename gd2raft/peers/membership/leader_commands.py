@@ -47,6 +47,9 @@ class LeaderCommands:
 
     async def run(self, call: CommandCall) -> Done:
         """Run the command and return its result. Raises CommandError."""
+        if any(self._store.get(prefix + call.id) for prefix in (model.RESULTS, model.TRANSACTIONS)):
+            # The call is repeated. The lost peer's address may name its successor by now.
+            return await self._engine.run(call)
         if call.command == "peer-remove":
             return await self._remove(call)
         if call.command == "peer-replace":
