@@ -47,6 +47,7 @@ class Session:
             raise Problem(
                 "interrupted after the request was sent, so it may still be executed",
                 exit_code=INTERRUPTED,
+                hint=self.client.walking_hint(),
                 trail=[("request id", self.client.request_id)],
             ) from None
 
@@ -65,9 +66,11 @@ class Session:
         """Send a change. At a terminal, ask once if it would endanger files that are open."""
 
         def send() -> Response:
-            with progress(self.what):
+            with progress(self.what, quiet=self.settings.output != "table") as show:
                 return self._heard(
-                    self.client.write(method, *path, body=body, query=query, if_match=if_match)
+                    self.client.write(
+                        method, *path, body=body, query=query, if_match=if_match, on_progress=show
+                    )
                 )
 
         if not self.client.open_files and self.can_ask():

@@ -149,6 +149,10 @@ class CompareBricks(Arguments, frozen=True, kw_only=True):
     remedy: str
     fill_blank: bool = False
 
+    @property
+    def path(self) -> str:
+        return next(member.path for member in self.members if member.returning)
+
 
 class BrickRedundant(Arguments, frozen=True, kw_only=True):
     """Check that removing the bricks `leaving` (ids) from set number `subvolume` loses no data."""
@@ -381,6 +385,7 @@ ADMIT_PEER = StepKind(
     InvitePeer,
     undoable=True,
     timeout_s=45,
+    once=True,
     left="{address} may still consider itself a member of the pool",
 )
 WELCOME_PEER = StepKind(

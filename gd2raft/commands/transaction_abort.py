@@ -20,7 +20,8 @@ class TransactionAbort(Request, frozen=True, kw_only=True):
 
 def plan_abort(view: View, request: TransactionAbort, ids: Ids) -> Plan:
     found = lookup.transaction(view, request.transaction)
-    phase = Phase.COMPLETING if found.phase is Phase.COMPLETING else Phase.UNDOING
+    # A walking transaction must take its locks back before it is undone. The leader does that.
+    phase = found.phase if found.phase in (Phase.COMPLETING, Phase.WALKING) else Phase.UNDOING
     cause = found.cause or {
         "peer": "",
         "step": "abort",

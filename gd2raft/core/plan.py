@@ -136,7 +136,7 @@ class StepKind(msgspec.Struct, Generic[A], frozen=True):
 
     Only an `undoable` step may run before the changes are committed. `timeout_s` limits one run on
     the peer. A `traceless` step only reads, so it needs no undo and an offline peer cannot delay
-    the rollback.
+    the rollback. A step that runs only `once` is not repeated after a later step's walk of a brick.
 
     `missed` and `left` are messages for the user. `missed` describes the peer's state while the
     step has not been done, and `left` while it has not been undone. In both, `{name}` is replaced
@@ -150,6 +150,7 @@ class StepKind(msgspec.Struct, Generic[A], frozen=True):
     traceless: bool = False
     missed: str = ""
     left: str = ""
+    once: bool = False
 
     def at(self, peer_id: str, arguments: A, *, must: bool = True) -> Step:
         return Step(self.name, peer_id, msgspec.to_builtins(arguments), must)

@@ -55,6 +55,7 @@ from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.store.interface import Watch as StoreWatch
 from gd2raft.store.raft import snapshot
 from gd2raft.tasks import loop_time, wait_event
+from gd2raft.transaction.initiator import transaction_id
 from gd2raft.transaction.messages import Done
 from gd2raft.transaction.results import unavailable
 from gd2volgen.tables import option_table_of
@@ -64,6 +65,7 @@ SETTLE_S = 3.0
 """Maximum time after startup for which replies wait for this peer to catch up."""
 KEEP_S = 10.0
 ADD_PEER_S = 90.0
+PROGRESS_S = 3.0
 
 
 class DaemonApi:
@@ -245,6 +247,7 @@ class DaemonApi:
         request.check_body()
         await self._pool.switched()
         self._pool.member.require_one_history()
+        await self._follow_earlier_attempt(context)
 
         async def execute(prepared: Request, resolved: Resolved) -> Done:
             warnings = await self._graph_check.admit(
@@ -260,12 +263,24 @@ class DaemonApi:
                 idempotency_key=context.idempotency_key,
                 expect=context.expect,
                 resolved=resolved,
+                consent=context.open_files,
+                waits_for_walks=not context.shows_progress,
             )
+            warnings = [text for text in warnings if text not in done.warnings]
             return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
 
         return await self._admission.run(
             request, execute, timeout_s=context.timeout_s, shows_warnings=context.shows_warnings
         )
+
+    async def _follow_earlier_attempt(self, context: RequestContext) -> None:
+        """Wait if the request's command is walking a brick. Admission must not refuse it now."""
+        identity = transaction_id(context.user, context.idempotency_key)
+        follow = self._pool.member.initiator.follow
+        if context.shows_progress:  # The command may also have failed between two requests.
+            await follow(identity, min(context.timeout_s, PROGRESS_S))
+        elif self._pool.store.get(model.TRANSACTIONS + identity) is not None:
+            await follow(identity, context.timeout_s)
 
     def simulation(self) -> DaemonSimulation:
         return DaemonSimulation(self._admission, self._registry, self.option_table)

@@ -58,6 +58,8 @@ class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
     expect: tuple[Expect, ...] = ()
     shows_warnings: bool = True
     open_files: Consent = Consent.WARN
+    shows_progress: bool = False
+    """The client repeats its request while the command walks a brick, so it is answered early."""
 
 
 class Done(Protocol):

@@ -11,6 +11,7 @@ from gd2raft.core import model
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import BadExtension, Command, CommandError, Moved, NotFound, Refused
 from gd2raft.core.storage import devices as device_records
+from gd2raft.core.transactions import walks
 from gd2raft.core.volumes import jobs as records
 from gd2raft.core.volumes.open_files import Consent
 from gd2raft.rest import body, schemas
@@ -127,17 +128,31 @@ async def run(
         expect=await expected(call),
         shows_warnings=call.shows_warnings,
         open_files=consent_of(call),
+        shows_progress=asks_for_progress(call),
     )
     if is_dry_run(call):
         await call.api.linearizable(call.limits.catch_up_s)
         return Reply(
             body=await call.api.simulation().run(command.name, request, context.open_files)
         )
-    done = await call.api.run(command.name, request, context)
+    try:
+        done = await call.api.run(command.name, request, context)
+    except CommandError as error:
+        if not (context.shows_progress and walks.is_unfinished(error)):
+            raise
+        return Reply(status=202, body=error.fields, headers={"X-Gluster-Progress": "true"})
     await call.reach(done.revision)
     if command.route.reply == "job":
         return await reply_with_job(call, command, done)
     return reply_to(call, command, reply, done)
+
+
+def asks_for_progress(call: Call) -> bool:
+    if (text := call.headers.get("X-Gluster-Progress", "false")) not in ("true", "false"):
+        raise Refused(
+            f"X-Gluster-Progress {text[:40]!r} is neither true nor false", code="bad-header"
+        )
+    return text == "true"
 
 
 def consent_of(call: Call, default: Consent = Consent.WARN) -> Consent:

@@ -187,6 +187,15 @@ def _parameters(endpoint: Endpoint) -> list[Json]:
                 "^(ask|warn|accept)$",
             )
         )
+        found.append(
+            _header(
+                "X-Gluster-Progress",
+                "With `true`, a command that is still walking a brick answers after a few seconds "
+                "with the status 202, this header, and the fields `transaction` and `progress`. "
+                "Repeat the request with the same Idempotency-Key until the answer is different.",
+                "^(true|false)$",
+            )
+        )
     if endpoint.if_match:
         found.append(
             _header(

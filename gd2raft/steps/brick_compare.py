@@ -1,7 +1,8 @@
 """brick.compare: refuse a brick that enters a set with stale files.
 
-The step compares the bricks page by page (core/volumes/copy_comparison.py) to their last file. If
-that takes longer than the step may, the command fails, so no brick is accepted on a partial look.
+The step compares the bricks page by page (core/volumes/copy_comparison.py) to their last file. It is
+a walk (walking.py). Every brick that could be read at the start must be read to the end, so that no
+brick is accepted on a partial look.
 
 The volume check cannot do this. It needs the bricks' processes for its locks, and these directories
 have none, because they are not bricks yet.
@@ -17,12 +18,16 @@ from collections.abc import Awaitable, Callable, Collection, Iterable
 from functools import partial
 from typing import Any
 
+import msgspec
+from msgspec.structs import replace
+
 from gd2raft.commands.step_kinds import COMPARE_BRICKS, CompareBricks
 from gd2raft.core.volumes import copy_comparison
 from gd2raft.core.volumes.copy_comparison import Difference, Listing, Listings, Member
 from gd2raft.gluster.evidence import brick_listing
 from gd2raft.healing.marking import REPLICA_ROOT, Marking
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.walking import Pieces, Progress, Walker
 
 CONFIRM_PATHS_MAX = 100
 
@@ -30,43 +35,86 @@ Read = Callable[..., Awaitable[Listings]]
 """Lists the bricks of a set. It takes the arguments of the query brick-listing."""
 
 
-async def do(context: StepContext, arguments: CompareBricks) -> Facts:
-    pages = await _read(context, arguments.members)
-    blank = [member for member, page in pages.items() if page.blank and member.returning]
-    filled = {member: page for member, page in pages.items() if not page.blank}
-    if all(member.arbiter for member in filled):  # An arbiter cannot fill the other bricks.
-        blank, filled = [], pages
-    if (difference := await _first_difference(context, filled)) is not None:
-        raise _refusal(arguments, difference)
-    if blank and arguments.fill_blank:
-        for source in filled:
-            await _mark(context, source, blank)
-    return {}
+class _Unreadable(StepFailed):
+    """A brick's peer or disk does not answer at the moment."""
+
+
+class Position(msgspec.Struct, frozen=True):
+    """`bricks` holds the compared bricks with their identities. `after` is None at the end."""
+
+    bricks: list[tuple[Member, str]]
+    blank: list[Member] = []
+    after: str | None = "/"
+
+    @property
+    def text(self) -> str:
+        return msgspec.json.encode(self).decode()
+
+
+async def compare(context: StepContext, arguments: CompareBricks, position: str) -> Pieces:
+    walk, waiting, ended = uuid.uuid4().hex, "", False
+    if position:
+        at = msgspec.json.decode(position, type=Position)
+    else:
+        at = await _beginning(context, arguments.members, walk)
+    read = partial(_read_all, context, dict(at.bricks), walk=walk)
+    while not ended:
+        try:
+            if waiting:  # Spare the other disks until all bricks answer again.
+                await read(paths=["/"])
+            (at, entries), waiting = await _next_page(read, arguments, at), ""
+        except _Unreadable as error:
+            waiting = str(error)
+            yield Progress(at.text, waiting=waiting)
+            continue
+        unfilled = [member for member in at.blank if member.returning]
+        if (ended := at.after is None) and unfilled and arguments.fill_blank:
+            for source in (member for member, _ in at.bricks if member not in at.blank):
+                await _mark(context, source, unfilled)
+        yield Progress(at.text, entries, ended=ended)
 
 
 async def undo(context: StepContext, arguments: CompareBricks) -> Facts:
     if arguments.fill_blank and context.view().volume(arguments.volume) is None:
         with contextlib.suppress(StepFailed):  # Marks against a blank brick endanger no data.
-            pages = await _read(context, arguments.members, all_needed=False)
+            pages, _ = await _read(context, arguments.members)
             blank = [m for m in arguments.members if m not in pages or pages[m].blank]
             for source in (member for member in pages if member not in blank):
                 await _mark(context, source, blank, remove=True)
     return {}
 
 
-async def _first_difference(
-    context: StepContext, pages: dict[Member, Listing]
-) -> Difference | None:
-    walk = uuid.uuid4().hex
-    while len(pages) > 1 and any(member.returning for member in pages):
-        read = partial(_read, context, pages)
-        if (difference := await difference_in(read, pages)) is not None:
-            return difference
-        end = copy_comparison.common_end(pages)
-        if end is None:
-            return None
-        pages = await read(after=end, walk=walk)
-    return None
+async def _beginning(context: StepContext, members: list[Member], walk: str) -> Position:
+    """Choose the bricks. One that is already in the set is left out if it cannot be read now."""
+    found, errors = await _read(context, members, paths=["/"], walk=walk)
+    for member, error in errors.items():
+        if member.returning:
+            raise error
+    readable = (m for m, root in found.items() if root.entries or m.returning)
+    return Position([(member, _identity(member, found[member])) for member in readable])
+
+
+def _identity(member: Member, listing: Listing) -> str:
+    return listing.identity + (listing.generation if member.returning else "")
+
+
+async def _next_page(read: Read, arguments: CompareBricks, at: Position) -> tuple[Position, int]:
+    """Compare one page, and return the new position and the number of entries."""
+    if at.after is None:  # This confirms that the bricks are still those that were compared.
+        await read(paths=["/"])
+        return at, 0
+    pages = await read(after=at.after)
+    # An arbiter cannot fill the other bricks.
+    if at.after == "/" and not all(m.arbiter or page.blank for m, page in pages.items()):
+        at = replace(at, blank=[member for member, page in pages.items() if page.blank])
+    pages = {member: page for member, page in pages.items() if member not in at.blank}
+    if len(pages) < 2 or not any(member.returning for member in pages):
+        return replace(at, after=None), 0
+    if (difference := await difference_in(partial(read, only=pages), pages)) is not None:
+        raise _refusal(arguments, difference)
+    end = copy_comparison.common_end(pages)
+    covered = (p for p in pages.values() if end is None or next(reversed(p.entries), "") == end)
+    return replace(at, after=end), max(len(page.entries) for page in covered)
 
 
 async def difference_in(read: Read, pages: Listings) -> Difference | None:
@@ -116,30 +164,50 @@ def _misplaced(found: Listings, paths: Collection[str]) -> list[dict[str, str]]:
     return [gfids for number, gfids in enumerate(views) if gfids and gfids not in views[:number]]
 
 
-async def _read(
+async def _read_all(
     context: StepContext,
-    members: Iterable[Member],
+    identities: dict[Member, str],
     *,
-    all_needed: bool = True,
+    only: Iterable[Member] = (),
     **wanted: Any,
-) -> dict[Member, Listing]:
-    """List the bricks. A brick that is already in the set is left out if it cannot be read."""
-    found = {}
+) -> Listings:
+    """List the compared bricks, or raise StepFailed if any is unreadable or has been exchanged."""
+    found, errors = await _read(context, only or identities, **wanted)
+    for error in errors.values():
+        raise error
+    for member, listing in found.items():
+        if _identity(member, listing) != identities[member]:
+            raise StepFailed(
+                f"the directory of brick {member.name} was exchanged or restored during the "
+                "comparison",
+                hint="check that the right disk is mounted, then repeat the command",
+            )
+    return found
+
+
+async def _read(
+    context: StepContext, members: Iterable[Member], **wanted: Any
+) -> tuple[Listings, dict[Member, StepFailed]]:
+    """Return the listings of the bricks that can be read, and the errors of the others."""
+    found, errors = {}, {}
 
     async def one(member: Member) -> None:
         request, peer = brick_listing.Wanted(brick=member.path, **wanted), member.peer_id
         replies = await brick_listing.LIST.send(context, None, request, peers=[peer])
-        if peer in replies.values:
-            found[member] = replies.values[peer]
-        elif member.returning and all_needed:
-            raise StepFailed(
-                f"cannot compare brick {member.name} with the other copies: {replies.errors[peer]}",
-                hint="check its peer and its disk, then repeat the command",
-            )
+        if (listing := replies.values.get(peer)) and not listing.fault:
+            found[member] = listing
+            return
+        failure, why = (
+            (StepFailed, listing.fault) if listing else (_Unreadable, replies.errors[peer])
+        )
+        errors[member] = failure(
+            f"cannot compare brick {member.name} with the other copies: {why}",
+            hint="check its peer and its disk, then repeat the command",
+        )
 
     members = list(members)
     await asyncio.gather(*map(one, members))
-    return {member: found[member] for member in members if member in found}
+    return {member: found[member] for member in members if member in found}, errors
 
 
 async def _mark(
@@ -167,4 +235,5 @@ def _refusal(arguments: CompareBricks, difference: Difference) -> StepFailed:
     )
 
 
+do = Walker(COMPARE_BRICKS, "comparison", compare)
 STEP = StepCode(COMPARE_BRICKS, do, undo)

@@ -7,6 +7,10 @@ directory the mode 000 and the owner root on every brick. GlusterFS 10 and 11 bo
 
 Clients keep creating unmarked directories until they have loaded the new volfile, which happens
 after the command. The step therefore leaves a thread that marks new directories for some minutes.
+The kernel watches only so many directories for that thread, so a second pass follows the first.
+
+The step is a walk (walking.py), but its position is only the number of the pass. Clients can create
+directories anywhere while a daemon is down, so a restart always requires one whole pass.
 
 A mark has no effect while there is one set, so the step needs no undo. But fragments whose marks
 differ can block a heal, and a restart of one daemon ends its thread. All threads therefore stop
@@ -21,15 +25,18 @@ import errno
 import os
 import threading
 import time
+import uuid
 from functools import partial
 
 import structlog
 
 from gd2raft.commands.step_kinds import CLAIM_DIRECTORIES, ClaimDirectories
+from gd2raft.core import model
 from gd2raft.process.file_watch import NewDirectories
 from gd2raft.steps.brick_paths import explained, volume_id_of
-from gd2raft.steps.step import Facts, StepCode, StepContext, nothing_to_undo
+from gd2raft.steps.step import StepCode, StepContext, nothing_to_undo
 from gd2raft.steps.threads import in_thread
+from gd2raft.steps.walking import Pieces, Progress, Walker
 
 log = structlog.get_logger("steps")
 
@@ -44,27 +51,40 @@ LAYOUT_WAIT_S, LAYOUT_POLL_S = 2.0, 0.005
 """A brick sets the layout just after it has created the directory."""
 
 
-async def do(context: StepContext, arguments: ClaimDirectories) -> Facts:
+_following: dict[str, Claims] = {}
+"""The threads that have followed a brick since the end of its walk, by that walk's last position."""
+
+
+async def claim(context: StepContext, arguments: ClaimDirectories, position: str) -> Pieces:
     with explained(arguments.path), contextlib.ExitStack() as cleanup:
-        if await in_thread(volume_id_of, arguments.path) is None:  # The brick's disk is lost.
-            return {}
-        claims = Claims(arguments.path)
-        cleanup.callback(claims.close)
-        while await in_thread(claims.mark_some):
-            pass
-        threading.Thread(target=claims.follow, name="directory-claims", daemon=True).start()
-        cleanup.pop_all()
-    _stop_when_shrunk(context, arguments.volume, claims, has_grown=False)
-    return {}
+        is_followed = position in _following and not _following[position].stopped.is_set()
+        # Without a volume id, the brick's disk is lost.
+        if not is_followed and await in_thread(volume_id_of, arguments.path) is not None:
+            claims = Claims(arguments.path)
+            cleanup.callback(claims.close)
+            # If the first pass is short, the plan's step after the commit makes the second.
+            for name in {"": ["first"], "first": ["first", "last"]}.get(position, ["last"]):
+                claims.begin_pass()
+                while await in_thread(claims.mark_some):
+                    yield Progress(name, BATCH)
+            threading.Thread(target=claims.follow, name="directory-claims", daemon=True).start()
+            cleanup.pop_all()
+            _following[position := uuid.uuid4().hex] = claims
+            _supervise(context, arguments.volume, position, has_grown=False)
+    yield Progress(position, ended=True)
 
 
-def _stop_when_shrunk(context: StepContext, name: str, claims: Claims, *, has_grown: bool) -> None:
-    volume = context.view().volume(name)
+def _supervise(context: StepContext, name: str, position: str, *, has_grown: bool) -> None:
+    """Keep a thread running while other bricks are walked, and stop it if the volume has shrunk."""
+    view, claims = context.view(), _following[position]
+    volume = view.volume(name)
     is_wide = volume is not None and len(list(volume.bricks())) > volume.set_size
-    if has_grown and not is_wide:
-        claims.stopped.set()
-    elif not claims.stopped.is_set():
-        again = partial(_stop_when_shrunk, context, name, claims, has_grown=has_grown or is_wide)
+    if view.reader.get(model.TRANSACTIONS + context.transaction) is not None:
+        claims.prolong()
+    if claims.stopped.is_set() or (has_grown and not is_wide):
+        _following.pop(position).stopped.set()
+    else:
+        again = partial(_supervise, context, name, position, has_grown=has_grown or is_wide)
         asyncio.get_running_loop().call_later(SHRUNK_POLL_S, again)
 
 
@@ -74,8 +94,15 @@ class Claims:
     def __init__(self, brick: str) -> None:
         self._brick = brick
         self._new = NewDirectories()
-        self._pending = [brick]
+        self._pending: list[str] = []
+        self._end = 0.0
         self.stopped = threading.Event()
+
+    def begin_pass(self) -> None:
+        self._pending.append(self._brick)
+
+    def prolong(self) -> None:
+        self._end = time.monotonic() + FOLLOW_S
 
     def mark_some(self) -> bool:
         """Mark some of the existing directories, and return whether more remain."""
@@ -87,11 +114,11 @@ class Claims:
 
     def follow(self) -> None:
         """Mark the directories that clients with the old volfile create."""
-        end = time.monotonic() + FOLLOW_S
+        self.prolong()
         waiting: dict[str, float] = {}
         try:
-            while (now := time.monotonic()) < end:
-                appeared = self._new.read(LAYOUT_POLL_S if waiting else end - now)
+            while (now := time.monotonic()) < self._end:
+                appeared = self._new.read(LAYOUT_POLL_S if waiting else self._end - now)
                 if self.stopped.is_set():
                     break
                 waiting |= dict.fromkeys(appeared, time.monotonic() + LAYOUT_WAIT_S)
@@ -149,4 +176,5 @@ def _subdirectories(path: str) -> list[str]:
         return [entry.path for entry in entries if entry.is_dir(follow_symlinks=False)]
 
 
+do = Walker(CLAIM_DIRECTORIES, "preparation", claim)
 STEP = StepCode(CLAIM_DIRECTORIES, do, nothing_to_undo)

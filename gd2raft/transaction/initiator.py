@@ -24,11 +24,14 @@ from gd2raft.core.plan import (
     Request,
     Unavailable,
 )
+from gd2raft.core.transactions import walks
+from gd2raft.core.transactions.phases import Phase, Transaction
 from gd2raft.core.transactions.requests import digest, encoded
+from gd2raft.core.volumes.open_files import Consent
 from gd2raft.store.interface import Store, StoreStatus
 from gd2raft.timeouts import scaled
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader
-from gd2raft.transaction.results import remembered
+from gd2raft.transaction.results import check_key, remembered, result_of, stuck
 
 ELECTION_WAIT_S = 3.0
 QUORUM_GRACE_S = 1.5
@@ -78,6 +81,8 @@ class Initiator:
         idempotency_key: str = "",
         expect: tuple[Expect, ...] = (),
         resolved: Mapping[str, tuple[str, ...]] | None = None,
+        consent: Consent = Consent.WARN,
+        waits_for_walks: bool = True,
     ) -> Done:
         """Run a command exactly once.
 
@@ -95,6 +100,7 @@ class Initiator:
             digest=digest(command, request) if idempotency_key else "",
             expect=expect,
             resolved=dict(resolved or {}),
+            consent=consent,
         )
         deadline = time.monotonic() + timeout_s
         if self._store.status().disk_full:
@@ -109,8 +115,34 @@ class Initiator:
         except Unavailable as error:
             takeover.explain(self._store, error)
             raise
+        except OutcomeUnknown as error:
+            if not walks.is_unfinished(error):
+                raise
+            await self._hold(error.revision, deadline)
+            wait_s = deadline - time.monotonic() if waits_for_walks else 0
+            if (ended := await self.follow(call.id, wait_s, call.digest)) is None:
+                raise
+            return ended
         await self._hold(done.revision, deadline)
         return done
+
+    async def follow(self, identity: str, wait_s: float, request_digest: str = "") -> Done | None:
+        """Wait for a command that walks a brick, and return its result. Raises CommandError.
+
+        This needs no leader. The result is None if this peer knows of no such command.
+        """
+        deadline = time.monotonic() + wait_s
+        while (item := self._store.get(model.TRANSACTIONS + identity)) is not None:
+            record = model.load("", item.value, Transaction)
+            if not record.reached:
+                return None
+            check_key(record.digest, request_digest)
+            if record.phase is Phase.STUCK:
+                raise stuck(record, item.modified)
+            if time.monotonic() >= deadline:
+                raise walks.unfinished(model.View(self._store), record)
+            await asyncio.sleep(LEADER_CHECK_S)
+        return result_of(self._store, identity, request_digest)
 
     async def _bring(self, call: CommandCall, deadline: float) -> Done:
         """Send the call to the leader, retrying when the leader changes.
@@ -125,6 +157,8 @@ class Initiator:
                 if not began:  # Otherwise keep the error of the attempt that may have succeeded.
                     last: Exception = error
             except OutcomeUnknown as error:
+                if walks.is_unfinished(error):
+                    raise
                 began, last = True, error
             except Unavailable:
                 if not began:

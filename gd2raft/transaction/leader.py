@@ -8,6 +8,7 @@ if its caller disconnects.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
 import uuid
 from collections.abc import Coroutine
@@ -28,11 +29,13 @@ from gd2raft.core.plan import (
     StepKind,
     Unavailable,
 )
+from gd2raft.core.transactions import walks
 from gd2raft.core.transactions.phases import Phase, Transaction
-from gd2raft.core.transactions.transaction import TransactionMachine
+from gd2raft.core.transactions.transaction import Finish, TransactionMachine
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks
+from gd2raft.transaction import after_walks
 from gd2raft.transaction.driver import COMMIT_TIMEOUT_S, Driver
 from gd2raft.transaction.lock_queue import Busy, LockQueue
 from gd2raft.transaction.messages import CommandCall, Done, RunStep
@@ -71,7 +74,10 @@ class LeaderEngine:
         commands: dict[str, Command[Any]],
         step_kinds: dict[str, StepKind[Any]],
         options: object,
+        check_clients: after_walks.CheckClients | None = None,
     ) -> None:
+        self._membership = membership
+        self._check_clients = check_clients
         self._store = membership.store
         self._step_kinds = step_kinds
         self._planner = Planner(membership, commands, step_kinds, options)
@@ -192,7 +198,7 @@ class LeaderEngine:
                 planned = again
             machine, stale = planned.machine, True
             finish = await self._driver.drive(machine, machine.start())
-            if finish.outcome == "lost":
+            if finish.outcome in ("lost", "walking"):
                 return await self._wait_for_other(call)
             if finish.outcome == "stuck":
                 raise stuck(machine.record, finish.revision)
@@ -259,12 +265,12 @@ class LeaderEngine:
         while time.monotonic() < deadline:
             if (ended := remembered(self._store, call)) is not None:
                 return ended
-            item = self._store.get(model.TRANSACTIONS + call.id)
-            if (
-                item is not None
-                and (record := model.load("", item.value, Transaction)).phase is Phase.STUCK
-            ):
-                raise stuck(record, item.modified)
+            if (item := self._store.get(model.TRANSACTIONS + call.id)) is not None:
+                record = model.load("", item.value, Transaction)
+                if record.phase is Phase.STUCK:
+                    raise stuck(record, item.modified)
+                if record.reached:  # The initiator waits, because it can outlast many leaders.
+                    raise walks.unfinished(model.View(self._store), record, item.modified)
             await self._changed(model.RESULTS + call.id, deadline)
         raise OutcomeUnknown(
             f"transaction {call.id} has not finished yet; check it with `gd2 transaction list`"
@@ -316,12 +322,15 @@ class LeaderEngine:
             if record.phase is Phase.STUCK:
                 # A reachable peer failed to undo it, so an administrator must act first.
                 continue
-            log.info(
-                "resuming an interrupted transaction",
-                transaction=record.id,
-                command=record.command,
-                phase=record.phase.value,
-            )
+            if record.phase is not Phase.WALKING:
+                log.info(
+                    "resuming an interrupted transaction",
+                    transaction=record.id,
+                    command=record.command,
+                    phase=record.phase.value,
+                )
+            elif not after_walks.is_due(self._membership, record):
+                continue
             self._driver.driven.add(record.id)
             self._spawn(f"resumed {record.id}", self._resume(record, item.modified))
 
@@ -340,7 +349,10 @@ class LeaderEngine:
                 owner=record.command,
                 kinds=self._step_kinds,
             )
-            finish = await self._driver.drive(machine, machine.resume(revision))
+            if record.phase is not Phase.WALKING:
+                finish = await self._driver.drive(machine, machine.resume(revision))
+            elif (finish := await self._after_walks(machine, revision)).outcome == "walking":
+                return Done(revision, {})
         except CommandError as error:
             log.warning(
                 "can't resume an interrupted transaction, trying again; if this repeats, run "
@@ -357,6 +369,19 @@ class LeaderEngine:
             self._driver.driven.discard(record.id)
         log.info("a resumed transaction ended", transaction=record.id, outcome=finish.outcome)
         return Done(finish.revision, machine.plan.result)
+
+    async def _after_walks(self, machine: TransactionMachine, revision: int) -> Finish:
+        """Continue a walking transaction, unless it must still wait for a lock or a peer."""
+        locks, view = machine.record.released, model.View(self._store)
+        with contextlib.suppress(Busy):
+            async with self._queue.take(locks, LOCK_WAIT_S, time.monotonic() + RETRY_BROKEN_S):
+                if not any(map(view.lock, locks)) and (
+                    woken := await after_walks.wake(
+                        self._membership, self._planner, self._check_clients, machine, revision
+                    )
+                ):
+                    return await self._driver.drive(*woken)
+        return Finish("walking", revision)
 
 
 def queued_for(plan: Plan) -> tuple[str, ...]:

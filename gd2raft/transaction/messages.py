@@ -9,6 +9,7 @@ import msgspec
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import CommandError
 from gd2raft.core.transactions.phases import StepOutcome
+from gd2raft.core.volumes.open_files import Consent
 
 
 class CommandCall(msgspec.Struct, frozen=True, array_like=True):
@@ -27,6 +28,7 @@ class CommandCall(msgspec.Struct, frozen=True, array_like=True):
     digest: str = ""
     expect: tuple[Expect, ...] = ()  # If-Match: keys that must still be at these revisions
     resolved: dict[str, tuple[str, ...]] = {}  # Addresses of the request's names (model.View)
+    consent: Consent = Consent.WARN  # For the files that clients open during a walk
 
 
 class Done(msgspec.Struct, frozen=True, array_like=True):

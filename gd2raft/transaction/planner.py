@@ -6,26 +6,33 @@ must pass. It never waits and changes nothing.
 
 from __future__ import annotations
 
+import uuid
 from typing import Any, NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.kv import ABSENT, Expect
 from gd2raft.core.plan import (
+    Change,
     Command,
+    Conflict,
     Ids,
     Moved,
+    Plan,
     Refused,
     StepKind,
     View,
 )
-from gd2raft.core.transactions import command_events
-from gd2raft.core.transactions.phases import Phase, Transaction, plan_fields
+from gd2raft.core.transactions import command_events, walks
+from gd2raft.core.transactions.phases import Phase, Replay, Transaction, plan_fields
+from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.transactions.transaction import TransactionMachine
 from gd2raft.membership import Membership
 from gd2raft.store.state_watch import StateWatch
 from gd2raft.transaction.messages import CommandCall
-from gd2raft.transaction.plan_checks import check_size, checked_plan
+from gd2raft.transaction.plan_checks import broken_plans, check_size, checked_plan
 
 
 class Asked(NamedTuple):
@@ -95,7 +102,14 @@ class Planner:
                     "applies",
                     fields={"etag": f'"{revision}"'},
                 )
-        plan = checked_plan(view, command, request, ids, self._step_kinds)
+        drawn: list[str] = []
+
+        def draw() -> str:
+            drawn.append(ids.uuid())
+            return drawn[-1]
+
+        plan = checked_plan(view, command, request, Ids(draw, ids.now), self._step_kinds)
+        plan = walks.respected(view.glance, plan, call.id)
         record = Transaction(
             id=call.id,
             command=call.command,
@@ -109,7 +123,53 @@ class Planner:
             about=command_events.about(view.glance, plan, command.audited, request),
         )
         check_size(record, view)
-        owner = f"{call.command} of {call.request_id}"
+        replay = Replay(
+            request=call.request, resolved=call.resolved, ids=tuple(drawn), consent=call.consent
+        )
+        return self._machine(record, plan, view.expectations, replay)
+
+    def again(self, record: Transaction, replay: Replay) -> TransactionMachine:
+        """Plan a walking transaction on the present state without its claims. Raises CommandError."""
+        old, state, drawn = record.decoded_plan(), SimulatedState(self._store), iter(replay.ids)
+        state.carry_out(Plan(changes=tuple(Change(claim.key) for claim in old.claims)), ())
+        view = View(
+            state,
+            online=self._membership.online(),
+            options=self._options,
+            initiator=record.initiator,
+            resolved=replay.resolved,
+        )
+        command = self._commands[record.command]
+        ids = Ids(lambda: next(drawn, "") or str(uuid.uuid4()), record.started)
+        with broken_plans(command, record.request_id):
+            request = msgspec.json.decode(replay.request, type=command.request)
+            plan = checked_plan(view, command, request, ids, self._step_kinds)
+        is_covered = set(plan.locks) <= set(old.locks)
+        if not is_covered or self._traces(plan, record.reached) != self._traces(
+            old, record.reached
+        ):
+            raise Conflict(
+                "other commands have changed the pool, so what this command had prepared no longer "
+                "fits",
+                hint="run the command again",
+            )
+        plan = walks.respected(view.glance, replace(plan, locks=old.locks), record.id)
+        record = replace(record, **{"plan": {}, "packed": "", **plan_fields(plan)})
+        read = ((each.key, self._store.get(each.key)) for each in view.expectations)
+        expect = tuple(Expect(key, item.modified if item else ABSENT) for key, item in read)
+        return self._machine(record, plan, expect, replay)
+
+    def _traces(self, plan: Plan, reached: int) -> bytes:
+        """Encode what a plan has claimed and changed before its walks. A new plan must undo that."""
+        done = plan.before[: reached - 1]
+        steps = [[s for s in each if not self._step_kinds[s.kind].traceless] for each in done]
+        has_walks = len(plan.before) >= reached
+        return msgspec.json.encode((plan.claims, steps, has_walks), order="deterministic")
+
+    def _machine(
+        self, record: Transaction, plan: Plan, expect: tuple[Expect, ...], replay: Replay
+    ) -> TransactionMachine:
+        owner = f"{record.command} of {record.request_id}"
         return TransactionMachine(
-            record, plan, view.expectations, self._store, owner=owner, kinds=self._step_kinds
+            record, plan, expect, self._store, owner=owner, kinds=self._step_kinds, replay=replay
         )

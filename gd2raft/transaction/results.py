@@ -14,13 +14,17 @@ def remembered(store: Store, call: CommandCall) -> Done | None:
 
     Raises Failed if the command failed, and Refused if the key belongs to another request.
     """
-    key = model.RESULTS + call.id
+    return result_of(store, call.id, call.digest)
+
+
+def result_of(store: Store, identity: str, digest: str) -> Done | None:
+    key = model.RESULTS + identity
     item = store.get(key)
     if item is None:
         return None
     ended = model.load(key, item.value, Remembered)
-    check_key(ended.digest, call.digest)
-    return answer_of(ended, item.modified, call.id)
+    check_key(ended.digest, digest)
+    return answer_of(ended, item.modified, identity)
 
 
 def check_key(used_for: str, asked_for: str) -> None:

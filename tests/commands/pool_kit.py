@@ -296,7 +296,8 @@ def check_invariants(pool: Pool) -> None:
     for name, owner in locks.items():
         assert owner in transactions, f"lock {name} is held by {owner}, which is over"
     for identity, record in transactions.items():
-        for name in record.decoded_plan().locks:
+        assert record.phase is Phase.WALKING or not record.released
+        for name in set(record.decoded_plan().locks) - set(record.released):
             assert locks.get(name) == identity, (
                 f"transaction {identity} runs without its lock {name}"
             )

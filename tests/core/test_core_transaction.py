@@ -11,9 +11,11 @@ from pool_kit import Pool, World, answer, broken, drive, peer_id, unreachable
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Expect, Put, Versioned
 from gd2raft.core.plan import Arguments, Barrier, Change, Plan, Step, StepKind
+from gd2raft.core.transactions import walks
 from gd2raft.core.transactions.endings import filled_in
 from gd2raft.core.transactions.phases import (
     POSSIBLE,
+    WALKING,
     Leftover,
     Phase,
     Remembered,
@@ -608,3 +610,52 @@ def test_a_step_runs_only_while_the_record_is_in_the_phase_that_its_leader_expec
         item = Versioned(model.dump(record), 1, 8 if moved else 7)
     allowed = {True: {Phase.UNDOING}, False: {Phase.PREPARING, Phase.COMPLETING}}[undo]
     assert (fence(item, "t", 7, undo=undo) is None) == (phase in allowed and not moved)
+
+
+def walking() -> tuple[Pool, Plan, Transaction, int]:
+    """Return a pool in which the second of three steps has left its work to a walk."""
+    pool = Pool()
+    pool.volume("v", f"{peer_id(1)}:/bricks/v")
+    planned = plan((barrier(1), barrier(2), barrier(3)), locks=("thing", "volume/v"))
+    hands_over = on(2, undo=False, how=lambda s: msgspec.structs.replace(broken(s), kind=WALKING))
+    machine = life(pool, planned, identity="walker")
+    finish = Trace(pool, World(pool.state, hands_over)).run(machine)
+    assert finish.outcome == "walking"
+    assert [key for key, _ in pool.state.list(model.LOCKS)] == ["locks/thing"]
+    return pool, planned, machine.record, finish.revision
+
+
+def test_a_failure_after_a_walk_also_undoes_the_later_steps_of_the_first_round() -> None:
+    pool, planned, record, revision = walking()
+    machine = TransactionMachine(record, planned, (), pool.state, owner="test")
+    tracer = Trace(pool, World(pool.state, on(1, undo=False)))
+    tracer.run(machine, machine.repeat_after_walks(revision, ()))
+    assert tracer.lines[:5] == ["commit preparing", "do 1", "commit undoing", "undo 2", "undo 1"]
+    assert free(pool) and not done(pool)
+
+
+@pytest.mark.parametrize("undo", [False, True])
+def test_a_walking_transaction_does_nothing_while_another_holds_its_volume(undo: bool) -> None:
+    pool, planned, record, revision = walking()
+    pool.commit(life(pool, plan((barrier(1),), locks=("volume/v",)), (), "other").start().commit)
+    machine = TransactionMachine(record, planned, (), pool.state, owner="test")
+    first = (
+        machine.undo_after_walks(revision, [broken(step(2))])
+        if undo
+        else machine.repeat_after_walks(revision, ())
+    )
+    assert Trace(pool, World(pool.state)).run(machine, first).outcome == "lost"
+    assert pool.view().lock("volume/v").transaction == "other"
+
+
+@pytest.mark.parametrize(("changed", "outdated"), [(2, True), (3, False)])
+def test_a_command_discards_the_walks_of_the_set_that_it_changes(changed: int, outdated: bool):
+    pool = Pool(4)
+    pool.volume("v", *(f"{peer_id(n)}:/bricks/v" for n in (1, 2, 3, 4)), replica=2, force=True)
+    pool.do("volume-start", volume="v")
+    walk = walks.Walk(volume="v", peer_id=peer_id(1), path="/bricks/v", purpose="test", started=1)
+    pool.store(walk.key, walk)
+    reset = pool.plan(
+        "volume-reset-brick-start", volume="v", peerid=peer_id(changed), path="/bricks/v"
+    )
+    assert (Change(walk.key) in walks.respected(pool.view().glance, reset, "t").changes) == outdated

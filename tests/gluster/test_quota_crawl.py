@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import threading
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -23,6 +23,7 @@ from gd2raft.features.quota import crawl as quota_crawl
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.crawl import Crawls
 from gd2raft.process.mount import MountFailed
+from gd2raft.steps.walking import Progress
 
 pytestmark = pytest.mark.fast
 
@@ -75,12 +76,10 @@ class Peer(ControllerHost):
         monkeypatch.setattr(quota_crawl, "_counts", lambda root, on: on)
         monkeypatch.setattr(quota_crawl, "visit", self.visit)
 
-    def visit(self, root: Path, stop: threading.Event, clean: bool) -> int:
+    def visit(self, root: Path, after: str, clean: bool) -> Iterator[Progress]:
         self.visited.append(clean)
         while not self.hold.wait(0.01):
-            if stop.is_set():
-                break
-        return 1
+            yield Progress("/half", 1)
 
     def daemon(self) -> contextlib.AbstractAsyncContextManager[object]:
         return self.running(quota_crawl.CONTROLLER, quota_crawl.ORPHANS)
@@ -213,7 +212,5 @@ def test_every_entry_is_visited_and_links_are_not_followed(tmp_path: Path) -> No
     (tmp_path / "a" / "b").mkdir(parents=True)
     (tmp_path / "a" / "f").touch()
     (tmp_path / "a" / "b" / "up").symlink_to(tmp_path)
-    assert quota_crawl.visit(tmp_path, threading.Event(), False) == 5
-    stopped = threading.Event()
-    stopped.set()
-    assert quota_crawl.visit(tmp_path, stopped, False) == 0
+    for after, entries in {"/": 5, "/a/b": 2, "/a/deleted": 1}.items():
+        assert sum(piece.entries for piece in quota_crawl.visit(tmp_path, after, False)) == entries

@@ -57,7 +57,7 @@ def test_no_python_file_has_grown_to_two_jobs():
 ONLY_LOOK = {
     ("mark_pending_heal.py", "_connected"),
     ("brick_check.py", "_check_mark"),
-    ("brick_emptied.py", "search"),
+    ("brick_emptied.py", "pieces.__next__"),
     ("brick_paths.py", "_overlapped"),
     ("brick_leave.py", "_listed"),
     ("replica_mark.py", "_begun"),

@@ -13,11 +13,14 @@ import pytest
 
 from gd2raft.brick.pending_marks import PENDING
 from gd2raft.commands.step_kinds import CompareBricks
+from gd2raft.core.volumes.brick_layout import STAMP
 from gd2raft.core.volumes.copy_comparison import Member
+from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.evidence import brick_listing
 from gd2raft.queries.kind import Answered
 from gd2raft.steps import brick_compare
 from gd2raft.steps.step import StepFailed
+from gd2raft.steps.walking import Pieces, Progress
 
 pytestmark = pytest.mark.fast
 
@@ -26,7 +29,10 @@ FILES = ("a/b/c", "a/b-c", "a.b", "a/z", "m", "z/y/x", os.fsdecode(b"z/\xff"))
 
 class Context:
     async def query_peers(self, volume: None, query: str, arguments: Any, **_: Any) -> Any:
-        listing = await brick_listing.read(msgspec.convert(arguments, brick_listing.Wanted))
+        try:
+            listing = await brick_listing.read(msgspec.convert(arguments, brick_listing.Wanted))
+        except QueryFailed as error:
+            return {"p": Answered(error=str(error))}
         return {"p": Answered(value=msgspec.json.decode(msgspec.json.encode(listing)))}
 
 
@@ -41,13 +47,59 @@ def bricks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, Path]
     return good, shutil.copytree(good, tmp_path / "back")
 
 
-def compare(good: Path, back: Path) -> None:
+def pieces(good: Path, back: Path, position: str = "") -> Pieces:
     members = [
         Member(peer_id="p", path=str(path), name=path.name, client=path.name, returning=returning)
         for path, returning in ((good, False), (back, True))
     ]
     arguments = CompareBricks(volume="v", members=members, remedy="")
-    asyncio.run(brick_compare.do(Context(), arguments))  # type: ignore[arg-type]
+    return brick_compare.compare(Context(), arguments, position)  # type: ignore[arg-type]
+
+
+def one_page(good: Path, back: Path, position: str = "") -> Progress:
+    async def first() -> Progress:
+        return await anext(pieces(good, back, position))
+
+    return asyncio.run(first())
+
+
+def compare(good: Path, back: Path) -> list[Progress]:
+    async def whole() -> list[Progress]:
+        return [progress async for progress in pieces(good, back)]
+
+    return asyncio.run(whole())
+
+
+def test_a_comparison_continues_from_every_position(bricks: tuple[Path, Path]) -> None:
+    whole = compare(*bricks)
+    assert sum(progress.entries for progress in whole) == len(list(bricks[0].rglob("*")))
+    assert [one_page(*bricks, progress.position) for progress in whole[:-1]] == whole[1:]
+
+
+@pytest.mark.parametrize("number", [0, 1])
+@pytest.mark.parametrize("page", [0, -1])
+def test_a_brick_that_disappears_is_awaited_and_a_copy_cannot_take_its_place(
+    bricks: tuple[Path, Path], number: int, page: int
+) -> None:
+    position = compare(*bricks)[page].position
+    moved = bricks[number].rename(bricks[number].with_name("moved"))
+    paused = one_page(*bricks, position)
+    assert paused.waiting and not paused.ended and paused.position == position
+    shutil.copytree(moved, bricks[number])
+    with pytest.raises(StepFailed, match="was exchanged"):
+        one_page(*bricks, position)
+
+
+def test_a_finished_comparison_does_not_cover_a_brick_that_is_then_rolled_back(
+    bricks: tuple[Path, Path],
+) -> None:
+    position = compare(*bricks)[-1].position
+    for brick in bricks:  # The stamp of a running brick changes all the time.
+        assert one_page(*bricks, position).ended
+        (brick / ".glusterfs").mkdir()
+        (brick / STAMP).write_text("another generation")
+    with pytest.raises(StepFailed, match="exchanged or restored"):
+        one_page(*bricks, position)
 
 
 @pytest.mark.root

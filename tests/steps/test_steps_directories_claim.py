@@ -11,11 +11,12 @@ from unittest.mock import Mock
 import pytest
 
 from gd2raft.commands.step_kinds import ClaimDirectories
+from gd2raft.core import model
 from gd2raft.steps.brick_paths import VOLUME_ID
 from gd2raft.steps.directories_claim import ALL_HASHES, BATCH, LAYOUT, MARK, do
 
 pytestmark = pytest.mark.real  # Only root can set trusted attributes.
-CONTEXT = Mock(**{"view.return_value.volume.return_value": None})
+CONTEXT = Mock(peer_id="p", transaction="t", view=lambda: model.View({}))
 
 
 def test_every_directory_of_the_volume_is_marked_and_nothing_else(tmp_path: Path) -> None:

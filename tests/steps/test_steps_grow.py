@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import struct
-import threading
 import uuid
 from pathlib import Path
 from types import SimpleNamespace
@@ -14,11 +13,12 @@ from typing import Any
 import pytest
 from brick_kit import ME, OURS
 
+from gd2raft.brick import remaining_files
+from gd2raft.brick.remaining_files import Piece, Position, search
 from gd2raft.commands.step_kinds import MarkReplica
 from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.daemon.registry import steps
 from gd2raft.steps import replica_mark
-from gd2raft.steps.brick_emptied import search
 from gd2raft.steps.brick_paths import VOLUME_ID
 from gd2raft.steps.step import StepFailed
 
@@ -27,14 +27,18 @@ ROOT = "00000000-0000-0000-0000-000000000001"
 
 @pytest.fixture
 def brick(tmp_path: Path) -> Path:
-    (tmp_path / ".glusterfs" / "00").mkdir(parents=True)
-    (tmp_path / ".glusterfs" / "00" / "gfid").write_text("inside")
+    (tmp_path / ".glusterfs/00/00").mkdir(parents=True)
+    (tmp_path / ".glusterfs/00/00" / "gfid").write_text("inside")
     (tmp_path / "dir" / "below").mkdir(parents=True)
     return tmp_path
 
 
+def last(brick: Path, start: Position | None = None) -> Piece:
+    return list(search(str(brick), start or Position()))[-1]
+
+
 def look(brick: Path) -> str | None:
-    return search(str(brick), threading.Event())[0]
+    return last(brick).found
 
 
 def test_a_brick_of_empty_directories_is_empty(brick: Path) -> None:
@@ -69,11 +73,34 @@ def test_a_directory_with_a_glusterfs_internal_name_counts_below_the_top_level(b
     assert look(brick) == "dir/.glusterfs/mine"
 
 
-def test_an_unfinished_search_does_not_call_a_brick_empty(brick: Path) -> None:
-    cancelled = threading.Event()
-    cancelled.set()
-    with pytest.raises(InterruptedError):
-        search(str(brick), cancelled)
+def test_a_search_finds_a_file_that_appears_while_it_is_interrupted_or_after_its_end(
+    brick: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(remaining_files, "PIECE_S", 0)
+    pieces = list(search(str(brick), Position()))
+    for number, piece in enumerate(pieces, 1):
+        rest = sum(each.entries for each in search(str(brick), piece.at))
+        assert rest == sum(each.entries for each in pieces[number:])
+    (brick / "a").write_text("new")
+    os.link(brick / "a", brick / ".glusterfs/00/00/new")
+    assert {last(brick, piece.at).found for piece in pieces} == {"a"}
+
+
+def test_a_file_that_leaves_the_trash_after_the_search_is_found(
+    brick: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(remaining_files, "CLOCK_TOLERANCE_S", 0)
+    (brick / ".trashcan").mkdir()
+    os.link(brick / ".glusterfs/00/00/gfid", brick / ".trashcan/deleted")
+    assert (end := last(brick)).ended
+    (brick / ".trashcan/deleted").rename(brick / "restored")
+    assert last(brick, end.at).found == "restored"
+
+
+def test_a_missing_or_exchanged_disk_is_not_called_empty(brick: Path) -> None:
+    (brick / "dir/.glusterfs").mkdir()
+    with pytest.raises(OSError, match="exchanged"):
+        last(brick / "dir", last(brick).at)
     with pytest.raises(FileNotFoundError):
         look(brick / "unmounted")
 
@@ -87,7 +114,7 @@ def test_a_file_is_found_although_its_directory_is_renamed_during_the_search(
     scandir = os.scandir
 
     def rename_first(path):
-        if path == str(brick / "dir") and (brick / "dir/below").exists():
+        if path == bytes(brick / "dir") and (brick / "dir/below").exists():
             (brick / "dir/below").rename(brick / "moved")
         return scandir(path)
 
@@ -97,29 +124,29 @@ def test_a_file_is_found_although_its_directory_is_renamed_during_the_search(
 
 def test_a_file_in_the_trash_does_not_block_the_removal(brick: Path) -> None:
     (brick / ".trashcan").mkdir()
-    os.link(brick / ".glusterfs/00/gfid", brick / ".trashcan/deleted")
+    os.link(brick / ".glusterfs/00/00/gfid", brick / ".trashcan/deleted")
     assert look(brick) is None
 
 
 def test_a_file_that_is_being_deleted_does_not_block_the_removal(brick: Path) -> None:
     (brick / ".glusterfs/landfill").mkdir()
-    os.link(brick / ".glusterfs/00/gfid", brick / ".glusterfs/landfill/deleted")
+    os.link(brick / ".glusterfs/00/00/gfid", brick / ".glusterfs/landfill/deleted")
     assert look(brick) is None
 
 
 def test_a_file_that_escapes_every_pass_leaves_the_result_unknown(
     brick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    os.link(brick / ".glusterfs/00/gfid", brick / "dir/left")
+    os.link(brick / ".glusterfs/00/00/gfid", brick / "dir/left")
     scandir = os.scandir
 
     def rename_first(path):
-        if Path(path).name.startswith("dir"):
-            os.rename(path, f"{path}x")
+        if os.path.basename(path).startswith(b"dir"):
+            os.rename(path, path + b"x")
         return scandir(path)
 
     monkeypatch.setattr(os, "scandir", rename_first)
-    assert "00/gfid" in search(str(brick), threading.Event()).why
+    assert "00/00/gfid" in last(brick).unknown
 
 
 def view_with_self_heal() -> SimpleNamespace:

@@ -61,7 +61,7 @@ def status_text(data: Json, paint: Paint) -> str:
         *_space(capacity, paint),
         *_kept(data["health"], paint),
         *_refills(data["refills"], paint),
-        *_jobs(data["jobs"]),
+        *_jobs(data["jobs"], data["health"], paint),
     ]
     blocks = [
         "\n".join(summary),
@@ -127,13 +127,16 @@ def _labelled(label: str, texts: list[str], paint: Paint) -> list[str]:
     return [line for pair in pairs for line in wrapped(*pair, " " * 9, paint.prose_columns)]
 
 
-def _jobs(jobs: list[Json] | None) -> list[str]:
+def _jobs(jobs: list[Json] | None, health: Json, paint: Paint) -> list[str]:
     running = [
         clean(f"{job['kind']} of {job['volume']}: {counted(job['files'], 'file')} moved")
         for job in jobs or ()
         if job["status"] in UNFINISHED
     ]
-    return [] if jobs is None else ["Jobs:    " + ("\n         ".join(running) or "none running")]
+    walks = [f for f in (*health["findings"], *health["muted"]) if f["code"] == "BRICK_WALK"]
+    running += [clean(finding["what"]) for finding in walks[:ENTRIES_MAX]]
+    running += [f"... and {len(walks) - ENTRIES_MAX} more"] * (len(walks) > ENTRIES_MAX)
+    return [] if jobs is None else _labelled("Jobs:    ", running or ["none running"], paint)
 
 
 def _peers(cluster: Json | None, capacity: Json, health: Json, paint: Paint) -> str:

@@ -125,6 +125,7 @@ def labelled(found: dict[str, Any]) -> list[tuple[str, str]]:
             f"{found['user']}, request {found['request-id']}" if found["request-id"] else "",
         ),
         ("Locks:       ", ", ".join(found["locks"])),
+        *(("Progress:    ", walk["progress"]) for walk in found.get("walks", ())),
         ("Why:         ", found["error"]),
         ("Aborted:     ", "by an administrator" if found["giving-up"] else ""),
     ]
@@ -139,7 +140,8 @@ def trouble(found: dict[str, Any]) -> str:
         return str(found["problems"][0]["error"])
     if found["left-undone"]:
         return "to be undone by " + ", ".join(sorted({host(u) for u in found["left-undone"]}))
-    return str(found["error"])
+    running = (walk["progress"] for walk in found.get("walks", ()) if not walk["ended"])
+    return str(found["error"] or next(running, ""))
 
 
 def host(place: dict[str, Any]) -> str:
@@ -176,7 +178,7 @@ COMMANDS = {
     ),
     "abort": Spec(
         Grammar("ID", names=ID),
-        "Stop waiting for a command's dead peers and release its locks.\n\n"
+        "Stop waiting for a command's dead peers or its walk of a brick, and release its locks.\n\n"
         "Anything that cannot be undone now is recorded, and its peer undoes it when it returns. "
         "A command that is already committed stays committed.",
         abort,

@@ -7,7 +7,7 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from gd2cli.problems import clean
 
@@ -17,19 +17,30 @@ WIDTH = 20
 
 
 @contextlib.contextmanager
-def progress(what: str) -> Iterator[None]:
-    """Show the elapsed time on a terminal while the block runs. `what` is the command's name."""
-    if sys.stderr is None or not sys.stderr.isatty():
-        yield
-        return
+def progress(what: str, *, quiet: bool = False) -> Iterator[Callable[[str], None]]:
+    """Show the elapsed time on a terminal while the block runs. `what` is the command's name.
+
+    The block gets a function that replaces the time with a Bar and a text.
+    """
     done = threading.Event()
     thread = threading.Thread(target=_show, args=(what, done), daemon=True)
-    thread.start()
-    try:
-        yield
-    finally:
+    if sys.stderr is not None and sys.stderr.isatty():
+        thread.start()
+
+    def stop_clock() -> None:
         done.set()
-        thread.join(1.0)
+        if thread.is_alive():
+            thread.join(1.0)
+
+    def show(text: str) -> None:
+        stop_clock()
+        bar.show(text, None)
+
+    with Bar(quiet=quiet) as bar:
+        try:
+            yield show
+        finally:
+            stop_clock()
 
 
 def _show(what: str, done: threading.Event) -> None:

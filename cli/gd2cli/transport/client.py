@@ -11,11 +11,18 @@ from __future__ import annotations
 import json
 import time
 import uuid
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
-from gd2cli.problems import NoPeerAnswered, OutcomeUnknown, Problem, of_answer
+from gd2cli.problems import (
+    NO_QUORUM,
+    OUTCOME_UNKNOWN,
+    NoPeerAnswered,
+    OutcomeUnknown,
+    Problem,
+    of_answer,
+)
 from gd2cli.settings import Settings
 from gd2cli.transport import to_https, token
 from gd2cli.transport.tls_problems import OLD_AUTHORITY, WHICH_CA
@@ -44,6 +51,9 @@ READ_S, WRITE_S = 38.0, 130.0
 """Default timeouts. They exceed the server's own, because its error says more than a timeout."""
 SERVER_LIMIT_S = 600
 AGAIN_AFTER_S = 0.3
+PROGRESS = "X-Gluster-Progress"
+RESTART_S = 600.0
+"""How long the daemons may be silent while a command walks a brick, which survives their restart."""
 OTHERS_S, ALONE_S, SENT_S = 2.0, 4.0, 10.0
 """How long a liveness check may go unanswered.
 
@@ -83,6 +93,7 @@ class Client:
         self.request_id = str(uuid.uuid4())
         self.writing = self.has_written = False
         self.silent: set[Endpoint] = set()
+        self.walking = ""  # The id of the transaction for whose walks a write is waiting.
         self.open_files = ""
         """What a write should do if it endangers open files: "ask", "accept" or the default."""
 
@@ -114,14 +125,43 @@ class Client:
         body: Any = None,
         query: Mapping[str, str] | None = None,
         if_match: str = "",
+        on_progress: Callable[[str], None] = lambda text: None,
     ) -> Response:
         if self.settings.dry_run:
             query = {**(query or {}), "dry-run": "true"}
             raise Previewed(_Attempt(self, method, path, body, query).run())
         self.writing = True
-        answer = _Attempt(self, method, path, body, query, if_match=if_match).run()
-        self.writing, self.has_written = False, True
+        attempt = _Attempt(self, method, path, body, query, if_match=if_match)
+        answer = attempt.run()
+        if attempt.is_walking:
+            answer = self._follow(attempt, answer, on_progress)
+        self.writing, self.has_written, self.walking = False, True, ""
         return answer
+
+    def _follow(self, attempt: _Attempt, answer: Response, show: Callable[[str], None]) -> Response:
+        """Repeat a request until its command has walked its bricks. Only --timeout limits that."""
+        heard_at = time.monotonic()
+        deadline = attempt.deadline if self.settings.timeout_s else float("inf")
+        while attempt.is_walking:
+            self.walking, progress = answer.data["transaction"], answer.data["progress"]
+            if time.monotonic() >= min(deadline, heard_at + RESTART_S):
+                message = f"the command has not finished yet: {progress}"
+                raise Problem(message, exit_code=OUTCOME_UNKNOWN, hint=self.walking_hint())
+            show(progress)
+            try:
+                answer, heard_at = attempt.repeat(deadline), time.monotonic()
+            except Problem as problem:
+                is_silent = isinstance(problem, NoPeerAnswered)
+                if not (is_silent or problem.exit_code in (NO_QUORUM, OUTCOME_UNKNOWN)):
+                    raise
+                time.sleep(AGAIN_AFTER_S)
+        return answer
+
+    def walking_hint(self) -> str:
+        return self.walking and (
+            f"the command continues by itself; follow it with `gd2 transaction show {self.walking}`, "
+            f"or give it up with `gd2 transaction abort {self.walking}`"
+        )
 
 
 class _Attempt:
@@ -151,10 +191,15 @@ class _Attempt:
         self.deadline = time.monotonic() + self.timeout_s
         self.key = str(uuid.uuid4())
         self.failures: dict[str, NoAnswer] = {}  # The last one of each endpoint, by its URL.
-        self.maybe_done = False
+        self.maybe_done = self.is_walking = False
         # Endpoints tried without TLS, each with the certificate error that caused it.
         self.in_clear: dict[Endpoint, str] = {}
         self.waiting = client.endpoints()
+
+    def repeat(self, deadline: float) -> Response:
+        self.deadline = min(deadline, time.monotonic() + self.timeout_s)
+        self.waiting, self.failures = self.client.endpoints(), {}
+        return self.run()
 
     def heard(self) -> tuple[Endpoint, RawAnswer]:
         """Return the first successful response, or raise Problem if there is none."""
@@ -260,6 +305,7 @@ class _Attempt:
             headers["If-Match"] = self.if_match
         if self.write:
             headers["Idempotency-Key"] = self.key
+            headers[PROGRESS] = "true"
         if self.write and self.client.open_files:
             headers["X-Gluster-Open-Files"] = self.client.open_files
         return Request(self.method, self.path + self._query(), headers, self.body)
@@ -273,6 +319,7 @@ class _Attempt:
 
     def run(self) -> Response:
         endpoint, raw = self.heard()
+        self.is_walking = raw.status == 202 and bool(raw.headers.get(PROGRESS))
         warnings, stale = self.warnings(endpoint, raw), bool(raw.headers.get("X-Gluster-Stale"))
         if stale:
             revision = raw.headers.get("X-Gluster-Revision")

@@ -86,6 +86,7 @@ Feature = Literal[
     "brick-isolation",
     "wide-plans",
     "repair-plans",
+    "brick-walks",
     "first-heals",
     "check-batches",
     "pending-checks",
@@ -176,6 +177,8 @@ FEATURES: Mapping[Feature, int] = {
     "wide-plans": 7,
     # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
     "repair-plans": 7,
+    # An older leader could not read a transaction that waits for a walk without its locks.
+    "brick-walks": 8,
     # An older daemon would trust a brick that is still being filled, and remove names unasked.
     "first-heals": 8,
     # An older daemon answers one request of a check at a time.

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions, webhooks
+from gd2raft.core.transactions import walks
 from gd2raft.core.volumes import jobs, refills, suspect_copies
 
 HOUSEKEEPING = (
@@ -16,6 +17,7 @@ HOUSEKEEPING = (
     model.TRANSACTIONS,
     model.RESULTS,
     model.LEFTOVERS,
+    walks.WALKS,
     conditions.FOUND,
     suspect_copies.SUSPECTS,
     webhooks.REACHED,

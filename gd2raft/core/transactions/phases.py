@@ -18,6 +18,7 @@ from gd2raft.core import model
 from gd2raft.core.hooks import Hook
 from gd2raft.core.kv import VALUE_BYTES_MAX, Versioned
 from gd2raft.core.plan import Plan
+from gd2raft.core.volumes.open_files import Consent
 
 RESULTS_KEPT = 1000
 """How many results are kept for repeated Idempotency-Keys and for initiators whose leader died."""
@@ -35,6 +36,7 @@ class Phase(enum.Enum):
     UNDOING = "undoing"
     STUCK = "stuck"
     COMPLETING = "completing"
+    WALKING = "walking"
 
 
 class Move(NamedTuple):
@@ -83,6 +85,18 @@ MOVES = (
         "every step is undone, or recorded in a Leftover because its peer or disk is unavailable",
     ),
     Move(Phase.PREPARING, None, "a step failed and there is nothing to undo"),
+    Move(Phase.PREPARING, Phase.WALKING, "a step's walk takes long, so unlock the volumes"),
+    Move(Phase.WALKING, Phase.WALKING, "an administrator aborted the transaction"),
+    Move(
+        Phase.WALKING,
+        Phase.PREPARING,
+        "the walks have ended, so plan again, take the locks and repeat the `before` steps",
+    ),
+    Move(
+        Phase.WALKING,
+        Phase.UNDOING,
+        "a walk failed, or the command was aborted or is now refused, so take the locks for the undo",
+    ),
     Move(Phase.STUCK, Phase.UNDOING, "an administrator resumed or aborted the transaction"),
     Move(
         Phase.COMPLETING,
@@ -94,6 +108,15 @@ MOVES = (
 """Every possible transition."""
 
 POSSIBLE = frozenset((m.old, m.new) for m in MOVES)
+
+
+class Replay(msgspec.Struct, frozen=True, kw_only=True):
+    """What is needed to plan a command again. `ids` holds those that its first plan drew."""
+
+    request: bytes
+    resolved: dict[str, tuple[str, ...]]
+    ids: tuple[str, ...]
+    consent: Consent
 
 
 class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -123,6 +146,9 @@ class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     giving_up: bool = False
     problems: tuple[dict[str, str], ...] = ()  # See details_of().
     about: dict[str, str] = {}  # What the command changes, for its event.
+    reached: int = 0  # The number of `before` barriers that had begun when it waited for a walk.
+    released: tuple[str, ...] = ()  # The locks that it has given up while it is walking.
+    replay: Replay | None = None  # Set if it has ever given up a lock.
 
     @property
     def is_wide(self) -> bool:
@@ -215,6 +241,8 @@ def touched(steps: Iterable[tuple[str, Mapping[str, Any]]]) -> tuple[str, ...]:
 
 BEHIND = "state-behind"
 """The `kind` of a step that did not begin, because its transaction had not reached the peer."""
+WALKING = "walking"
+"""The `kind` of a step that has left the rest of its work to a walk (walks.py)."""
 
 
 class StepProblem(msgspec.Struct, frozen=True, kw_only=True):
@@ -283,4 +311,6 @@ def fence(item: Versioned | None, transaction: str, revision: int, *, undo: bool
         return f"cannot undo a step while the transaction is {phase.value}"
     if not undo and phase in (Phase.UNDOING, Phase.STUCK):
         return "cannot start a step because the transaction is being undone"
+    if phase is Phase.WALKING:
+        return "cannot start a step because the transaction has released its locks"
     return None

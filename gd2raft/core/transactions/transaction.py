@@ -4,6 +4,7 @@ The machine neither commits nor runs steps. It only returns what its driver must
 
     begin ──> preparing ──> change ──> completing ──> end
       │           │
+      │           ├─ a step walks a large brick ──> walking ──> preparing or undoing
       │           └─ a step failed ──> undoing ──> abort (or stuck, if an undo failed)
       └─ conflict ──> ended
 
@@ -41,8 +42,10 @@ from gd2raft.core.transactions.endings import (
 )
 from gd2raft.core.transactions.phases import (
     POSSIBLE,
+    WALKING,
     Phase,
     Remembered,
+    Replay,
     StepOutcome,
     StepProblem,
     Transaction,
@@ -72,7 +75,7 @@ class Finish(msgspec.Struct, frozen=True):
     """Reports that this driver has nothing more to do.
 
     `outcome` is one of: done, failed (the command was undone), stuck, conflict (nothing happened,
-    so plan again) and lost (another driver has taken over).
+    so plan again), walking (see walks.py) and lost (another driver has taken over).
     """
 
     outcome: str
@@ -87,6 +90,7 @@ Instruction = Propose | Run | Finish
 class _At(enum.Enum):
     BEGIN = "begin"
     PREPARING = "preparing"
+    WALK = "walk"
     CHANGE = "change"
     COMPLETING = "completing"
     END = "end"
@@ -113,6 +117,7 @@ class TransactionMachine:
         *,
         owner: str,
         kinds: Mapping[str, StepKind[Any]] = MappingProxyType({}),
+        replay: Replay | None = None,
     ) -> None:
         plan.check()
         self.record = record
@@ -120,6 +125,7 @@ class TransactionMachine:
         self._expect = expect
         self._reader = reader
         self._owner = owner
+        self._replay = replay or record.replay
         self._kinds = kinds
         self._traceless = frozenset(name for name, kind in kinds.items() if kind.traceless)
         self._view = model.View(reader)
@@ -159,6 +165,25 @@ class TransactionMachine:
         self._undo_from = len(self.plan.before)
         return self._enter_undoing()
 
+    def repeat_after_walks(self, revision: int, warnings: Iterable[str]) -> Instruction:
+        """Lock again and repeat the `before` steps, whose findings may be outdated."""
+        self._problems += [
+            StepProblem(peer_id="", step="", error=text, unreachable=True) for text in warnings
+        ]
+        return self._lock_again(revision, Phase.PREPARING)
+
+    def undo_after_walks(self, revision: int, problems: Iterable[StepProblem]) -> Instruction:
+        self._at, self._problems, self._undo_from = _At.UNDO, list(problems), self.record.reached
+        cause = self.record.cause or details_of(self._problems[0])
+        return self._lock_again(revision, Phase.UNDOING, cause=cause)
+
+    def _lock_again(self, revision: int, phase: Phase, **fields: Any) -> Instruction:
+        self.revision, self._phase = revision, self.record.phase
+        free = tuple(Expect(model.lock_key(name), ABSENT) for name in self.record.released)
+        self.record = msgspec.structs.replace(self.record, released=(), **fields)
+        puts = (*self._lock_puts(), self._record_put(phase))
+        return Propose(Commit((*self._expect, *self._unmoved, *free), puts))
+
     # events
 
     def committed(self, revision: int) -> Instruction:
@@ -169,7 +194,9 @@ class TransactionMachine:
         if at is _At.BEGIN:
             self._at = _At.PREPARING
             self._barrier = 0
-            return Run(self.plan.before[0], False, revision)
+            return self._run_before()
+        if at is _At.WALK:
+            return self._finish("walking")
         if at is _At.CHANGE:
             return self._enter_completing() if self.plan.after else self._finish("done")
         if at is _At.UNDO:
@@ -231,6 +258,13 @@ class TransactionMachine:
 
     # doing
 
+    def _run_before(self) -> Instruction:
+        steps = self.plan.before[self._barrier]
+        once = (step.kind in self._kinds and self._kinds[step.kind].once for step in steps)
+        if self._barrier < self.record.reached and all(once):
+            return self._ran_before((StepOutcome(),) * len(steps))
+        return Run(steps, False, self.revision)
+
     def _ran_before(self, outcomes: tuple[StepOutcome, ...]) -> Instruction:
         steps, offset = self.plan.before[self._barrier], self._offsets[self._barrier]
         self._facts += [o.facts for o in outcomes]
@@ -239,18 +273,35 @@ class TransactionMachine:
             if (problem := outcome.problem) is None:
                 continue
             self._problems.append(problem)
-            if not problem.begun:
+            if not problem.begun and self._barrier >= self.record.reached:
                 self._undone.add(offset + index)
             if step.must or not problem.unreachable:
                 grave.append(problem)
         self._barrier += 1
-        if grave:
-            self._problems = grave
-            self._undo_from = self._barrier
+        reached = max(self._barrier, self.record.reached)
+        if failures := [problem for problem in grave if problem.kind != WALKING]:
+            self._problems, self._undo_from = failures, reached
             return self._enter_undoing()
+        if grave:
+            return self._propose_walking(reached)
         if self._barrier < len(self.plan.before):
-            return Run(self.plan.before[self._barrier], False, self.revision)
+            return self._run_before()
         return self._propose_change(first=False)
+
+    def _propose_walking(self, reached: int) -> Instruction:
+        """Unlock the volumes that exist. The claims stay, and so does the lock on a new name."""
+        self._at = _At.WALK
+        released = tuple(
+            name
+            for name in self.plan.locks
+            if name.startswith("volume/") and self._view.volume(name.removeprefix("volume/"))
+        )
+        replay = self._replay if released else None
+        self.record = msgspec.structs.replace(
+            self.record, reached=reached, released=released, replay=replay
+        )
+        unlocked = tuple(map(model.lock_key, released))
+        return Propose(Commit(self._unmoved, (self._record_put(Phase.WALKING),), unlocked))
 
     def _propose_change(self, *, first: bool) -> Instruction:
         """Propose the commit that makes the plan's changes.

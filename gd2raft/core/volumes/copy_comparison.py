@@ -62,12 +62,18 @@ class Listing(msgspec.Struct, frozen=True, kw_only=True):
     `more` means that further entries follow. `blank` means that the directory has no files and was
     never served as a brick. `unrecorded` has the requested paths that self-heal will skip, although
     their directories are marked.
+
+    Only a walk gets the last three fields. `identity` changes if the directory is exchanged, and
+    `generation` if the brick has run or was rolled back. `fault` is a read error that will not pass.
     """
 
     entries: dict[str, Entry] = {}
     more: bool = False
     blank: bool = False
     unrecorded: list[str] = []
+    identity: str = ""
+    generation: str = ""
+    fault: str = ""
 
 
 Listings = Mapping[Member, Listing]

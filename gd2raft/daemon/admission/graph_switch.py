@@ -70,6 +70,10 @@ class GraphCheck:
             if consent is not Consent.ACCEPT:
                 await check_open_files(self._context, [switch], consent)
 
+    async def admit_again(self, plan: Plan, consent: Consent) -> list[str]:
+        """Judge the files that are open after a command has waited for the walk of a brick."""
+        return await check_open_files(self._context, switches(self._context.view(), plan), consent)
+
     def _switches(self, command: str, request: Request, resolved: Resolved) -> list[Switch]:
         view = self._context.view()
         if view.reader.get(model.VOLUMES_GUARD) is None:

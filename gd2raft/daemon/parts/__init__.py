@@ -29,6 +29,7 @@ from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.controllers import (
+    brick_walks,
     fragments,
     key_rotation,
     rolled_back_bricks,
@@ -142,7 +143,7 @@ class Parts:
             on_mounted=lambda brick: self.local.processes.retry([brick]),
             pid_of=lambda brick: self.local.processes.status(brick).pid,
         )
-        steps = StepDependencies(
+        steps = self._steps = StepDependencies(
             config=config,
             pool=pool,
             gluster=self.local.gluster,
@@ -172,6 +173,7 @@ class Parts:
             abilities=self.registry.abilities,
             changed=self._state_changed,
             pool_changed=self._pool_changed,
+            check_clients=self.local.graph_check.admit_again,
         )
         self.switch = PoolSwitch(
             config,
@@ -296,6 +298,7 @@ class Parts:
             Evacuation().controller(),
             rolled_back_bricks.CONTROLLER,
             fragments.CONTROLLER,
+            *brick_walks.controllers(self._steps),
             self_heal.controller(self.local.context, self.observer.local),
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.local.gluster.certificates),

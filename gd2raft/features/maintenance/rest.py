@@ -13,6 +13,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions, redundancy
 from gd2raft.core.plan import CommandError, Refused
 from gd2raft.core.pool import duties
+from gd2raft.core.transactions import walks
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.volumes.rating import Fault, without_damage
@@ -239,7 +240,7 @@ def _pending(view: model.View, volume: model.Volume, brick: model.Brick, fault: 
     name = brick_name(view, brick)
     if repair := redundancy.repair(view, volume, brick):
         do = repair
-    elif brick.reset:
+    elif brick.reset and not walks.command_at(view.reader, brick):
         quoted = shlex.quote(name)
         do = f"Finish the reset with `gd2 volume reset-brick {volume.name} {quoted} {quoted} commit`."
     elif not fault.passing:

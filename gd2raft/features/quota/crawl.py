@@ -3,7 +3,7 @@
 Enabling quota looks up every entry once, which makes the brick count it. Disabling quota removes
 quota's extended attributes. Each brick is crawled through a mount of that brick alone.
 
-Progress is saved on disk, so a crawl that a crash interrupted is restarted by the next daemon.
+Progress is saved on disk, so a crawl that a crash interrupted is continued by the next daemon.
 glusterd runs the same crawl with find and stat, but does not repeat it if it is killed. This module
 must not depend on which limits exist.
 """
@@ -14,17 +14,22 @@ import asyncio
 import contextlib
 import hashlib
 import os
-import threading
 import time
+from collections import deque
+from collections.abc import Iterator
 from functools import cached_property
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 import structlog
+from msgspec.structs import replace
 
 import gd2volgen
+from gd2raft.brick import ordered_walk
 from gd2raft.core import model
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.transactions import walks
 from gd2raft.durable_files import write_durably
 from gd2raft.extension.controller import Controller, Key, KeyedController
 from gd2raft.feature_context import FeatureContext
@@ -34,6 +39,8 @@ from gd2raft.gluster.services import Volfiles
 from gd2raft.gluster.volgen_input import describer_of
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
+from gd2raft.steps import walking
+from gd2raft.steps.threads import in_thread
 
 VOLFILE_PREFIX = "client_per_brick/"
 DIRECTORY = "quota"
@@ -44,6 +51,9 @@ POLL_S, OFFLINE_S = 0.1, 0.5
 LOOKED_UP_AGAIN_S = 1.1
 """A mount caches lookups for one second."""
 RETRY_FIRST_S, RETRY_MOST_S = 2.0, 60.0
+PIECE_S = 0.2
+SETTLED_S = 60.0
+"""A crawl continues from where it was this long ago, because a crash loses the latest counts."""
 CLEANUP = "glusterfs.quota-xattr-cleanup"
 """Setting this attribute makes the marker xlator remove its attributes from the entry."""
 
@@ -51,12 +61,18 @@ log = structlog.get_logger("crawls")
 
 
 class Note(msgspec.Struct, frozen=True):
-    """The crawl progress of a brick for one quota version. Unless `done`, it may be partial."""
+    """The crawl progress of a brick for one quota version. Unless `done`, it may be partial.
+
+    The crawl, or the cleanup if `clean` is set, continues after the path `after`.
+    """
 
     volume_id: str
     path: str
     version: int
     done: bool = False
+    clean: bool = False
+    after: str = "/"
+    entries: int = 0
 
 
 class _Goal(NamedTuple):
@@ -90,6 +106,8 @@ class Crawls:
         version = self._version_due(volume, brick)
         if version is not None and volume.state is model.VolumeState.STARTED:
             await self._crawl(volume, brick, version)
+        else:
+            await walking.remove(self._context, self._record(volume, brick).key)
 
     def forget(self, key: Key) -> None:
         """Remove the note of a brick whose volume was deleted. A stale state may lack a volume."""
@@ -120,7 +138,9 @@ class Crawls:
 
     async def _crawl(self, volume: model.Volume, brick: model.Brick, version: int) -> None:
         key = volume.id, brick.path
-        note = Note(volume.id, brick.path, version or self._notes[key].version)
+        note = Note(volume.id, brick.path, version or self._notes[key].version, clean=not version)
+        if (old := self._notes.get(key)) and replace(old, after="/", entries=0) == note:
+            note = old
         # Save the note before the brick gets any attributes, so that they are cleaned up later.
         await asyncio.to_thread(self._write, note)
         wait_s = RETRY_FIRST_S
@@ -141,10 +161,11 @@ class Crawls:
                 )
             await asyncio.sleep(wait_s)
             wait_s = min(RETRY_MOST_S, wait_s * 2)
+        await walking.remove(self._context, self._record(volume, brick).key)
         if version == 0:
             await asyncio.to_thread(self._remove, key)
         else:
-            await asyncio.to_thread(self._write, msgspec.structs.replace(note, done=True))
+            await asyncio.to_thread(self._write, replace(note, done=True))
         log.info(
             "quota extended attributes removed" if version == 0 else "quota crawl is complete",
             volume=volume.name,
@@ -159,11 +180,34 @@ class Crawls:
             volume.name, client_pid=CLIENT_PID, timeout_s=MOUNT_S, volfile_id=volfile_id
         ) as root:
             await _until_brick_knows(root, on=not clean)
-            stop = threading.Event()
-            try:
-                return await DISKS.run(brick.path, visit, root, stop, clean)
-            finally:
-                stop.set()
+            return await self._walk(
+                self._record(volume, brick), root, self._notes[volume.id, brick.path]
+            )
+
+    async def _walk(self, walk: walks.Walk, root: Path, note: Note) -> int:
+        pieces, due = visit(root, note.after, note.clean), time.monotonic() + walks.SAVE_S
+        recent = deque[tuple[float, Note]]()
+        while piece := await DISKS.run(note.path, lambda: next(pieces, None)):
+            note = replace(note, after=piece.position, entries=note.entries + piece.entries)
+            if (now := time.monotonic()) < due:
+                continue
+            recent.append((now, note))
+            if recent[0][0] + SETTLED_S <= now:
+                await in_thread(self._write, recent.popleft()[1])
+            if enabled(self._context.view(), "brick-walks"):
+                await walking.save(self._context, replace(walk, entries=note.entries), create=True)
+            due = time.monotonic() + walks.SAVE_S
+        return note.entries
+
+    def _record(self, volume: model.Volume, brick: model.Brick) -> walks.Walk:
+        """Return the record that shows the progress. A crawl needs only its note, and no quorum."""
+        return walks.Walk(
+            volume=volume.name,
+            peer_id=brick.peer_id,
+            path=brick.path,
+            purpose="quota crawl",
+            started=time.time(),
+        )
 
     # Progress notes
 
@@ -224,30 +268,23 @@ def _counts(root: Path, on: bool) -> bool:
     return used_of(root) is not None
 
 
-def visit(root: Path, stop: threading.Event, clean: bool) -> int:
-    """Look up every entry, or remove its quota attributes. Return the number of entries.
+def visit(root: Path, after: str, clean: bool) -> Iterator[walking.Progress]:
+    """Look up every entry after a path, or remove its quota attributes.
 
     Entries that disappear meanwhile are ignored. Raises OSError if the brick goes down.
     """
-    seen = 0
-    waiting = [str(root)]
-    while waiting and not stop.is_set():
-        directory = waiting.pop()
-        with contextlib.suppress(FileNotFoundError, NotADirectoryError):
-            seen += touch(directory, clean)
-            with os.scandir(directory) as entries:
-                for entry in entries:
-                    if stop.is_set():
-                        break
-                    if entry.is_dir(follow_symlinks=False):
-                        waiting.append(entry.path)
-                    else:
-                        seen += touch(entry.path, clean)
-    return seen
+    top, due = os.fsencode(root), time.monotonic() + PIECE_S
+    path, seen = after, touch(top, clean) if after == "/" else 0
+    for path, _ in ordered_walk.paths(top, after):
+        seen += touch(top + path.encode("latin-1"), clean)
+        if time.monotonic() >= due:
+            yield walking.Progress(path, seen)
+            seen, due = 0, time.monotonic() + PIECE_S
+    yield walking.Progress(path, seen, ended=True)
 
 
-def touch(path: str, clean: bool) -> int:
-    with contextlib.suppress(FileNotFoundError):
+def touch(path: bytes, clean: bool) -> int:
+    with contextlib.suppress(FileNotFoundError, NotADirectoryError):
         os.lstat(path)
         if clean:
             os.setxattr(path, CLEANUP, b"1", follow_symlinks=False)

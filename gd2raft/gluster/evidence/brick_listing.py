@@ -7,22 +7,21 @@ as Latin-1 text.
 from __future__ import annotations
 
 import asyncio
-import bisect
 import contextlib
 import hashlib
 import os
 import stat
 import struct
 import time
-from collections.abc import Iterator, Sequence
-from functools import partial
+from pathlib import Path
 
 import msgspec
 
-from gd2raft.brick import heal_index, marks
-from gd2raft.brick.tree import attribute, gfid_of
-from gd2raft.core.volumes.brick_layout import NAME_INDEX, handle_of, is_internal
-from gd2raft.core.volumes.copy_comparison import Entry, Listing, position
+from gd2raft.brick import heal_index, marks, ordered_walk
+from gd2raft.brick.ordered_walk import Directories
+from gd2raft.brick.tree import attribute, gfid_of, status_of
+from gd2raft.core.volumes.brick_layout import NAME_INDEX, STAMP, handle_of, is_internal
+from gd2raft.core.volumes.copy_comparison import Entry, Listing
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
 from gd2raft.process.disk_calls import DISKS
@@ -49,8 +48,6 @@ class Wanted(msgspec.Struct, frozen=True, kw_only=True):
     walk: str = ""
 
 
-Directories = dict[str, list[tuple[str, bool]]]
-"""The sorted children of the directories that a walk is in, each with whether it is a directory."""
 _walks: dict[tuple[str, str], tuple[Directories, asyncio.TimerHandle]] = {}
 
 
@@ -67,9 +64,10 @@ def _directories(wanted: Wanted) -> Directories:
 
 async def read(wanted: Wanted) -> Listing:
     try:
-        work = _chosen if wanted.paths else partial(_page, _directories(wanted))
-        return await DISKS.run(wanted.brick, work, wanted, timeout_s=DISK_S)
+        return await DISKS.run(wanted.brick, _list, _directories(wanted), wanted, timeout_s=DISK_S)
     except OSError as error:
+        if wanted.walk and not isinstance(error, TimeoutError | FileNotFoundError):
+            return Listing(fault=error.strerror or type(error).__name__)
         raise QueryFailed(
             f"cannot list the files of brick {wanted.brick}: {error.strerror or 'no response'}; "
             "check its disk"
@@ -79,12 +77,32 @@ async def read(wanted: Wanted) -> Listing:
 LIST = DiskQuery("brick-listing", read, Wanted)
 
 
+def _list(known: Directories, wanted: Wanted) -> Listing:
+    if not wanted.walk:
+        return _chosen(wanted) if wanted.paths else _page(known, wanted)
+    identity, generation = _identify(wanted.brick)
+    found = _chosen(wanted) if wanted.paths else _page(known, wanted)
+    if _identify(wanted.brick)[0] != identity:
+        return Listing(fault="its directory was exchanged")
+    return msgspec.structs.replace(found, identity=identity, generation=generation)
+
+
+def _identify(brick: str) -> tuple[str, str]:
+    """Return the identity and the generation for a Listing. Both survive a reboot."""
+    handle, stamp = status_of(f"{brick}/{handle_of(ROOT_GFID)}"), b""
+    with contextlib.suppress(FileNotFoundError):
+        stamp = Path(brick, STAMP).read_bytes()
+    # Inode numbers are reused, but no copy can preserve a ctime.
+    inode, created = (handle.st_ino, handle.st_ctime_ns) if handle else (0, 0)
+    return f"{os.stat(brick).st_ino} {inode}", f"{created} {hashlib.sha256(stamp).hexdigest()[:16]}"
+
+
 def _page(known: Directories, wanted: Wanted) -> Listing:
     entries, path_bytes, deadline = dict[str, Entry](), 0, time.monotonic() + READ_S
     root = os.fsencode(wanted.brick)
     served = os.path.lexists(f"{wanted.brick}/{handle_of(ROOT_GFID)}")
     os.stat(root)
-    for path in _walk(root, "", position(wanted.after)[1:], known):
+    for path, _ in ordered_walk.paths(root, wanted.after, is_skipped=is_internal, known=known):
         if (entry := _entry(root + path.encode("latin-1"), digest=False)) is None:
             continue
         entries[path] = entry
@@ -121,31 +139,6 @@ def _is_unrecorded(brick: str, file: bytes) -> bool:
         return False
     record = os.fsencode(f"{brick}/{NAME_INDEX}/{gfid_of(directory)}")
     return os.path.isdir(record) and not os.path.lexists(os.path.join(record, name))
-
-
-def _walk(root: bytes, directory: str, after: Sequence[str], known: Directories) -> Iterator[str]:
-    """Yield the paths below `directory` in order, beginning after the relative position `after`."""
-    children = known[directory] = known.get(directory) or _children(root, directory)
-    first = after[0] if after else ""
-    for number in range(bisect.bisect_left(children, (first,)), len(children)):
-        name, is_directory = children[number]
-        if not directory and is_internal(name):
-            continue
-        if name != first:
-            yield f"{directory}/{name}"
-        if is_directory:
-            yield from _walk(root, f"{directory}/{name}", after[1:] if name == first else (), known)
-    known.pop(directory, None)
-
-
-def _children(root: bytes, directory: str) -> list[tuple[str, bool]]:
-    try:
-        with os.scandir(root + directory.encode("latin-1")) as found:
-            return sorted(
-                (c.name.decode("latin-1"), c.is_dir(follow_symlinks=False)) for c in found
-            )
-    except (FileNotFoundError, NotADirectoryError):
-        return []
 
 
 def _entry(file: bytes, *, digest: bool) -> Entry | None:

@@ -55,6 +55,7 @@ from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.state_watch import StateWatch
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised
+from gd2raft.transaction.after_walks import CheckClients
 from gd2raft.transaction.initiator import Initiator
 from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import StepCall
@@ -85,6 +86,7 @@ class MemberDependencies:
     abilities: tuple[str, ...]
     changed: Callable[[Changes | None], None]
     pool_changed: Callable[[], None]  # Called when the role or the online peers change.
+    check_clients: CheckClients | None = None
 
 
 class Member:
@@ -158,6 +160,7 @@ class Member:
             commands=dependencies.commands,
             step_kinds=dependencies.step_kinds,
             options=dependencies.options,
+            check_clients=dependencies.check_clients,
         )
         self.commands = LeaderCommands(
             self, store, self.engine, self.autopilot, dependencies.peers, self.liveness

@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 
 from gd2raft.core import model
 from gd2raft.core.plan import OutcomeUnknown, Request, Unavailable
+from gd2raft.core.transactions import walks
 from gd2raft.rest.backend import Api, Done, RequestContext
 from gd2raft.tasks import loop_time
 
@@ -56,7 +57,9 @@ class Work:
             )
             try:
                 return await self.api.run(command, request, context)
-            except (Unavailable, OutcomeUnknown):
+            except (Unavailable, OutcomeUnknown) as error:
+                if walks.is_unfinished(error):
+                    until = loop_time() + RETRY_FOR_S
                 if loop_time() >= until:
                     raise
                 await asyncio.sleep(RETRY_EVERY_S)

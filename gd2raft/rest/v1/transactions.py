@@ -11,7 +11,8 @@ from typing import Any, Literal
 
 from gd2raft.core import model
 from gd2raft.core.plan import NotFound
-from gd2raft.core.transactions.phases import Leftover, Remembered, Transaction
+from gd2raft.core.transactions import walks
+from gd2raft.core.transactions.phases import Leftover, Phase, Remembered, Transaction
 from gd2raft.rest.schemas import Shape
 
 PhaseName = Literal["preparing", "undoing", "stuck", "completing", "done", "failed"]
@@ -31,6 +32,16 @@ class LeftUndone(Shape, frozen=True, kw_only=True):
     meaning: str = ""
 
 
+class WalkInfo(Shape, frozen=True, kw_only=True):
+    """A walk over the brick `path` of `peer`. `progress` describes it in a sentence."""
+
+    peer: str
+    path: str
+    entries: int
+    ended: bool
+    progress: str
+
+
 class TransactionInfo(Shape, frozen=True, kw_only=True):
     """The execution of a command.
 
@@ -41,6 +52,7 @@ class TransactionInfo(Shape, frozen=True, kw_only=True):
     `started` is in seconds since the epoch by the initiator's clock, or 0 if it is no longer known.
     `error` explains why the command failed or is being undone. `giving-up` is true if an
     administrator has aborted it. `left-undone` lists the steps that peers still have to undo.
+    `walks` lists the walks over bricks for which a `preparing` command waits.
     """
 
     id: str
@@ -55,13 +67,14 @@ class TransactionInfo(Shape, frozen=True, kw_only=True):
     error: str = ""
     giving_up: bool = False
     left_undone: list[LeftUndone] = []
+    walks: list[WalkInfo] = []
 
 
 def all_transactions(view: model.View) -> list[TransactionInfo]:
     """Return the transactions that are unfinished or left steps to undo, sorted by id."""
     left = leftovers(view)
     open_ones = [
-        _unfinished(model.load(key, item.value, Transaction))
+        _unfinished(view, model.load(key, item.value, Transaction))
         for key, item in view.reader.list(model.TRANSACTIONS)
     ]
     known = {t.id for t in open_ones}
@@ -73,7 +86,7 @@ def all_transactions(view: model.View) -> list[TransactionInfo]:
 def one_transaction(view: model.View, identity: str) -> TransactionInfo:
     """Return the transaction with this id. Raises NotFound."""
     if (item := view.reader.get(model.TRANSACTIONS + identity)) is not None:
-        return _unfinished(model.load("", item.value, Transaction))
+        return _unfinished(view, model.load("", item.value, Transaction))
     left = leftovers(view)
     if identity in left or view.reader.get(model.RESULTS + identity) is not None:
         return _ended(view, identity, left)
@@ -95,19 +108,30 @@ def leftovers(view: model.View) -> dict[str, list[tuple[str, Leftover]]]:
     return found
 
 
-def _unfinished(transaction: Transaction) -> TransactionInfo:
+def _unfinished(view: model.View, transaction: Transaction) -> TransactionInfo:
+    phase = transaction.phase
     return TransactionInfo(
         id=transaction.id,
         command=transaction.command,
-        phase=transaction.phase.value,
+        phase="preparing" if phase is Phase.WALKING else phase.value,
         initiator=transaction.initiator,
         started=transaction.started,
         request_id=transaction.request_id,
         user=transaction.user,
-        locks=list(transaction.decoded_plan().locks),
+        locks=[n for n in transaction.decoded_plan().locks if n not in transaction.released],
         problems=list(transaction.problems),
         error=transaction.cause.get("error", ""),
         giving_up=transaction.giving_up,
+        walks=[
+            WalkInfo(
+                peer=walk.peer_id,
+                path=walk.path,
+                entries=walk.entries,
+                ended=walk.ended,
+                progress=walk.describe(view),
+            )
+            for walk in walks.of_transaction(view.reader, transaction.id)
+        ],
     )
 
 

@@ -18,11 +18,13 @@ from gd2raft.core.findings import (
     brick_name,
 )
 from gd2raft.core.monitoring import redundancy
+from gd2raft.core.monitoring.checks.operations import advice_for_running
 from gd2raft.core.monitoring.conditions import LINKS_BROKEN, Condition, Reason
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.monitoring.reachability import find_brick
 from gd2raft.core.pool import older_messages
 from gd2raft.core.storage import disk_copies
+from gd2raft.core.transactions import walks
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.volumes.heal_blockers import NO_ROOM_PERCENT
 from gd2raft.core.volumes.volume_services import SELF_HEAL
@@ -194,6 +196,8 @@ def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.B
     name, peer = brick_name(view, brick), view.peer(brick.peer_id)
     if (stale := redundancy.advice_for_stale(view, volume, brick)).do:
         return stale
+    if brick.reset and (transaction := _running_commit(view, volume, brick)):
+        return advice_for_running(transaction)
     if brick.reset:
         commit = ("volume", "reset-brick", volume.name, name, "commit")
         return Advice.to_run("When its disk is ready, run", *commit)
@@ -210,6 +214,14 @@ def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.B
             "disk is lost, move the brick with `gd2 volume replace-brick`."
         )
     return _advice_without_disk(volume, name) if reason == Reason.NO_DISK else Advice()
+
+
+def _running_commit(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
+    """Return the id of the transaction that is bringing a reset brick back, or ""."""
+    if transaction := walks.command_at(view.reader, brick):
+        return transaction
+    lock = view.lock(f"volume/{volume.name}")
+    return lock.transaction if lock and lock.command == "volume-reset-brick-commit" else ""
 
 
 def _advice_without_disk(volume: model.Volume, name: str) -> Advice:

@@ -7,14 +7,23 @@ from collections.abc import Iterable, Iterator
 from gd2raft.core import model
 from gd2raft.core.findings import (
     About,
+    Advice,
     Code,
     Finding,
     Severity,
 )
 from gd2raft.core.monitoring import webhooks
 from gd2raft.core.monitoring.observations import Facts, FailingPart
+from gd2raft.core.transactions import walks
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
 
+BRICK_WALK = Code(
+    "BRICK_WALK",
+    Severity.INFO,
+    "A command or quota is visiting every file of a brick. The finding shows the progress. The "
+    "volume is not locked, and the walk continues after a restart of the daemons.",
+    "Wait for the walk to end. It pauses while a peer or a disk that it needs is offline.",
+)
 JOB_FAILING = Code(
     "JOB_FAILING",
     Severity.WARNING,
@@ -59,7 +68,27 @@ WEBHOOK_FAILING = Code(
 def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     yield from _of_jobs(view, facts.seen.failing)
     yield from _of_transactions(view)
+    yield from _of_walks(view)
     yield from of_webhooks(view)
+
+
+def advice_for_running(transaction: str) -> Advice:
+    text = f"{walks.advice(transaction).capitalize()}."
+    return Advice(text, f"gd2 transaction show {transaction}") if transaction else Advice()
+
+
+def _of_walks(view: model.View) -> Iterator[Finding]:
+    for walk in walks.current(view.reader):
+        what = f"volume {walk.volume}: {walk.describe(view)}"
+        place = f"{view.host(walk.peer_id)}:{walk.path}", walk.peer_id, walk.volume
+        yield Finding(
+            BRICK_WALK.name,
+            what,
+            About.BRICK,
+            *place,
+            walk.started,
+            *advice_for_running(walk.transaction),
+        )
 
 
 def _of_jobs(view: model.View, failing: Iterable[FailingPart]) -> Iterator[Finding]:

@@ -1,0 +1,55 @@
+"""Decides how a transaction continues once its walks have ended (core/transactions/walks.py).
+
+Its volumes were unlocked, perhaps for days, so neither its plan nor its checks can be trusted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+
+from gd2raft.core.plan import CommandError, Plan
+from gd2raft.core.transactions import walks
+from gd2raft.core.transactions.phases import StepProblem, Transaction
+from gd2raft.core.transactions.transaction import Instruction, TransactionMachine, steps_of
+from gd2raft.core.volumes.open_files import Consent
+from gd2raft.membership import Membership
+from gd2raft.transaction.planner import Planner
+
+PASSING = ("peer-offline", "no-server-quorum", "in-maintenance")
+"""A reboot of a peer causes these refusals, so the command waits and keeps its result."""
+
+CheckClients = Callable[[Plan, Consent], Awaitable[Sequence[str]]]
+"""Returns warnings about the open files that a plan endangers, or raises Refused."""
+
+
+def is_due(membership: Membership, record: Transaction) -> bool:
+    own = walks.of_transaction(membership.store, record.id)
+    return record.giving_up or any(w.problem for w in own) or all(w.ended for w in own)
+
+
+async def wake(
+    membership: Membership,
+    planner: Planner,
+    check_clients: CheckClients | None,
+    old: TransactionMachine,
+    revision: int,
+) -> tuple[TransactionMachine, Instruction] | None:
+    """Return the machine that continues and its first instruction, or None to wait for a peer."""
+    record, replay = old.record, old.record.replay
+    problems = [w.problem for w in walks.of_transaction(membership.store, record.id) if w.problem]
+    if problems or record.giving_up:
+        return old, old.undo_after_walks(revision, problems)
+    try:
+        machine = planner.again(record, replay) if replay else old
+        needed = {step.peer_id for step in steps_of(machine.plan.before) if step.must}
+        if not needed <= membership.online():
+            return None
+        risks = (
+            await check_clients(machine.plan, replay.consent) if replay and check_clients else ()
+        )
+    except CommandError as error:
+        if error.code in PASSING:
+            return None
+        refusal = StepProblem(peer_id="", step="", error=error.message, hint=error.hint)
+        return old, old.undo_after_walks(revision, [refusal])
+    return machine, machine.repeat_after_walks(revision, risks)
