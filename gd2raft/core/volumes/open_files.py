@@ -19,7 +19,7 @@ from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted, listed
 
 PROTECT = "user.protect-open-files"
-LAZY_OPEN = "performance.lazy-open"
+LAZY_OPEN, OPEN_BEHIND = "performance.lazy-open", "performance.open-behind"
 FILES_MAX = 500
 """The most files of a volume that are listed."""
 OTHERS = "others:"
@@ -118,7 +118,7 @@ def judge(
     consent: Consent,
 ) -> list[str]:
     """Return the warnings for the open files of these volumes, or raise Conflict."""
-    risks = {name: risk for name, files in found.items() if (risk := _risk(name, files))}
+    risks = {name: risk for name, files in found.items() if (risk := _risk(volumes[name], files))}
     stop = "stop the programs that use these files, and repeat the command"
     if risks and consent is Consent.ASK:
         raise Conflict(listed(list(risks.values()), NAMED_MAX, "; "), hint=stop, code="open-files")
@@ -133,14 +133,25 @@ def judge(
     return [f"{risk}; restart the programs that use them" for risk in risks.values()]
 
 
-def _risk(volume: str, found: OpenFiles | Incomplete[OpenFiles]) -> str:
-    if at_least(found).files:
-        which = at_least(found).describe()
+def _hides_idle_files(volume: model.Volume) -> bool:
+    values = volume.options.get(LAZY_OPEN, "off"), volume.options.get(OPEN_BEHIND, "on")
+    return all(map(truth, values))
+
+
+def _risk(volume: model.Volume, found: OpenFiles | Incomplete[OpenFiles]) -> str:
+    seen = at_least(found)
+    if seen.mounts and _hides_idle_files(volume):
+        found = Incomplete(seen, f"{LAZY_OPEN} hides idle files while the volume is mounted")
+    if seen.files:
+        more = (
+            f", and possibly others, because {found.why}" if isinstance(found, Incomplete) else ""
+        )
+        which = seen.describe() + more
     elif isinstance(found, Incomplete):
         which = f"it is unknown which files are open, because {found.why}"
     else:
         return ""
     return (
-        f"this command gives the mounts of volume {volume} a new graph, after which open files can "
-        f"lose changes: {which}"
+        f"this command gives the mounts of volume {volume.name} a new graph, after which open files "
+        f"can lose changes: {which}"
     )
