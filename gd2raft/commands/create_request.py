@@ -39,7 +39,8 @@ class VolumeCreate(Request, frozen=True, kw_only=True):
     restricts placement to devices with these tags.
 
     A volume starts with the options that glusterd would give it. `glusterd_defaults` matters only
-    to a leader of release 1.0, which otherwise adds short TCP timeouts.
+    to a leader of release 1.0, which otherwise adds short TCP timeouts. `group` names an option
+    group, which is applied before `options`.
 
     Only the heketi endpoints can set `identity`, the UUID for the volume, and `gid`, the group that
     may write to its root.
@@ -78,3 +79,4 @@ class VolumeCreate(Request, frozen=True, kw_only=True):
     identity: str = ""
     gid: int = 0
     glusterd_defaults: Annotated[bool, ADDED] = False
+    group: Annotated[str, ADDED] = ""

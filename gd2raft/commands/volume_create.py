@@ -29,6 +29,7 @@ from gd2raft.commands.new_bricks import (
     resolve,
 )
 from gd2raft.commands.peer_names import naming_peers
+from gd2raft.commands.volume_set import check_group, group_options
 from gd2raft.core import model, plan
 from gd2raft.core.addresses import (
     only_ipv6,
@@ -74,6 +75,7 @@ def plan_create(view: View, request: VolumeCreate, ids: Ids) -> Plan:
     volume = build_volume(view, request, shape, bricks, ids, spots)
     check_size(volume)
     option_checks.check(volume, volume.options)
+    check_group(request.group, volume, volume)
     prepare = tuple(
         prepare_step(volume, brick, request.force, request.flags) for brick in volume.bricks()
     )
@@ -230,8 +232,9 @@ def options_of(
     option_checks.check_one_family(b.host or b.peer.hostname for b in bricks)
     if any(only_ipv6(b.peer, b.host or b.peer.hostname, view.resolved) for b in bricks):
         stored[options.ADDRESS_FAMILY] = "inet6"  # The bricks then also listen on IPv4.
+    wanted = {**group_options(view, request.group), **request.options}
     found = option_checks.with_options(
-        view, stored, request.options, shape.type.value, replicas=shape.set_size
+        view, stored, wanted, shape.type.value, replicas=shape.set_size
     )
     if found[options.ADDRESS_FAMILY] != stored[options.ADDRESS_FAMILY]:
         option_checks.check_family(found, (brick.peer for brick in bricks))

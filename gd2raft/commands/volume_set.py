@@ -16,7 +16,7 @@ from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import reaches
 from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.security.secret_options import HIDDEN
-from gd2raft.core.volumes import jobs, tcp_timeouts
+from gd2raft.core.volumes import jobs, multi_client, read_mostly, tcp_timeouts
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 
 PARALLEL_READDIR = "performance.parallel-readdir"
@@ -56,11 +56,24 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
     if changed.get(ADDRESS_FAMILY) != volume.options.get(ADDRESS_FAMILY):
         option_checks.check_family(changed, filter(None, map(view.peer, volume.peer_ids())))
     updated = volume_tls.with_options(view, volume, changed)
-    if request.group == tcp_timeouts.GROUP:
-        _check_client_quorum(updated)
+    check_group(request.group, volume, updated)
     given = {name: value for name, value in wanted.items() if value != HIDDEN}
     hook = msgspec.structs.replace(around("set", volume), options=pairs(given))
     return change_volume(view, removed_acls.noted(volume, updated), hook=hook)
+
+
+def check_group(name: str, before: model.Volume, after: model.Volume) -> None:
+    """Refuse one of gd2raft's own groups on a volume that it would harm."""
+    if name == tcp_timeouts.GROUP:
+        _check_client_quorum(after)
+    if name == read_mostly.GROUP and multi_client.in_use(before.options):
+        raise Refused(
+            f"group {name} would let programs that share files in volume {before.name} under locks "
+            "read outdated data",
+            hint="use another volume, or first run "
+            f"`gd2 volume reset {before.name} group multi-client-locking`",
+            code="bad-option",
+        )
 
 
 def _check_client_quorum(volume: model.Volume) -> None:

@@ -529,6 +529,7 @@ def test_every_option_in_a_group_exists_and_accepts_its_value() -> None:
         "distributed-virt",
         "multi-client-locking",
         "fast-failover",
+        "read-mostly",
     } == groups.keys()
     for options in groups.values():
         for name, value in options.items():

@@ -61,10 +61,10 @@ def name_problem(text: str) -> str:
 
 CREATE = Grammar(
     usage="VOLUME [replica N [arbiter 1 | thin-arbiter 1]] [disperse [N]] [disperse-data N] "
-    "[redundancy N] [transport tcp] BRICK... [force]"
+    "[redundancy N] [transport tcp] [group NAME] BRICK... [force]"
     " | VOLUME size SIZE [replica ...] [zones strict] [distribute N] [max-brick-size SIZE] "
     "[average-file-size SIZE] [snapshot-factor N]"
-    " [provisioner lvm|loop] [tags NAME=VALUE,...] [--dry-run]",
+    " [provisioner lvm|loop] [tags NAME=VALUE,...] [group NAME] [--dry-run]",
     names=("VOLUME",),
     words=(
         Word("replica", "count", help="The number of copies of each file."),
@@ -91,6 +91,7 @@ CREATE = Grammar(
             help="The number of bricks that each disperse set can lose.",
         ),
         Word("transport", "text", help="The network transport. Only tcp is supported."),
+        Word("group", "text", help="Apply this option group, such as read-mostly or virt."),
         Word("force", help="Skip the checks of the bricks' locations, such as the root partition."),
         *(Word(name, "text", help=text) for name, text in SIZES.items()),
         Word("distribute", "count", help="The number of sets over which the size is spread."),
@@ -130,8 +131,7 @@ def create_body(parsed: Parsed) -> dict[str, Any]:
             f"{alone[0]} needs a size and cannot be combined with bricks", "for example size 20GiB"
         )
     body: dict[str, Any] = {"name": parsed.name(0), "bricks": list(parsed.rest), **_counts(parsed)}
-    if parsed.text("transport"):
-        body["transport"] = parsed.text("transport")
+    body |= _texts(parsed, "transport", "group")
     return {**body, **parsed.given("force"), "flags": brick_flags(parsed)}
 
 
@@ -145,7 +145,7 @@ def _by_size(parsed: Parsed) -> dict[str, Any]:
         raise WordError("both a size and bricks were specified", "leave one of them out")
     body: dict[str, Any] = {"name": parsed.name(0), **_counts(parsed)}
     body |= {name: parse_size(name, parsed.text(name)) for name in SIZES if parsed.text(name)}
-    body |= {name: parsed.text(name) for name in ("transport", "provisioner") if parsed.text(name)}
+    body |= _texts(parsed, "transport", "provisioner", "group")
     if parsed.count("distribute"):
         body["distribute"] = parsed.count("distribute")
     if zones := parsed.text("zones"):
@@ -161,6 +161,10 @@ def _by_size(parsed: Parsed) -> dict[str, Any]:
     if tags := parsed.text("tags"):
         body["device-tags"] = parse_tags(tags)
     return body
+
+
+def _texts(parsed: Parsed, *names: str) -> dict[str, str]:
+    return {name: parsed.text(name) for name in names if parsed.text(name)}
 
 
 def _factor(text: str) -> float:

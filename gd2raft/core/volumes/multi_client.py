@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from gd2raft.core.volumes import read_mostly
 from gd2raft.core.volumes.option_values import truth
 
 MOUNT_OPTIONS = {"direct-io-mode": "enable", "attribute-timeout": "0", "entry-timeout": "0"}
@@ -21,7 +22,13 @@ CACHES = {
 """The caching xlators that a client has by default, by the option that removes each one."""
 
 
-def mount_options(options: Mapping[str, str]) -> dict[str, str]:
-    """Return the mount options that a volume with these options needs."""
+def in_use(options: Mapping[str, str]) -> bool:
     has_cache = any(truth(options.get(name, "on")) for name in CACHES)
-    return dict(MOUNT_OPTIONS) if truth(options.get(STRICT_LOCKS, "off")) and not has_cache else {}
+    return bool(truth(options.get(STRICT_LOCKS, "off"))) and not has_cache
+
+
+def mount_options(options: Mapping[str, str]) -> dict[str, str]:
+    """Return the mount options that a volume needs for this group or for `read-mostly`."""
+    if read_mostly.in_use(options):
+        return dict(read_mostly.MOUNT_OPTIONS)
+    return dict(MOUNT_OPTIONS) if in_use(options) else {}

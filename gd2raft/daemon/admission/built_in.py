@@ -32,7 +32,7 @@ def entries(
     return [
         *peer_lookup.entries(),
         Admission(requests=(VolumeCreate,), host_names=_brick_hosts),
-        volume_options.group_expansion(config.hooksdir),  # The checks below need all options.
+        *volume_options.group_expansion(config.hooksdir),  # The checks below need all options.
         *client_compatibility.ENTRIES,
         volume_options.USER_XLATORS,
         *new_copies.entries(),

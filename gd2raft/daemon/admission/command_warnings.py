@@ -27,7 +27,7 @@ from gd2raft.core.addresses import is_loopback
 from gd2raft.core.findings import catalog
 from gd2raft.core.security import exposure, removed_acls, volume_tls
 from gd2raft.core.unknown import at_least
-from gd2raft.core.volumes import tcp_timeouts
+from gd2raft.core.volumes import read_mostly, tcp_timeouts
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.volumes.open_files import PROTECT
 from gd2raft.core.volumes.option_effects import (
@@ -214,6 +214,16 @@ def _short_timeouts(view: model.View, name: str, given: Collection[str] = ()) ->
     return [tcp_timeouts.price(name)] if chosen and tcp_timeouts.in_use(volume.options) else []
 
 
+def _prices(view: model.View, name: str, request: VolumeCreate | VolumeSet) -> list[str]:
+    """State the drawbacks of the groups that the request applies, by name or by their options."""
+    given, volume = {request.group, *request.options}, view.volume(name)
+    found = _short_timeouts(view, name, given)
+    chosen = given & {read_mostly.GROUP, *read_mostly.SETTINGS}
+    if chosen and volume and read_mostly.in_use(volume.options):
+        found.append(read_mostly.price(name))
+    return found
+
+
 ENTRIES = (
     Admission(requests=(PeerAdd, PeerReplace), warnings=_after_probe),
     Admission(requests=(PeersAdd,), warnings=_after_probes),
@@ -226,13 +236,13 @@ ENTRIES = (
     Admission(
         requests=(VolumeCreate,),
         warnings=_after_create,
-        cautions=lambda v, r: _short_timeouts(v, r.name, r.options),
+        cautions=lambda v, r: _prices(v, r.name, r),
     ),
     Admission(requests=(VolumeExpand,), warnings=_after_expand),
     Admission(
         requests=(VolumeSet,),
         warnings=lambda c, r: _after_option_change(c, r, option_names(c, r)),
-        cautions=lambda v, r: _short_timeouts(v, r.volume, [r.group, *r.options]),
+        cautions=lambda v, r: _prices(v, r.volume, r),
     ),
     Admission(requests=(VolumeReset,), warnings=lambda c, r: _after_option_change(c, r, r.options)),
     Admission(requests=(VolumeSet,), cautions=_misspelled_guard),

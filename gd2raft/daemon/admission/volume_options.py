@@ -1,9 +1,10 @@
-"""Prepares `volume set`: expands option groups from files, and checks for user xlators."""
+"""Expands option groups from files, and checks `volume set` for user xlators."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+from typing import TypeVar
 
 import msgspec
 
@@ -22,6 +23,7 @@ from gd2raft.gluster.evidence import xlators
 from gd2volgen.tables import option_table
 
 QUERY_S = 10.0
+R = TypeVar("R", VolumeCreate, VolumeSet)
 
 
 def has_option(request: VolumeCreate | VolumeSet | VolumeReset, option: str) -> bool:
@@ -37,20 +39,23 @@ def option_names(context: FeatureContext, request: VolumeSet) -> list[str]:
     return names
 
 
-def group_expansion(hooksdir: str) -> Admission:
-    """Return the entry that replaces a group with its options, if it is a file on this peer."""
+def group_expansion(hooksdir: str) -> tuple[Admission, ...]:
+    """Return the entries that replace a group with its options, if it is a file on this peer."""
 
-    async def expand(context: FeatureContext, request: VolumeSet) -> VolumeSet | None:
+    async def expand(request: R, volume: model.Volume | None) -> R | None:
         if not request.group:
             return None
         found = await asyncio.to_thread(option_groups.read, hooksdir, request.group)
         if found is None:
             return None
-        if (volume := context.view().volume(request.volume)) is not None:
+        if volume is not None:
             found = tcp_timeouts.preserved(found, volume.options)
         return msgspec.structs.replace(request, options={**found, **request.options}, group="")
 
-    return Admission(requests=(VolumeSet,), prepare=expand)
+    return (
+        Admission(requests=(VolumeCreate,), prepare=lambda _, r: expand(r, None)),
+        Admission(requests=(VolumeSet,), prepare=lambda c, r: expand(r, c.view().volume(r.volume))),
+    )
 
 
 async def _check_user_xlators(context: FeatureContext, request: VolumeSet) -> None:

@@ -173,6 +173,8 @@ async def plan_placement(call: Call) -> Reply:
     the same reasons as a real create request.
     """
     request = await call.parsed(VolumeCreate)
+    if request.group and (in_file := (await call.api.option_group_files()).get(request.group)):
+        request = msgspec.structs.replace(request, options={**in_file, **request.options}, group="")
     reader = call.view().reader
     view = View(
         reader,
