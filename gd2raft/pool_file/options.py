@@ -5,18 +5,20 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterator, Mapping
 
+from msgspec.structs import replace
+
 from gd2raft.commands import lookup, op_versions, refusals
 from gd2raft.commands.cluster_reset import ClusterReset
 from gd2raft.commands.cluster_set import OP_VERSION, ClusterSet
 from gd2raft.commands.option_checks import unmasked
 from gd2raft.commands.volume_reset import VolumeReset
-from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.commands.volume_set import VolumeSet, check_group, group_options
 from gd2raft.core import model
-from gd2raft.core.plan import View
+from gd2raft.core.plan import NotFound, View
 from gd2raft.core.pool_file import Action, Invalid, PoolSection, located
 from gd2raft.core.security import volume_tls
 from gd2raft.core.security.secret_options import shown_options
-from gd2raft.core.volumes import option_values, options
+from gd2raft.core.volumes import option_values, options, tcp_timeouts
 from gd2raft.core.volumes.option_effects import SHARD, UNSHARDED
 
 Options = dict[str, str | None]
@@ -61,7 +63,7 @@ def _differences(
         with located(key), refusals.of_options(refusals.OPTIONS_HELP):
             if value is None and ":" in key and key not in stored:
                 raise Invalid(f"{key[:300]!r} has no value", hint="put a space after the colon")
-            name = key if key in stored or options.is_user_option(key) else _full_name(view, key)
+            name = _stored_name(view, stored, key)
             if name in seen:
                 raise Invalid(f"option {name} is given twice", hint="remove one of the two")
             seen.add(name)
@@ -78,18 +80,37 @@ def _differs(option: options.Option | None, stored: str | None, wanted: str | No
     return canonical(option, stored) != canonical(option, wanted)
 
 
-def _full_name(view: View, key: str) -> str:
+def _stored_name(view: View, stored: Mapping[str, str], key: str) -> str:
+    if key in stored or options.is_user_option(key):
+        return key
     if key == "group":
         raise Invalid(
-            "a pool file cannot apply an option group",
-            hint="list the group's options here, or run `gd2 volume set VOLUME group NAME` and copy "
-            "them from `gd2 spec`",
+            "group is not an option", hint="put `group: NAME` next to the options of a volume"
         )
     return options.find(view.options, op_versions.meant(view, key)).name
 
 
 def _pairs(values: Mapping[str, str]) -> Iterator[str]:
     return (text for pair in shown_options(values).items() for text in pair)
+
+
+def with_group(view: View, volume: model.Volume, group: str, wanted: Options) -> Options:
+    """Return the wanted options, preceded by those of the group that they do not override."""
+    if not group:
+        return wanted
+    with located("options"):
+        changes = _differences(view, volume.options, wanted, volume.kind)
+    given = {_stored_name(view, volume.options, key) for key in wanted}
+    try:
+        found = tcp_timeouts.preserved(group_options(view, group), volume.options)
+    except NotFound as error:
+        hint = "name a built-in group or one that is stored in the pool, but not a group file"
+        raise Invalid(error.message, at=("group",), hint=hint) from None
+    found = {name: value for name, value in found.items() if name not in given}
+    after = {k: v for k, v in {**volume.options, **found, **changes}.items() if v is not None}
+    with located("group"):
+        check_group(group, volume, replace(volume, options=after))
+    return {**found, **wanted}
 
 
 def of_volume(

@@ -62,6 +62,7 @@ class VolumeEntry(Entry, frozen=True, kw_only=True):
         False
     )
     tls: Annotated[bool | None, described("Encrypt traffic, as `gd2 volume tls` does.")] = None
+    group: Annotated[str, described("An option group. Entries in options override it.")] = ""
     options: Annotated[Options, described("Volume options. The value null resets an option.")] = {}
     state: Annotated[
         Literal["started", "stopped", "absent"] | None, described("absent deletes the volume.")
@@ -130,7 +131,8 @@ def _create_arguments(entry: VolumeEntry) -> Iterator[str]:
 def configuration(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action]:
     """Yield the actions that come before the sections of features."""
     yield from _tls(current(), entry.tls)
-    yield from options.of_volume(view, current(), entry.options, features_ready=False)
+    wanted = options.with_group(view, current(), entry.group, entry.options)
+    yield from options.of_volume(view, current(), wanted, features_ready=False)
     name = current().name
     if entry.state == "started" and current().state is not model.VolumeState.STARTED:
         yield Action(VolumeStart(volume=name), ("volume", "start", name), ("state",))
@@ -146,7 +148,8 @@ def configuration(view: View, current: Current, entry: VolumeEntry) -> Iterator[
 
 def completion(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action]:
     """Yield the actions that come after the sections of features."""
-    yield from options.of_volume(view, current(), entry.options, features_ready=True)
+    wanted = options.with_group(view, current(), entry.group, entry.options)
+    yield from options.of_volume(view, current(), wanted, features_ready=True)
     if entry.state == "stopped":
         yield from _stop(current(), "state")
 

@@ -260,6 +260,26 @@ def test_a_volume_for_several_clients_gets_its_mount_options(driver: Driver) -> 
         driver.clients(0)
 
 
+def test_a_class_applies_its_group_unless_files_are_open(make_pool: MakePool) -> None:
+    def create(name: str, group: str) -> str:
+        return driver.create(name, parameters={"volume": "gv0", "group": group})
+
+    with Driver(make_pool(1, "namespaces", spare=1).start()) as driver:
+        with pytest.raises(CallFailed, match="INVALID_ARGUMENT: a class cannot name group"):
+            create("site", "virt")
+        create("earlier", "db-workload")
+        handle = create("site", "read-mostly")
+        with (driver.publish(handle, "/run/site") / "file").open("wb"):
+            driver.clients(1)
+            (arguments,) = driver.machine.gluster_processes().values()
+            assert "--negative-timeout=2" in arguments
+            create("second", "read-mostly")
+            with pytest.raises(CallFailed, match=r"FAILED_PRECONDITION.*new graph"):
+                create("database", "multi-client-locking")
+        driver.unpublish(handle, "/run/site")
+        driver.clients(0)
+
+
 def test_root_squash_is_named_before_anything_changes(driver: Driver, root: Path) -> None:
     handle = driver.create("before")
     (root / "csi/before/file").touch()

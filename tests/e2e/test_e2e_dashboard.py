@@ -81,6 +81,24 @@ def test_a_wide_volume_lists_its_bricks_in_pages_and_an_offline_one_first(
         page.find(".pager", "Page 2 of 2")
 
 
+def test_a_volume_gets_a_group_at_its_creation_and_later(make_pool: MakePool) -> None:
+    peer = make_pool(1).start()[0]
+    with open_page() as page:
+        page.log_in(peer.address, (peer.state / "auth").read_text().strip())
+        page.click("nav a", "Volumes")
+        page.click("button", "Create a volume")
+        page.click("[name=group] option", "read-mostly")
+        page.click("[name=force]")
+        scene(page, "create-with-group")
+        submit(page, name="site", bricks=peer.brick("b"))
+        page.find(".command", "negative-timeout=2")
+        scene(page, "read-mostly")
+        page.click("button", "Apply a group")
+        page.click("[name=group] option", "multi-client-locking")
+        submit(page)
+        page.find(".command", "direct-io-mode=enable")
+
+
 def scene(page: Page, name: str) -> None:
     """Check that users' text created no elements, and that the page fits a phone."""
     if directory := os.environ.get("GD2_PICTURES"):

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from plans_kit import MINIMAL, Planner
+from pool_kit import TABLE
 
 from gd2cli.commands.pool_file import PoolFile
 from gd2cli.problems import Problem
@@ -204,12 +205,39 @@ def test_the_secret_parts_of_webhook_urls_are_hidden_in_the_spec(planner: Planne
 
 @pytest.mark.parametrize(
     ("options", "advice"),
-    [("group: virt", "gd2 volume set VOLUME group"), ("user.owner:ann", "a space after the colon")],
+    [("group: virt", "next to the options"), ("user.owner:ann", "a space after the colon")],
 )
 def test_a_mistake_in_the_options_is_explained(planner: Planner, options: str, advice: str) -> None:
     planner.apply(MINIMAL)
     with pytest.raises(Problem, match=advice):
         planner.apply(f"volumes: {{data: {{options: {{{options}}}}}}}")
+
+
+@pytest.mark.parametrize("group", sorted(TABLE.groups))
+def test_a_group_in_the_file_sets_its_options_once(planner: Planner, group: str) -> None:
+    planner.apply(f"{MINIMAL}    group: {group}\n")
+    volume = planner.view.volume("data")
+    assert volume and volume.options.keys() >= TABLE.groups[group].keys()
+
+
+def test_options_override_the_group_under_any_name(planner: Planner) -> None:
+    planner.apply(MINIMAL)
+    options = "{lazy-open: off, performance.nl-cache: null}"
+    (line,) = planner.apply(f"volumes: {{data: {{group: read-mostly, options: {options}}}}}")
+    assert "lazy-open off" in line and "quick-read off" in line and "nl-cache" not in line
+
+
+@pytest.mark.parametrize(
+    ("entry", "why"),
+    [
+        ("group: nonsense", "no option group"),
+        ("group: fast-failover, options: {quorum-type: none}", "needs a client quorum"),
+    ],
+)
+def test_a_group_is_refused_as_by_volume_set(planner: Planner, entry: str, why: str) -> None:
+    planner.apply(MINIMAL)
+    with pytest.raises(Problem, match=why):
+        planner.apply(f"volumes: {{data: {{{entry}}}}}")
 
 
 @pytest.mark.parametrize("item", ["*long", "{*long : a}"])

@@ -14,6 +14,8 @@ from gd2cli.transport.wire import Endpoint
 
 DEFAULT_BYTES = 1 << 30
 REMOVE_S = 3600.0  # The provisioner's next attempt removes what is left after this time.
+GROUPS = ("read-mostly", "multi-client-locking", "db-workload")
+"""The groups that a class can name. Others could turn on sharding, which defeats quota."""
 
 
 class Controller(NamedTuple):
@@ -34,6 +36,8 @@ class Controller(NamedTuple):
             elif limits.is_sharded(handle.volume):
                 raise invalid(f"quota cannot limit claims in the sharded volume {handle.volume}")
             else:
+                if group := request.parameters.get("group"):
+                    limits.apply_group(handle.volume, group)
                 limits.set(handle, size, create=True)
             if not (found and found.has_content):
                 with mounts.opened(self.peers, handle) as directory:
@@ -101,8 +105,10 @@ def _new_claim(request: csi.CreateVolumeRequest) -> handles.Handle:
     if reason := unsupported(request.volume_capabilities):
         raise invalid(reason)
     for key in (*request.parameters, *request.mutable_parameters):
-        if key != "volume" and not key.startswith("csi.storage.k8s.io/"):
-            raise invalid(f"unknown parameter {key!r}; the only parameter is `volume`")
+        if key not in ("volume", "group") and not key.startswith("csi.storage.k8s.io/"):
+            raise invalid(f"unknown parameter {key!r}; the parameters are `volume` and `group`")
+    if (group := request.parameters.get("group")) and group not in GROUPS:
+        raise invalid(f"a class cannot name group {group!r}; use one of {', '.join(GROUPS)}")
     return handles.of_claim(request.parameters.get("volume", ""), request.name)
 
 

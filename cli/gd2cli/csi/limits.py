@@ -1,4 +1,4 @@
-"""Reads and changes quota limits through the REST API, with the credentials of one call."""
+"""Reads and changes quota limits and options through the REST API, with one call's credentials."""
 
 import functools
 import os
@@ -57,6 +57,11 @@ class Limits:
                     f"the driver cannot create or delete claims in volume {volume} while {name} "
                     f"is on; run `gd2 volume set {volume} {name} off`, or use a static PV",
                 )
+
+    def apply_group(self, volume: str, group: str) -> None:
+        """Apply an option group, unless that would endanger the open files of other claims."""
+        self._client.open_files = "ask"
+        self._client.write("POST", "volumes", volume, "options", body={"group": group})
 
     def _option(self, volume: str, name: str) -> str:
         return str(self._client.get("volumes", volume, "options", name).data["value"]).lower()

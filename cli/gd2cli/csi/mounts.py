@@ -21,7 +21,7 @@ from grpclib import GRPCError, Status
 from gd2cli.csi.handles import Handle
 from gd2cli.transport.wire import Endpoint
 from gd2raft import mount_table
-from gd2raft.core.volumes import multi_client
+from gd2raft.core.volumes import multi_client, read_mostly
 
 TEMPORARY = Path("/run/gd2raft-csi")
 LOGS = Path("/var/log/glusterfs")
@@ -82,8 +82,11 @@ def _needed_options(point: str, volume: str) -> list[str]:
     caches = multi_client.CACHES.items()
     options = {name: "off" for name, xlator in caches if f"{volume}-{xlator}" not in xlators}
     client = next(name for name in xlators if re.search(r"-client-\d+$", name))
-    if "strict-locks" in os.listdir(settings := graph / client / "options"):
-        options[multi_client.STRICT_LOCKS] = (settings / "strict-locks").read_text().strip()
+    owners = {name: f"{volume}-{xlator}" for name, (xlator, _) in read_mostly.SETTINGS.items()}
+    for name, xlator in {multi_client.STRICT_LOCKS: client, **owners}.items():
+        key, settings = name.partition(".")[2], graph / xlator / "options"
+        if xlator in xlators and key in os.listdir(settings):
+            options[name] = (settings / key).read_text().strip()
     return [f"{name}={value}" for name, value in multi_client.mount_options(options).items()]
 
 

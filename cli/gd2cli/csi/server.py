@@ -31,6 +31,8 @@ REFUSALS = {
     "volume-not-found": Status.NOT_FOUND,
     "not-started": Status.FAILED_PRECONDITION,
     "quota-disabled": Status.FAILED_PRECONDITION,
+    "bad-option": Status.FAILED_PRECONDITION,
+    "open-files": Status.FAILED_PRECONDITION,
     "too-many-limits": Status.RESOURCE_EXHAUSTED,
 }
 

@@ -4,6 +4,7 @@ import { get, part } from "./api.js";
 import { h } from "./dom.js";
 import { by_name, bytesOf, size } from "./format.js";
 import { act, dialog, field } from "./parts.js";
+import { group_field } from "./volume_options.js";
 
 // `peers` is the number of peers that one set of bricks needs. The first layout that fits is the default.
 const LAYOUTS = [
@@ -23,9 +24,10 @@ export const named = (text, force) =>
   ({ bricks: text.split(/\s+/).filter(Boolean), force: Boolean(force), flags: { "create-brick-dir": true } });
 
 export async function create() {
-  const [peers, online] = await Promise.all([
+  const [peers, online, group] = await Promise.all([
     get("/v1/capacity").then((r) => r.data.peers.filter((p) => !p.error).sort((a, b) => by_name(a.name, b.name)), () => []),
     get("/v1/peers?online=true&limit=6").then((r) => r.data.length, () => Infinity),
+    group_field(["", "None"]),
   ]);
   const with_devices = peers.filter((p) => p.disks.some((d) => d.kind === "device" && d.available));
   const layout = h("select", { name: "layout", onchange: () => disks.suggest(LAYOUTS[layout.value].peers) });
@@ -47,10 +49,11 @@ export async function create() {
       field("Name", "name", { pattern: "[A-Za-z0-9_\\-]+", oninput: () => disks.rename() }),
       with_devices.length > 0 && h("label", {}, "Bricks", h("select", { onchange: (e) => choose(e.target.selectedIndex === 0) },
         h("option", {}, "Place them on the pool's devices"), h("option", {}, "Choose directories"))),
-      h("label", {}, "Layout", layout), by_size, disks.element,
+      h("label", {}, "Layout", layout), group, by_size, disks.element,
     ],
     run: async (typed) => {
       const body = { name: typed.name, ...LAYOUTS[typed.layout].body, ...(typed.size ? { size: bytesOf(typed.size) } : named(typed.bricks, typed.force)) };
+      if (typed.group) body.group = typed.group;
       if (typed.size && !body.size) throw new Error(`${typed.size} is not a valid size. Enter a size such as 100 GiB.`);
       if (created !== JSON.stringify(body)) await act("/v1/volumes", body);
       created = JSON.stringify(body);

@@ -3,9 +3,10 @@
 import { ask, get, part } from "./api.js";
 import { h } from "./dom.js";
 import { may } from "./me.js";
-import { act, action, card, command, dialog, field, table, wrapped } from "./parts.js";
+import { act, action, card, choice, command, dialog, field, table, wrapped } from "./parts.js";
 
 const BACKUP_SERVERS = 2;
+const CAUTIONS = new Map([["read-mostly", ": for web applications, not for databases"], ["fast-failover", ": a network break can release locks"]]);
 
 export function mounting(volume) {
   const [first, ...others] = new Set(volume.subvols.flatMap((s) => s.bricks.map((b) => b.host)));
@@ -22,8 +23,24 @@ export function options(volume) {
     h("button", { type: "button", "aria-label": `Change ${key}`, onclick: () => edit(volume, path, key, value) }, "Change"),
     action("Reset", { title: `Reset ${key}`, verb: "Reset", text: "The option returns to its default value.", run: () => ask("DELETE", path, { options: [key] }) }));
   const rows = Object.entries(volume.options).sort().map(([key, value]) => ({ key, cells: [h("code", {}, wrapped(key)), value, ...(may("operator") ? [buttons(key, value)] : [])] }));
-  return card(["Options", may("operator") && h("button", { type: "button", onclick: () => edit(volume, path) }, "Set an option")],
+  return card(["Options", may("operator") && [
+    h("button", { type: "button", onclick: () => edit(volume, path) }, "Set an option"),
+    h("button", { type: "button", onclick: () => apply_group(volume, path) }, "Apply a group")]],
     table(["Option", "Value", ...(may("operator") ? [""] : [])], rows, "All options have their default values."));
+}
+
+// A user who is restricted to one volume cannot list the groups, and types the name instead.
+export const group_field = (...first) => get("/v1/volumes/options-group").then(
+  (r) => choice("Option group", "group", [...first, ...r.data.map((group) => [group.name, group.name + (CAUTIONS.get(group.name) ?? "")]).sort()]),
+  () => field("Option group", "group", { required: first.length === 0 }));
+
+async function apply_group(volume, path) {
+  dialog({
+    title: `Apply a group to ${volume.name}`, verb: "Apply",
+    text: "A group sets several options for one kind of work. Afterwards, mount the volume again with the command that this page shows.",
+    fields: [await group_field()],
+    run: (typed) => act(path, { group: typed.group.trim() }),
+  });
 }
 
 async function edit(volume, path, key = "", value = "") {
