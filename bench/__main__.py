@@ -71,6 +71,14 @@ BENCHMARKS = {
         "bench.snapshot.run",
         "Time snapshots and their pause on each back end, and compare LVM with glusterd.",
     ),
+    "files": (
+        "bench.files.run",
+        "Compare the speed of file operations under glusterd's defaults, ours and read-mostly.",
+    ),
+    "caches": (
+        "bench.files.caches",
+        "Check that a client with read-mostly sees another client's changes within 3 seconds.",
+    ),
     "wsync": (
         "bench.wsync.run",
         "Measure what the bricks' mount option wsync costs clients.",

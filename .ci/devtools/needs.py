@@ -39,6 +39,7 @@ FOR_SYSTEM_TIER = {
     "curl": "curl",  # the examples of docs/scripting.md
     "jq": "jq",
     "xxhsum": "xxhash",  # the baseline of bench check
+    "fio": "fio",  # the large and the synced writes of bench files
     "rsync": "rsync",  # geo-replication copies files with it
     "sshd": "openssh-server",
 }

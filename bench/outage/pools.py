@@ -141,8 +141,8 @@ class Gd2raftPool(Pool):
 
 
 class GlusterdPool(Pool):
-    def __init__(self, rig: Rig) -> None:
-        super().__init__(rig)
+    def __init__(self, rig: Rig, volumes: Mapping[str, Sequence[str]] = VOLUMES) -> None:
+        super().__init__(rig, volumes)
         self.label = f"glusterd {theirs.version()}"
 
     def start_daemon(self, host: Host) -> None:

@@ -1,0 +1,45 @@
+"""The pools and mounts of `bench files` and `bench caches`."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, Pool
+from bench.rig import ours
+from bench.rig.namespaces import Host
+from bench.rig.sides import wait_for
+from gd2raft.core.volumes.read_mostly import GROUP
+
+
+class OurPool(Gd2raftPool):
+    """Its volumes start with the default options."""
+
+    label = ours.PROGRAM
+    form = Pool.form
+
+    def apply_group(self, volume: str) -> str:
+        """Apply read-mostly, and return the mount options that the command names."""
+        return self.manage("volume", "set", volume, "group", GROUP).split()[-1]
+
+
+def mounted(pool: Pool, host: Host, volume: str, options: str = "defaults") -> Path:
+    """Mount a volume on the host, and return the path under which this process reaches it."""
+    (target := pool.mount(host, volume)).mkdir()
+    source = f"{pool.peers[0].address}:/{volume}"
+    host.run(["mount", "-t", "glusterfs", "-o", options, source, target])
+    await_bricks(mount := host.path(str(target)), len(pool.peers))
+    return mount
+
+
+def await_bricks(mount: Path, count: int) -> None:
+    """Wait until the mount is connected to exactly this many bricks."""
+
+    def is_reached() -> bool:
+        try:
+            states = [p.read_text() for p in mount.glob(".meta/graphs/active/*-client-*/private")]
+        except OSError:  # The root cannot be looked up without bricks.
+            return False
+        return len(re.findall(r"^connected = 1", "".join(states), re.MULTILINE)) == count
+
+    wait_for(f"{mount.name} is connected to {count} bricks", is_reached, DEADLINE_S, POLL_S)
