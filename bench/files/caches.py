@@ -1,6 +1,6 @@
 """`bench caches`: check that a client sees each change of another client within three seconds.
 
-Two clients mount a volume of each type, with `group read-mostly` and its mount options. In each
+Two clients mount each type of volume that accepts `group read-mostly`, with its options. In each
 situation, one client fills its caches and the other makes every kind of change, in a seeded order.
 After a disconnection, the three seconds start when the reader has reconnected.
 """
@@ -12,6 +12,8 @@ import contextlib
 import functools
 import re
 import sys
+import threading
+import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -27,9 +29,10 @@ from bench.outage import faults, pools
 from bench.outage.pools import DEADLINE_S, HOSTS
 from bench.rig import namespaces, ours, theirs
 from bench.rig.namespaces import Rig
-from bench.rig.sides import wait_for
+from bench.rig.sides import NotDone, wait_for
 
 VOLUMES = {**pools.VOLUMES, "distributed": (), "sharded": ("replica", "3")}
+SITUATION_S = 360.0
 INODES = "network.inode-lru-limit"
 T = TypeVar("T")
 R = TypeVar("R")
@@ -198,9 +201,24 @@ class Outcome:
         return [["unseen changes", *self.volumes], *rows]
 
 
+@contextlib.contextmanager
+def _deadline(rig: Rig, situation: str) -> Iterator[None]:
+    """Stop the machines after SITUATION_S, because nothing else ends a call on a hung mount."""
+    (timer := threading.Timer(SITUATION_S, rig.close)).start()
+    began = time.monotonic()
+    try:
+        yield
+    finally:
+        timer.cancel()
+        timer.join()
+        if time.monotonic() - began >= SITUATION_S:
+            raise NotDone(f"{situation}: not done within {SITUATION_S:g} s; a mount may have hung")
+
+
 def _play(site: Site, situation: str, options: argparse.Namespace) -> dict[str, dict[str, str]]:
     unseen: dict[str, dict[str, str]] = {}
     with contextlib.ExitStack() as stack:
+        stack.enter_context(_deadline(site.pool.rig, situation))
         for volume, mounts in site.mounts.items():
             roots = (*mounts, site.pool.rig.directory / volume)
             writer, reader, reference = (root / situation for root in roots)
@@ -233,7 +251,9 @@ def parser() -> argparse.ArgumentParser:
         made.add_argument(
             f"--{flag}",
             type=arguments.some_of(names),
-            default=",".join(names),
+            default=",".join(
+                name for name in names if name != "dispersed"
+            ),  # It refuses the group.
             help=f"some of {', '.join(names)}, separated by commas",
         )
     made.add_argument("--without-group", action="store_true", help="use the default options")

@@ -66,6 +66,12 @@ def check_group(name: str, before: model.Volume, after: model.Volume) -> None:
     """Refuse one of gd2raft's own groups on a volume that it would harm."""
     if name == tcp_timeouts.GROUP:
         _check_client_quorum(after)
+    if name == read_mostly.GROUP and after.kind == "disperse":
+        raise Refused(
+            f"group {name} is only for replicated and distributed volumes: on the dispersed volume "
+            f"{after.name}, a reader that loses its network could make other clients hang",
+            code="bad-option",
+        )
     if name == read_mostly.GROUP and multi_client.in_use(before.options):
         raise Refused(
             f"group {name} would let programs that share files in volume {before.name} under locks "

@@ -47,6 +47,8 @@ def test_create_refuses_the_groups_that_set_refuses() -> None:
         create(Pool(), group="nonsense")
     with pytest.raises(Refused, match="needs a client quorum"):
         create(Pool(), 2, group="fast-failover")
+    with pytest.raises(Refused, match="dispersed volume"):
+        Pool().volume("v", "node1:/b", "node2:/b", "node3:/b", disperse=3, group=GROUP)
 
 
 @pytest.mark.parametrize("earlier", ["samba", "nl-cache", "metadata-cache", "db-workload"])
