@@ -267,7 +267,6 @@ def test_a_class_applies_its_group_unless_files_are_open(make_pool: MakePool) ->
     with Driver(make_pool(1, "namespaces", spare=1).start()) as driver:
         with pytest.raises(CallFailed, match="INVALID_ARGUMENT: a class cannot name group"):
             create("site", "virt")
-        create("earlier", "db-workload")
         handle = create("site", "read-mostly")
         with (driver.publish(handle, "/run/site") / "file").open("wb"):
             driver.clients(1)
