@@ -26,7 +26,7 @@ class Volume:
         self.places = [Brick(host, host.directory / "disk/brick") for host in pool.hosts]
         for host in pool.hosts:
             host.run(["truncate", "-s", "64G", image := host.directory / "image"])
-            host.run(["mkfs.xfs", "-q", image])
+            host.run(["mkfs.xfs", "-q", "-l", "size=1g", image])  # A large disk has such a log.
             host.run(["mount", "--mkdir", "-o", "loop", image, host.directory / "disk"])
         pool.create(NAME, self.places)
         pool.start(NAME)
