@@ -13,6 +13,7 @@ import os
 import struct
 
 from gd2raft.brick.tree import attribute
+from gd2raft.core.copies.entries import BEING_HEALED as BEING_HEALED
 from gd2raft.core.copies.entries import DATA, DIRTY, NAMES, Marks
 
 AFR, EC = "trusted.afr.", "trusted.ec."
@@ -20,8 +21,6 @@ AFR_DIRTY, EC_DIRTY = AFR + DIRTY, EC + DIRTY
 EC_VERSION, EC_SIZE, EC_CONFIG = f"{EC}version", f"{EC}size", f"{EC}config"
 LINK_TO = "trusted.glusterfs.dht.linkto"
 """Names the subvolume that a link file points to, or that a file is being moved to."""
-BEING_HEALED = 1 << 62
-"""The bit that is set in a fragment's data version while it is being rebuilt."""
 
 
 def against(client: str) -> str:

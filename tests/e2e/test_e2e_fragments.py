@@ -22,6 +22,7 @@ from gd2raft.brick.tree import gfid_of
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import HELD, INDEX, handle_of, is_entry
 from gd2raft.durable_files import create_durably
+from gd2raft.gluster.fragments import on_disk
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -33,7 +34,6 @@ class Overwritten:
         pool.create(kind := TYPES["disperse21"], sets=1)
         self.pool, self.volume = pool, kind.name
         self.cell = Cell(kind, [pool], Rendezvous(1), victim=0)
-        pool.stop_spinning(self.volume)
         pool.gluster("volume", "set", self.volume, "disperse.background-heals", "0")
         pool.gluster("volume", "heal", self.volume, "disable")
         pool.clients.until_connected(mount := pool.fresh_mount(self.volume))
@@ -111,6 +111,27 @@ def test_no_fragment_is_outdated_on_the_word_of_a_brick_that_crashed_too(tmp_pat
 
 def online(pool: Pool, volume: str) -> int:
     return sum(brick["online"] for brick in pool.rest("GET", f"/v1/volumes/{volume}/bricks") or ())
+
+
+@pytest.mark.long
+def test_a_sound_fragment_that_was_outdated_unseen_can_replace_a_lost_one(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3).start().form()
+    no_heal = {"cluster.disperse-self-heal-daemon": "disable", "disperse.background-heals": "0"}
+    root = copies.filled(pool, "v", no_heal, disperse=3)
+    (root / "large").write_bytes(wanted := os.urandom(50_000))
+    bricks = [peer.brick_directory("v") for peer in pool.peers]
+    until(lambda: all(map(is_settled, bricks)), "no mark is left")
+    on_disk.outdate(str(bricks[0]), [gfid := gfid_of(os.fsencode(bricks[0] / "large"))])
+    for name in ("large", handle_of(gfid)):
+        (bricks[2] / name).unlink()
+    set_option(pool[0], "v", "cluster.disperse-self-heal-daemon", "enable")
+
+    pool[0].gd2("volume", "check", "v", "--deep", "--wait")
+    sources = "--source", ",".join(f"{pool[at].address}:{bricks[at]}" for at in (0, 1))
+    pool[0].gd2_done("-y", "volume", "repair", "v", "/large", *sources, "--wait")
+    assert (pool.mount("v").path / "large").read_bytes() == wanted
 
 
 def test_a_delayed_version_and_the_marks_of_special_files_are_healed(make_pool: MakePool) -> None:

@@ -15,6 +15,8 @@ from gd2raft.core import model
 
 RANGE_BYTES = 1 << 20
 """Contents are compared in ranges of this size."""
+BEING_HEALED = 1 << 62
+"""The bit that is set in a fragment's data version while it is being rebuilt."""
 CHUNK_BYTES = 512
 """The unit in which fragments are encoded, and in which zeros are counted."""
 UNREADABLE = "!"

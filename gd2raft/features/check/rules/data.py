@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from gd2raft.core.copies.entries import CHUNK_BYTES, DATA, Entry, SetShape
+from gd2raft.core.copies.entries import BEING_HEALED, CHUNK_BYTES, DATA, Entry, SetShape
 from gd2raft.features.check.rules import crashes, marks
 from gd2raft.features.check.rules.comparisons import data_version, equal_to, holders, is_ahead
 from gd2raft.features.check.rules.contents import Contents
@@ -247,7 +247,8 @@ def actions(found: SetEvidence, file: File, ruling: Ruling) -> Iterator[Verdict]
             yield verdict(kind, FAULTS[kind], bad & usable, "unmark", **about)
     wrong = entries.keys() - good - marked - file.vote.unreadable
     if overruled and shape.is_dispersed:
-        newest = max(usable, key=lambda at: entries[at].version)
+        readable = {at for at in usable if not data_version(entries[at])[0] & BEING_HEALED}
+        newest = max(readable or usable, key=lambda at: entries[at].version)
         behind = {at for at in usable if entries[at].version != entries[newest].version}
         problem = _problem(found, file, behind)
         yield verdict(problem.kind, problem.detail, behind, "align", **about | {"good": [newest]})
