@@ -89,12 +89,12 @@ class Session:
         return [lock for lock in locks if errors[lock] not in (0, *NO_FILE)]
 
     def release(self) -> None:
+        held, self._held, self.deadline = self._held, [], 0.0
         try:
-            if self._connection and self._held:
-                self._connection.wait(self._connection.brick.unlock(*reversed(self._held)))
+            if self._connection and held:
+                self._connection.wait(self._connection.brick.unlock(*reversed(held)))
         except OSError:
             self.drop()
-        self._held, self.deadline = [], 0.0
 
     def refresh(self, gfid: str, name: bytes = b"") -> None:
         """Make the brick process read a file, or a name in a directory, from the disk again."""
@@ -103,6 +103,8 @@ class Session:
             connection.wait(connection.brick.look_up(gfid, name))
 
     def drop(self) -> None:
+        """Disconnect. A deletion that waits for a lock resumes only after an explicit unlock."""
+        self.release()
         if self._connection is not None:
             self._connection.close()
         self._connection, self._held, self.deadline = None, [], 0.0
@@ -237,9 +239,9 @@ def main() -> None:
     source = sys.stdin.buffer
     while setup := _next_line(source):
         worker = Worker(msgspec.json.decode(setup, type=Setup))
-        if not _serve(worker, source):
-            return
-        worker.close()
+        with contextlib.closing(worker):
+            if not _serve(worker, source):
+                return
         _send(Reply())
 
 
