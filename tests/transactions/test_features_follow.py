@@ -24,7 +24,7 @@ from gd2raft.core.monitoring.health_checks import findings
 from gd2raft.core.monitoring.observations import PoolObservation
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.users import EVERYTHING
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import jobs, refills
 from gd2raft.core.volumes.open_files import OpenFiles
 from gd2raft.daemon.registry import registry
 from gd2raft.features.check import records as check
@@ -148,6 +148,7 @@ HISTORY = {
     r"features/snapshot/volumes/\S+ (source|copies)": "A snapshot describes the volume as it was.",
     r"copies/\S+ (volume|source)": "A peer removes the disk copies of a snapshot later.",
     r"features/check/runs/\S+ layout": "A result applies only to the bricks that were checked.",
+    r"features/refill/progress/\S+ bricks": "A measurement applies only while its brick exists.",
     r"features/share/config/nodes/\S+ address": "Its peer corrects it from its interfaces.",
     "SHARE_VOLUME_OPEN": "Its advice repeats that address until then.",
     r"features/kept/usage/\S+ bricks": "Its peer updates it, after the warning about last copies.",
@@ -164,6 +165,7 @@ def pool() -> Pool:
     for command, request in SET_UP:
         do(pool, command, **request)
     brick = next(iter(pool.view().volume("v1").bricks()))
+    refill = refills.Refill(brick=brick.id, peer_id=node2, epoch=0)
     usage = kept.BrickUsage(volume="v1", brick=brick.id, path=brick.path, size=1)
     for key, record in {
         diagnose.SLOW + "v1": diagnose.Outliers(layout=""),
@@ -172,6 +174,7 @@ def pool() -> Pool:
         share.NODES + node2: share.Node(address="10.0.0.2"),
         check.RUNS + "v1": replace(check.run_of(pool.view(), "v1"), peer_id=node2),
         check.DUE + "v1": check.Due(volume="v1", id="d", cause="crash", since=1, crashed=(node2,)),
+        refills.PROGRESS + "v1": refills.Refills(bricks=(refill,)),
         open_files.PREFIX + "v1": open_files.Endangered(volume="v1", since=1, open=OpenFiles()),
     }.items():
         pool.store(key, record)
