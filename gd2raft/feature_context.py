@@ -71,6 +71,10 @@ class FeatureContext(Membership, Protocol):
         """Recompute the wanted processes now, for a reason that is not in the state."""
         ...
 
+    async def reload_brick(self, volume: str, path: str) -> None:
+        """Make a local brick apply its options again, although they have not changed."""
+        ...
+
     async def operate(
         self, key: str, operation: Operation, timeout_s: float, *, down: str
     ) -> BrickOpReply:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar, cast
@@ -114,6 +115,10 @@ class DaemonFeatureContext:
 
     async def update_processes(self) -> None:
         await self._gluster.follow()
+
+    async def reload_brick(self, volume: str, path: str) -> None:
+        self._gluster.volfiles.reloads[path] = time.time_ns()
+        await self._gluster.notify(volume)
 
     async def operate(
         self, key: str, operation: Operation, timeout_s: float, *, down: str

@@ -77,6 +77,8 @@ class VolfileServer:
         self._wake = wake
         self._mount_readiness = MountReadiness(membership)
         self.names = BrickNames(membership)
+        self.reloads: dict[str, int] = {}
+        """A number for a comment in a brick's volfile, by path. A brick ignores an equal volfile."""
         self.before_port: Callable[[str], Awaitable[None]] | None = None
         """Is awaited with a brick's path before a client learns its port."""
 
@@ -213,6 +215,8 @@ class VolfileServer:
                     return None
                 if truth(volume.options.get("changelog.changelog", "off")):
                     await changelog_links.make(brick.path)
+                if number := self.reloads.get(brick.path):
+                    spec += f"# reload {number}\n"
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None
 

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-import os
 from typing import Any
 
 import pytest
 from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
+from kit.signatures import daemons, signed_file
 from kit.waiting import until
+
+from gd2raft.features.bitrot.signing_thread import THREAD
+from gd2raft.process import procfs
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
-SIGNATURE = "trusted.bit-rot.signature"
 GOOD = b"as it was written\n"
-SIGNED_S, SCRUB_S = 6.0, 60.0
+SCRUB_S = 60.0
 
 
 def test_a_file_that_rots_on_a_disk_is_found(make_pool: MakePool) -> None:
@@ -72,40 +74,11 @@ def bad_settings_are_refused_and_say_why(pool: Pool) -> None:
 def a_file_is_signed_on_every_brick(pool: Pool, mount: Mount) -> str:
     """Its name."""
     pool[0].gd2_done("volume", "bitrot", "v1", "signing-time", "1")
-    names = (f"f{number}" for number in range(100))
-
-    def signed() -> str:
-        """A brick of 10.3 that bitd has just asked for news may send none (its changelog translator
-        lists the asker with those that have not answered, if the answer comes at once): a new bitd
-        asks again, and another file is tried."""
-        name = next(names)
-        (mount.path / "d" / name).write_bytes(GOOD)
-        left = list(pool.peers)
-
-        def none_left() -> bool:
-            left[:] = [
-                peer
-                for peer in left
-                if SIGNATURE not in os.listxattr(peer.brick_directory("v1") / "d" / name)
-            ]
-            return not left
-
-        try:
-            until(none_left, f"{name} is signed", SIGNED_S)
-        except AssertionError:
-            for peer in left:
-                (old,) = daemons(peer, "bitd")
-                peer.kill_process(old)
-                until(
-                    lambda peer=peer, old=old: (
-                        daemons(peer, "bitd") - {old} and service(pool, peer, "bitd")
-                    ),
-                    "bitd runs again",
-                )
-            return ""
-        return name
-
-    return until(signed, "a file is signed on every brick", 2 * SCRUB_S)
+    on_bricks = {peer: peer.brick_directory("v1") / "d" for peer in pool}
+    name = signed_file(mount.path / "d", GOOD, on_bricks)
+    for peer in pool:
+        until(lambda peer=peer: service(pool, peer, "bitd"), "bitd is online")
+    return name
 
 
 def a_byte_flipped_on_a_brick_is_found_and_the_good_copy_is_read(
@@ -185,12 +158,6 @@ def disable_ends_the_daemons(pool: Pool) -> None:
     pool.settled()
 
 
-def daemons(peer: Peer, name: str) -> set[int]:
-    return {
-        pid for pid, argv in peer.machine.gluster_processes().items() if f"gluster/{name}" in argv
-    }
-
-
 def service(pool: Pool, peer: Peer, name: str) -> bool:
     """Whether that peer's daemon says that it runs."""
     wanted = {"bitd": "Bitrot Daemon", "scrub": "Scrubber Daemon"}[name]
@@ -202,3 +169,20 @@ def node_of(pool: Pool, number: int) -> dict[str, Any]:
     status = pool[0].gd2_done("--json", "volume", "bitrot", "v1", "scrub", "status").json
     (node,) = [node for node in status["nodes"] if node["node"] == pool[number].id]
     return {"error": ""} | dict(node)
+
+
+def test_a_brick_keeps_storing_signatures_after_its_options_have_changed(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1).start()
+    pool.made("v")
+    peer, mount = pool[0], pool.mount("v")
+    for words in ("bitrot v enable", "bitrot v signing-time 1"):
+        peer.gd2_done("volume", *words.split())
+    (pid,) = pool.online("v").values()
+    until(lambda: THREAD in procfs.thread_names(pid), "the brick has loaded its volfile")
+    peer.gd2_done("volume", "set", "v", "storage.reserve", "2")
+    (log,) = peer.directory.glob("log/bricks/*.log")
+    until(lambda: "killed the signer thread" in log.read_text(), "GlusterFS stops the thread")
+    until(lambda: THREAD in procfs.thread_names(pid), "the same process has the thread again", 90)
+    assert signed_file(mount.path, GOOD, {peer: peer.brick_directory("v")})

@@ -14,6 +14,7 @@ from kit.devices import equip
 from kit.judges import Judges, verdict
 from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
+from kit.signatures import signed_file
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -153,9 +154,7 @@ def test_services_and_reports_reach_a_brick_by_its_alias(make_pool: MakePool) ->
     await_all_bricks(pool, mount)
     crawled = f"Completed crawling brick [{{brick-path={peer.brick_directory('new')}}}]"
     until(lambda: crawled in (peer.directory / "log/bitd.log").read_text(), "the signer is ready")
-    (mount.path / "file").write_text("data")
-    copy = peer.brick_directory("new") / "file"
-    until(lambda: "trusted.bit-rot.signature" in os.listxattr(copy), "the new copy is signed")
+    assert signed_file(mount.path, b"data", {peer: peer.brick_directory("new")})
     for words in ("profile v info", "top v open", "status v clients"):
         bricks = peer.gd2_done("--json", "volume", *words.split()).json
         assert len(bricks) == 3 and not any(brick.get("error") for brick in bricks), words

@@ -3,7 +3,15 @@
 from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
-from gd2raft.features.bitrot import gluster_cli, history, pool_file, queries, records, rest
+from gd2raft.features.bitrot import (
+    gluster_cli,
+    history,
+    pool_file,
+    queries,
+    records,
+    rest,
+    signing_thread,
+)
 from gd2raft.features.bitrot.commands import amendments, disable, edit, enable
 from gd2raft.features.bitrot.services import SCRUBBER, SIGNER
 
@@ -16,6 +24,7 @@ FEATURE = Feature(
     routes=rest.ROUTES,
     gluster_cli={gluster_cli.NUMBER: gluster_cli.PROCEDURE},
     queries=(queries.SCRUB_STATUS, queries.SCRUB_NOW),
+    controllers=(signing_thread.CONTROLLER,),
     services=(SIGNER.service(), SCRUBBER.service()),
     volfiles=(SIGNER.volfiles(), SCRUBBER.volfiles()),
 )

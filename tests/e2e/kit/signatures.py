@@ -1,0 +1,45 @@
+"""Waits for bitrot signatures."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Mapping
+from pathlib import Path
+
+from kit.peer import Peer
+from kit.waiting import until
+
+SIGNATURE = "trusted.bit-rot.signature"
+PATIENCE_S = (10.0, 20.0, 40.0, 40.0)
+
+
+def daemons(peer: Peer, name: str) -> set[int]:
+    processes = peer.machine.gluster_processes().items()
+    return {pid for pid, argv in processes if f"gluster/{name}" in argv}
+
+
+def signed_file(directory: Path, data: bytes, on_bricks: Mapping[Peer, Path]) -> str:
+    """Write a file, and return its name when the copies in these directories are signed.
+
+    If bitd accepts a brick's connection very quickly, the brick puts it back among the connections
+    that are not ready, and never notifies it. The manual says to kill that bitd.
+    """
+
+    def lacking() -> list[Peer]:
+        return [p for p, at in on_bricks.items() if SIGNATURE not in os.listxattr(at / name)]
+
+    for number, seconds in enumerate(PATIENCE_S):
+        (directory / (name := f"f{number}")).write_bytes(data)
+        with contextlib.suppress(AssertionError):
+            until(lambda: not lacking(), f"{name} is signed", seconds)
+            return name
+        for peer in lacking():
+            _restart_signer(peer)
+    raise AssertionError(f"no file was signed on {lacking()}")
+
+
+def _restart_signer(peer: Peer) -> None:
+    (old,) = daemons(peer, "bitd")
+    peer.kill_process(old)
+    until(lambda: daemons(peer, "bitd") - {old}, "bitd runs again")
