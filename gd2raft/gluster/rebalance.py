@@ -124,8 +124,10 @@ class Rebalances:
         job = self._mine(volume)
         if job is None or self._stored(job) or self._notes.of(job).result:
             return None
-        if self._processes.status(key_of(volume.name)).pid:
-            return self._spec(volume, job)
+        if pid := self._processes.status(key_of(volume.name)).pid:
+            # A killed process must not be replaced before the pause has found its half-moved files.
+            run = self._runs.get(volume.name)
+            return None if run and run.pid == pid and run.killed else self._spec(volume, job)
         if job.phase is not Phase.WANTED or self._is_paused(job):
             return None
         if (left_s := self._clients_learn_s(volume.name)) > 0:
@@ -422,6 +424,7 @@ class Rebalances:
                 volume=volume,
                 pid=run.pid,
             )
+            run.killed = True
             self._processes.signal(key_of(volume), signal.SIGKILL)
             found = self._membership.view().volume(volume)
             replica = replica_with_more_data(found, stalls.exhausted) if found else None

@@ -37,6 +37,7 @@ class Run(msgspec.Struct):
     log: str
     log_bytes: int
     judged: bool = False
+    killed: bool = False
 
 
 def replica_with_more_data(volume: model.Volume, exhausted: set[int]) -> int | None:

@@ -27,7 +27,8 @@ def test_a_sparse_file_whose_data_ends_later_on_another_replica_is_moved(make_po
     removal = ("volume", "remove-brick", "v", *(peer.brick("v") for peer in pool))
     pool[0].gd2_done(*removal, "start")
     until(lambda: pool[0].gd2("-y", *removal, "commit").code == 0, "all files move", 600, every=5)
-    assert "restarting a rebalance process" in pool[0].log.read_text()
+    pause = pool[0].log.read_text().partition("restarting a rebalance process")[2]
+    assert pause and "process online" not in pause.partition("continuing a rebalance")[0]
     files = (pool.mount("v").path).glob("image*")
     found = {file.name: (file.stat().st_mode & 0o7777, file.read_bytes()) for file in files}
     assert found == dict.fromkeys(names, (0o644, data.ljust(SIZE, b"\0")))
