@@ -31,3 +31,16 @@ def test_create_and_set_read_a_group_from_a_file(make_pool: MakePool) -> None:
         peer.gd2_done("--json", "--dry-run", *command, "group", "own")
         peer.gd2_done(*command, "group", "own")
         assert peer.volumes()["v"]["options"]["user.note"] == value
+
+
+def test_undoing_a_group_keeps_the_options_that_locking_needs(make_pool: MakePool) -> None:
+    peer = make_pool(1).start()[0]
+    peer.gd2_done("volume", "create", "v", "group", "read-mostly", peer.brick("b"), "force")
+    peer.gd2_done("volume", "set", "v", "group", "multi-client-locking")
+    for group in ("read-mostly", "db-workload"):
+        assert "except" in peer.gd2_done("-y", "volume", "reset", "v", "group", group).out
+        options = peer.volumes()["v"]["options"]
+        assert options["performance.quick-read"] == options["performance.stat-prefetch"] == "off"
+        assert "performance.lazy-open" not in options
+    peer.gd2_done("-y", "volume", "reset", "v", "group", "multi-client-locking")
+    assert "mount-options" not in peer.volumes()["v"]

@@ -20,6 +20,7 @@ SET_GRAMMAR = Grammar(
     names=("VOLUME",),
     rest="KEY VALUE",
 )
+LOCKING = "multi-client-locking"
 
 
 def set_options(session: Session, words: Parsed) -> None:
@@ -163,15 +164,29 @@ def group_text(shown: dict[str, Any], paint: Paint) -> str:
     return table(["Option", "Value"], rows, paint)
 
 
+def _needed_for_locking(session: Session, volume: str) -> set[str]:
+    """Return the options without which programs that share files in the volume would lose updates."""
+    if "direct-io-mode" not in session.get("volumes", volume).data.get("mount-options", ()):
+        return set()
+    return {option["name"] for option in group_of(session, LOCKING)["options"]}
+
+
 def reset_group(session: Session, volume: str, name: str) -> None:
     options = [option["name"] for option in group_of(session, name)["options"]]
+    kept = set() if name == LOCKING else _needed_for_locking(session, volume) & set(options)
+    if not (options := [option for option in options if option not in kept]):
+        raise Problem(
+            f"group {LOCKING} needs all options of group {name} on volume {volume}",
+            hint=f"if no programs share files there, run `gd2 volume reset {volume} group {LOCKING}`",
+        )
+    rest = f", except those that group {LOCKING} needs" if kept else ""
     session.confirm(
-        f"The options of group {name} will be reset to their defaults on volume {volume}."
+        f"The options of group {name} will be reset to their defaults on volume {volume}{rest}."
     )
     body = {"options": options, "if-set": True}
     answer = session.write("DELETE", "volumes", volume, "options", body=body)
     session.show(
-        answer, lambda _: f"volume reset: the options of group {name} were reset on {volume}"
+        answer, lambda _: f"volume reset: the options of group {name} were reset on {volume}{rest}"
     )
 
 
