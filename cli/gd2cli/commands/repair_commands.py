@@ -54,7 +54,7 @@ def replace_brick(session: Session, words: Parsed) -> None:
         answer,
         lambda _: (
             f"volume replace-brick: {name}: success\nself-heal is filling the new brick; check "
-            f"the progress with: gd2 volume heal {name} info summary"
+            f"the progress with: gd2 volume heal {name} --wait"
         ),
     )
 

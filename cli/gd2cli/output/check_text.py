@@ -38,10 +38,11 @@ def progress_text(report: Report) -> str:
     examined = counted(report["files"], "file")
     parts = [f"{examined} ({size(report['size'])})" if report["size"] else examined]
     parts[0] += " examined"
-    if report["action"] == "repair":
-        parts.append(f"{counted(report['repaired-count'], 'problem')} repaired")
-    left = "left" if report["action"] == "repair" else "found"
-    parts.append(f"{counted(report['problem-count'], 'problem')} {left}")
+    problems = counted(report["problem-count"], "problem")
+    if report["action"] != "repair":
+        parts.append(f"{problems} found")
+    elif report["result"] != "running":  # A repair counts its problems at the end.
+        parts += f"{counted(report['repaired-count'], 'problem')} repaired", f"{problems} left"
     if report["waiting"]:
         parts.append(f"waiting for {report['waiting']}")
     return ", ".join(parts)

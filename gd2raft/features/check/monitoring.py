@@ -22,7 +22,8 @@ DAMAGED = Code(
     "A check has found files that are damaged or that differ between bricks. Self-heal does not "
     "repair them, and clients may read wrong data. See [checks](../operate/check.md).",
     "Run a repair. It shows which copies it will trust before it changes anything. Until then, "
-    "do not write to these files or reuse their names, because that can make the damage permanent.",
+    "do not trust what you read from these files. Do not write to them or reuse their names, because "
+    "that can make the damage permanent.",
     "gd2 volume repair {volume} --wait",
     state=Serving.DAMAGED,
 )
@@ -40,9 +41,10 @@ PENDING = Code(
     Severity.WARNING,
     "A peer has crashed or lost power, or a rebalance has failed to move a file. Until the "
     "automatic check has finished, deleted or replaced files can reappear or be unreadable. See [automatic checks](../operate/check.md#automatic-checks).",
-    "If the bricks lack wsync or several peers have crashed, leave the files and names alone that "
-    "changed just before the crash. The check starts once all bricks are online, so bring a missing "
-    "peer back or replace it. `gd2 volume check VOLUME status` shows its progress.",
+    "Leave the files and names alone that changed just before the crash if the bricks lack wsync, or "
+    "if a second peer or its daemon was down too. On a dispersed volume, those files can then return "
+    "wrong bytes. The check starts once all bricks are online, so bring a missing peer back or "
+    "replace it. `gd2 volume check VOLUME status` shows its progress.",
     remark="check pending",
 )
 NEVER = Code(

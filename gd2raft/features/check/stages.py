@@ -63,7 +63,10 @@ class Stages(Ledger):
         """Examine the files that waited for self-heal, and compare the names in such directories."""
         bricks, places, counted = examiner.bricks, self.run.paths, set[str]()
         if len(places) >= PENDING_FILES_MAX:
-            self.note_gap(f"only {len(places)} of the files that changed were examined")
+            self.note_gap(
+                f"only {len(places)} of the files that waited for self-heal were examined; "
+                f"`gd2 volume check {self.run.volume}` examines all"
+            )
         while (item := self.run.item) < len(places) and not self._is_full():
             some = places[item : item + bricks.at_once]
             gfids = (match[1] for place in some if (match := GFID_PATH.fullmatch(place)))
