@@ -54,15 +54,17 @@ class Position(msgspec.Struct, frozen=True):
 async def compare(context: StepContext, arguments: CompareBricks, position: str) -> Pieces:
     walk, waiting, ended = uuid.uuid4().hex, "", False
     if position:
-        at = msgspec.json.decode(position, type=Position)
+        at, first = msgspec.json.decode(position, type=Position), None
     else:
-        at = await _beginning(context, arguments.members, walk)
+        first = await _first_pages(context, arguments.members, walk)
+        at = Position([(member, _identity(member, page)) for member, page in first.items()])
     read = partial(_read_all, context, dict(at.bricks), walk=walk)
     while not ended:
+        pages, first = first, None
         try:
             if waiting:  # Spare the other disks until all bricks answer again.
                 await read(paths=["/"])
-            (at, entries), waiting = await _next_page(read, arguments, at), ""
+            (at, entries), waiting = await _next_page(read, arguments, at, pages), ""
         except _Unreadable as error:
             waiting = str(error)
             yield Progress(at.text, waiting=waiting)
@@ -84,26 +86,27 @@ async def undo(context: StepContext, arguments: CompareBricks) -> Facts:
     return {}
 
 
-async def _beginning(context: StepContext, members: list[Member], walk: str) -> Position:
+async def _first_pages(context: StepContext, members: list[Member], walk: str) -> Listings:
     """Choose the bricks. One that is already in the set is left out if it cannot be read now."""
-    found, errors = await _read(context, members, paths=["/"], walk=walk)
+    found, errors = await _read(context, members, walk=walk)
     for member, error in errors.items():
         if member.returning:
             raise error
-    readable = (m for m, root in found.items() if root.entries or m.returning)
-    return Position([(member, _identity(member, found[member])) for member in readable])
+    return found
 
 
 def _identity(member: Member, listing: Listing) -> str:
     return listing.identity + (listing.generation if member.returning else "")
 
 
-async def _next_page(read: Read, arguments: CompareBricks, at: Position) -> tuple[Position, int]:
+async def _next_page(
+    read: Read, arguments: CompareBricks, at: Position, pages: Listings | None
+) -> tuple[Position, int]:
     """Compare one page, and return the new position and the number of entries."""
     if at.after is None:  # This confirms that the bricks are still those that were compared.
         await read(paths=["/"])
         return at, 0
-    pages = await read(after=at.after)
+    pages = pages or await read(after=at.after)
     # An arbiter cannot fill the other bricks.
     if at.after == "/" and not all(m.arbiter or page.blank for m, page in pages.items()):
         at = replace(at, blank=[member for member, page in pages.items() if page.blank])
