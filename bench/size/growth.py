@@ -16,6 +16,8 @@ from gd2raft.brick.tree import gfid_of
 from gd2raft.core.volumes.brick_layout import INDEX
 
 ONE_PROBLEM_IN, HEALTH_REQUESTS = 50, 10
+CHECKS = 3
+"""A check of the smaller volume takes only a second, so the mean of several counts."""
 
 
 def measure(volume: Volume, seed: int) -> dict[str, float]:
@@ -30,7 +32,9 @@ def measure(volume: Volume, seed: int) -> dict[str, float]:
 
     volume.run("check")  # This starts the workers, whose start would hide growth.
     with timed("check"):
-        expect("the sound volume", volume.run("check")["result"], "consistent")
+        for _ in range(CHECKS):
+            expect("the sound volume", volume.run("check")["result"], "consistent")
+    spent["check"] /= CHECKS
     damaged = random.Random(seed).sample(volume.files, max(1, len(volume.files) // ONE_PROBLEM_IN))
     for path in damaged:
         (volume.bricks[2] / path).chmod(0o400)
