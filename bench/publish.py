@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import importlib
+import shlex
 from collections.abc import Callable, Sequence
 
 from bench.common import records, report
@@ -63,7 +64,10 @@ def _latest(section: str, runs: Sequence[Run], file: str) -> str:
         f"{sum(not run.failed for run in group)} of {len(group)} at {commit}"
         for commit, group in records.grouped(own, lambda run: run.commit).items()
     )
-    text = [run.sections[section] for run in own if run.sections][-1]
+    last = [run for run in own if run.sections][-1]
+    command = shlex.join(["./dev", "bench", file.removesuffix(".runs.jsonl"), *last.arguments])
+    # A section's default command is its name, but one benchmark can write several sections.
+    text = last.sections[section].replace(f"`./dev bench {section} --write-docs`", f"`{command}`")
     return (
         f"{text}\n\nThis is the latest result of [the stored runs](results/{file}). "
         f"Runs that ended without a failure: {counts}."

@@ -157,11 +157,7 @@ def main(words: list[str]) -> int:
                 *part.facts,
             ]
             report.write_section(
-                f"size-{name}",
-                f"Many files: {name}",
-                facts,
-                report.markdown(part.rows),
-                repeat=f"size --only {name} --files {options.files[0]},{options.files[1]}",
+                f"size-{name}", f"Many files: {name}", facts, report.markdown(part.rows)
             )
 
     return proved(
