@@ -151,7 +151,7 @@ def test_a_new_peer_with_the_old_disks_and_reused_bricks_wait_for_their_comparis
     pool.remove("v")
     create = f"volume create w replica 2 {pool[0].brick('v')} {lost.brick('v')} force"
     with held(pool, pool[0].brick_directory("v"), f"--timeout 5 {create}") as command:
-        assert "continues by itself" in command.result().err
+        assert "is still running" in command.result().err
     until(lambda: "w" in pool[0].volumes(), "the command finishes without gd2")
     gd2(pool, "volume start w")
     assert files(pool.mount("w").path) == OLD

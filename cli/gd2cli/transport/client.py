@@ -159,7 +159,7 @@ class Client:
 
     def walking_hint(self) -> str:
         return self.walking and (
-            f"the command continues by itself; follow it with `gd2 transaction show {self.walking}`, "
+            f"the command is still running; follow it with `gd2 transaction show {self.walking}`, "
             f"or give it up with `gd2 transaction abort {self.walking}`"
         )
 

@@ -78,7 +78,7 @@ def command_at(reader: model.Reader, brick: model.Brick) -> str:
 
 def advice(identity: str) -> str:
     return (
-        f"the command continues by itself; follow it with `gd2 transaction show {identity}`, or "
+        f"the command is still running; follow it with `gd2 transaction show {identity}`, or "
         f"give it up with `gd2 transaction abort {identity}`"
     )
 
