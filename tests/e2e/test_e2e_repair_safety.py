@@ -55,6 +55,14 @@ def assert_whole(pool: Pool, vandal: Vandal, wanted: dict[str, Any]) -> None:
     assert through_fresh_mount(pool, "v") == wanted
 
 
+def rename_with_handle(brick: Brick, old: str, new: str) -> None:
+    (brick / old).rename(brick / new)
+    handle = brick.handle(damage.gfid_of(brick / new))
+    target = handle.readlink().with_name(new)
+    handle.unlink()
+    handle.symlink_to(target)
+
+
 def kept_lines(brick: Brick) -> list[dict[str, Any]]:
     indices = (brick / ".glusterfs/gd2-kept").glob("*/index")
     return [json.loads(line) for index in indices for line in index.read_text().splitlines()]
@@ -236,12 +244,7 @@ def test_sets_that_disagree_about_a_directory_keep_all_its_files(pool: Pool, lay
     for brick in vandal.sets[1]:
         relabel(brick, "/d", gfid)
         (brick / "e").rename(brick / "by-hand")
-    odd = vandal.sets[0][1]  # This one has missed a rename.
-    (odd / "f").rename(odd / "old")
-    handle = odd.handle(damage.gfid_of(odd / "old"))
-    target = handle.readlink().with_name("old")
-    handle.unlink()
-    handle.symlink_to(target)
+    rename_with_handle(vandal.sets[0][1], "f", "old")  # This brick has missed a rename.
     assert listed(run(pool, "repair", "v")) == []
     assert_whole(pool, vandal, original)
 
@@ -252,11 +255,7 @@ def test_a_directory_that_clients_have_created_under_both_its_names_becomes_one(
     }
     vandal, original = filled(pool, "sharded-2x3", files)
     for brick, (old, new) in itertools.product(vandal.sets[1], ("ab", "cd")):
-        (brick / old).rename(brick / new)
-        handle = brick.handle(damage.gfid_of(brick / new))
-        target = handle.readlink().with_name(new)
-        handle.unlink()
-        handle.symlink_to(target)
+        rename_with_handle(brick, old, new)
     pool[0].gd2_done("-y", "volume", "stop", "v")
     pool[0].gd2_done("volume", "start", "v")
     pool.online("v")
@@ -432,6 +431,21 @@ def test_a_repair_frees_a_volume_that_the_shards_of_a_deleted_file_fill(
     assert listed(run(pool, "repair", "v")) == []
     pool[0].gd2_done("volume", "heal", "v", "--wait")
     assert all(free_bytes(brick) > 30 * MIB for brick in bricks)
+
+
+def test_a_repair_examines_what_is_left_at_the_old_name_of_a_directory(pool: Pool) -> None:
+    vandal, _ = filled(pool, "replica3", {"d/f": 9000})
+    (bricks,) = vandal.sets
+    rename_with_handle(bricks[2], "d", "old")
+    (bricks[0] / "old").mkdir()
+    gfid = uuid.uuid4()
+    os.setxattr(bricks[0] / "old", "trusted.gfid", gfid.bytes)
+    handle = bricks[0].handle(str(gfid))
+    handle.parent.mkdir(parents=True, exist_ok=True)
+    handle.symlink_to(f"../../00/00/{uuid.UUID(int=1)}/old")
+    left = listed(run(pool, "repair", "v"))
+    assert [path for _, path, _, _ in left] == ["/old"]
+    assert left == listed(run(pool, "check", "v", "--deep"))
 
 
 def test_a_check_compares_everything_that_a_client_can_write(pool: Pool) -> None:

@@ -132,6 +132,8 @@ class RepairStage:
         """Examine the directories that were restored, and the files that waited for self-heal."""
         ledger, examiner = self._ledger, self._examiner
         tops = dict(pair for step in self._plan.steps for pair in _uncovered(step))
+        # The check skips both names of a misnamed directory, and the old one can still be in use.
+        tops |= {path: True for step in self._plan.steps for a in step.actions for path in a.paths}
         for top, deep in tops.items():
             if not any(
                 is_within(top, other) and other != top and tops[other] >= deep for other in tops
