@@ -19,7 +19,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.unknown import Incomplete
 from gd2raft.core.volumes import removal, suspect_copies
-from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost, staying
+from gd2raft.core.volumes.heal_sources import Found, is_lost, staying
 from gd2raft.core.volumes.rating import Unconfirmed
 from gd2raft.core.volumes.removal import Need
 from gd2raft.gluster.marks_search import MarksSearch
@@ -54,14 +54,10 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
             return {}
         if need.lasting:
             raise _refusal_for_damage(context.view(), volume, arguments, need)
-        if last or any(marks.stale for marks in _of(need.behind, found)):
+        if last:
             raise _refusal(context.view(), volume, arguments, need, found)
         await hurry(context.features, volume, number)
         await asyncio.sleep(POLL_S)
-
-
-def _of(bricks: list[model.Brick], found: Found) -> list[Marks]:
-    return [found[brick.id] for brick in bricks if brick.id in found]
 
 
 async def _successor_has_them(

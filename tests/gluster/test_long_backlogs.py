@@ -16,6 +16,7 @@ import pytest
 from memory_store import MemoryStore
 
 from gd2raft.brick import interrupted_writes, marks
+from gd2raft.commands.step_kinds import BrickRedundant
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.unknown import Incomplete
@@ -42,6 +43,7 @@ class Peer:
 
     def __init__(self, root: Path, names: str, **layout: Any) -> None:
         self.root, self.is_older, self._store = root, False, MemoryStore()
+        self.rolled_back = ""
         self._searches = heal_marks.Searches(self)
         self.bricks = {
             name: model.Brick(id=name, peer_id="peer", path=str(root / name), index=index)
@@ -80,8 +82,8 @@ class Peer:
         return model.View(self._store)
 
     def instance(self, kind: type) -> object:
-        never_rolled_back = SimpleNamespace(is_stale=lambda *_: asyncio.sleep(0, False))
-        return self._searches if kind is heal_marks.Searches else never_rolled_back
+        gate = SimpleNamespace(is_stale=lambda _, b: asyncio.sleep(0, b.id in self.rolled_back))
+        return self._searches if kind is heal_marks.Searches else gate
 
     async def query_peers(self, volume, query, arguments, *, peers, timeout_s):
         return {"peer": Answered(value=msgspec.to_builtins(await self._answer(query, arguments)))}
@@ -130,6 +132,21 @@ def test_the_last_file_of_a_backlog_keeps_its_fragments(dispersed: Peer) -> None
 def test_a_backlog_does_not_block_the_replacement_of_a_dead_disk(dispersed: Peer) -> None:
     os.rmdir(dispersed.root / "f")
     assert dispersed.behind_without("f") == ""
+
+
+def test_a_write_in_flight_does_not_block_the_refill_of_one_of_two_restored_bricks(
+    dispersed: Peer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def write_arrives(*_: object) -> None:
+        last = os.listdir(dispersed.root / "a" / INDEX)[-1]
+        dispersed.mark("e", last, marks.EC_VERSION, struct.pack(">QQ", 2, 2))
+
+    dispersed.rolled_back = "df"
+    assert dispersed.behind_without("d") == "ef"
+    monkeypatch.setattr(brick_redundant, "hurry", write_arrives)
+    context = SimpleNamespace(view=dispersed.view, features=dispersed)
+    step = BrickRedundant(volume="v", subvolume=0, leaving=["d"])
+    assert asyncio.run(brick_redundant.do(context, step)) == {}
 
 
 def test_fragments_are_unknown_when_the_time_is_up(
