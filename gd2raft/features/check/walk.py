@@ -205,8 +205,8 @@ class Walk:
 
         async def examine(path: str) -> tuple[Probe, Case] | None:
             options = self._options(path)
-            case = await examiner.patiently(
-                path, partial(examiner.examine, path, options, done[path])
+            case = await examiner.patiently(  # A second attempt must not reuse outdated exams.
+                path, lambda: examiner.examine(path, options, done.pop(path, ()))
             )
             return (examiner.probe(path, options), case) if case and not case.is_implied else None
 
