@@ -161,8 +161,18 @@ def test_a_short_outage_does_not_fail_a_session_that_was_created(gd2, peer):
     assert result.code == 0 and "arrived intact" in result.out
 
 
+def test_a_short_outage_does_not_end_the_wait_for_a_peer_to_heal(gd2, peer):
+    healed = (200, {"name": "p", "state": "none", "pending": []})
+    answers = iter([RESET] * 5)
+    peer.answers["POST /v1/peers/p/maintenance/exit"] = healed
+    peer.answers["GET /v1/peers/p/maintenance"] = lambda _: next(answers, healed)
+    result = gd2("peer", "maintenance", "p", "exit", "--wait", peers=peer)
+    assert result.code == 0 and "fully healed" in result.out
+
+
 def test_silence_after_a_write_does_not_suggest_that_nothing_was_done(gd2, peer, monkeypatch):
     monkeypatch.setattr(waiting, "PATIENCE_S", 0)
+    monkeypatch.setattr("gd2cli.transport.client.PATIENCE_S", 0)
     created_session(peer, RESET, RESET)
     result = gd2("georep", "create", "v1", "token", peers=peer)
     assert result.code == 1 and "the command was accepted" in result.err

@@ -15,7 +15,7 @@ from gd2cli.output.progress import Bar
 from gd2cli.output.refill_text import refill_text
 from gd2cli.output.tables import counted, size
 from gd2cli.problems import INTERRUPTED, NOT_FOUND, Problem
-from gd2cli.transport.client import Response
+from gd2cli.transport.client import PATIENCE_S, Response
 from gd2cli.words import Parsed, Word, WordError
 
 if TYPE_CHECKING:
@@ -27,8 +27,6 @@ WAIT = Word(
     help="Show the progress until the work has finished. The exit code is 1 if it has failed.",
 )
 FIRST_S, EVERY_S_MAX = 0.25, 5.0
-PATIENCE_S = 60.0
-"""How long a daemon or a brick may be unreachable before the wait fails, as during a restart."""
 CHECK_PATIENCE_S = 300.0
 UNFINISHED = ("waiting", "in progress", "unknown")
 EXACT_BELOW = 1000

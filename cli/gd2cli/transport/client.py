@@ -52,6 +52,8 @@ READ_S, WRITE_S = 38.0, 130.0
 SERVER_LIMIT_S = 600
 AGAIN_AFTER_S = 0.3
 PROGRESS = "X-Gluster-Progress"
+PATIENCE_S = 60.0
+"""How long a command that is under way tolerates a silent daemon or brick, as during a restart."""
 RESTART_S = 600.0
 """How long the daemons may be silent while a command walks a brick, which survives their restart."""
 OTHERS_S, ALONE_S, SENT_S = 2.0, 4.0, 10.0
@@ -91,7 +93,7 @@ class Client:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.request_id = str(uuid.uuid4())
-        self.writing = self.has_written = False
+        self.writing = self.has_written = self.has_heard = False
         self.silent: set[Endpoint] = set()
         self.walking = ""  # The id of the transaction for whose walks a write is waiting.
         self.open_files = ""
@@ -104,7 +106,14 @@ class Client:
 
     def get(self, *path: str, query: Mapping[str, str] | None = None) -> Response:
         """Send a GET request, or raise Problem. `path` holds unencoded path segments."""
-        return _Attempt(self, "GET", path, None, query).run()
+        deadline = time.monotonic() + min(PATIENCE_S, self.settings.timeout_s or PATIENCE_S)
+        while True:
+            try:
+                return _Attempt(self, "GET", path, None, query).run()
+            except NoPeerAnswered as problem:
+                if not self.has_heard or problem.untrusted or time.monotonic() >= deadline:
+                    raise
+            time.sleep(AGAIN_AFTER_S)
 
     def raw(
         self, *path: str, query: Mapping[str, str] | None = None, prefix: str = PREFIX
@@ -218,6 +227,7 @@ class _Attempt:
             if raw is None:
                 continue
             if 200 <= raw.status < 300:
+                self.client.has_heard = True
                 return endpoint, raw
             if raw.status != 503:
                 raise self._refused(endpoint, raw)
