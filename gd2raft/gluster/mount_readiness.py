@@ -17,11 +17,12 @@ import structlog
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, port_of
 from gd2raft.core.volumes.availability import mountable
-from gd2raft.gluster.brick_readiness import AGAIN_S, ASK_S
+from gd2raft.gluster.brick_readiness import AGAIN_S
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
 from gd2raft.sunrpc.portmap import port_of_brick
 
+ASK_S = 1.0
 STARTING_S = 300.0
 """Time after this daemon's start during which other peers may still be starting."""
 WAIT_S = 75.0

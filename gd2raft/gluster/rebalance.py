@@ -28,7 +28,6 @@ from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.jobs import Job, Kind, Phase, Progress, Status
 from gd2raft.core.wording import some
-from gd2raft.gluster.brick_readiness import WAIT_S as BRICKS_WAIT_S
 from gd2raft.gluster.brick_readiness import BrickReadiness
 from gd2raft.gluster.half_moved import HalfMoved
 from gd2raft.gluster.rebalance_notes import Notes
@@ -60,9 +59,8 @@ STOP_AGAIN_S = 5.0
 FAILED_RUNS_MAX = 6
 """Maximum number of restarts of a process that reports a failure.
 
-With the supervisor's backoff, they take about 20 s in total. A process fails if a brick is
-unreachable at its start, for example while a daemon restarts. A failure during a pause does not
-count.
+A process fails if a brick is unreachable at its start, for example while a daemon restarts. A
+failure during a pause does not count.
 """
 CLIENTS_LEARN_S = 5.0
 """Delay before a rebalance after a change of the bricks or of LOOKUP_OPTIMIZE.
@@ -229,8 +227,8 @@ class Rebalances:
             run.commit_hash = commit_hash_of(pid)
         elif volume and (found := self._membership.view().volume(volume)):
             job = self._mine(found)
-            if job is not None and self._is_paused(job):
-                self._changed(volume)  # The supervisor must not restart it.
+            if job is not None and (self._is_paused(job) or self._notes.of(job).failed_runs):
+                self._changed(volume)  # The supervisor must not restart it yet.
 
     def event(self, op: int, info: Mapping[str, str]) -> None:
         """Handle an EVENT_NOTIFY from a local process."""
@@ -273,7 +271,7 @@ class Rebalances:
         return job.phase is Phase.WANTED and self._notes.of(job).failed_runs < FAILED_RUNS_MAX
 
     def _runs_again(self, job: Job, moved: Progress, *, misled: bool) -> None:
-        """Prepare another run, which the supervisor starts once the current process has exited."""
+        """Prepare another run, which starts once this process has exited and all bricks answer."""
         note, fresh = self._notes.of(job), Progress(status=Status.RUNNING)
         runs, misled_runs = note.failed_runs + 1, note.misled + misled
         log.info(
@@ -287,8 +285,8 @@ class Rebalances:
                 note, earlier=moved, seen=fresh, pid=0, failed_runs=runs, misled=misled_runs
             ),
         )
-        if misled:
-            self._changed(job.volume)
+        self._brick_readiness.forget(job.volume)
+        self._changed(job.volume)
 
     def _ended(self, job: Job, result: Progress) -> None:
         log.info(
@@ -348,6 +346,7 @@ class Rebalances:
                     cause=str(error),
                 )
             await self._until_next_poll(job)
+        self._brick_readiness.forget(volume)
         self._changed(volume)
 
     async def _until_next_poll(self, job: Job) -> None:
@@ -528,8 +527,8 @@ class Rebalances:
             )
         elif missing := self._brick_readiness.missing(job.volume):
             why = (
-                f"it waits up to {BRICKS_WAIT_S:.0f} s for bricks that are not reachable yet: "
-                f"{', '.join(f'{h}:{p}' for h, p in missing[:3])}"
+                "it waits for bricks whose daemons this peer cannot reach on port 24007, or that "
+                f"answer too slowly: {some([f'{host}:{path}' for host, path in missing], 3)}"
             )
         if status.last_error:
             why += f"; last error: {status.last_error}"

@@ -21,8 +21,8 @@ from kit.waiting import pause, until
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 NO_WAITS = """
-from gd2raft.gluster import brick_readiness, rebalance
-rebalance.CLIENTS_LEARN_S, rebalance.FAILED_RUNS_MAX, brick_readiness.WAIT_S = 0.0, 3, 2.0
+from gd2raft.gluster import rebalance
+rebalance.CLIENTS_LEARN_S, rebalance.FAILED_RUNS_MAX = 0.0, 3
 """
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 
 import pytest
+from kit.network import firewall
 from kit.pool import NO_SPINNING, MakePool
 from kit.rebalance import FILES, JOB_S, REPLICATED_FILES, data_files, job_of, over, rebalance_pids
 from kit.traffic import DIRECTORIES, Writer, reading, staying_in
@@ -252,3 +253,26 @@ def test_a_removal_pauses_while_a_brick_is_offline_and_is_followed_by_a_check(
     peer.gd2_done("volume", "remove-brick", "v", *bricks[2:], "commit")
     filler.check()
     until(lambda: peer.get("/v1/volumes/v/check")["cause"] == "rebalance", "a check begins", JOB_S)
+
+
+def test_no_file_moves_while_a_daemon_does_not_tell_its_bricks_ports(make_pool: MakePool) -> None:
+    """GlusterFS would begin without those bricks after ten seconds."""
+    pool = make_pool(3, "namespaces").start().form()
+    first, more = ([pool[n].brick(name) for n in range(3)] for name in ("first", "more"))
+    layout = {"disperse": 3, "bricks": first, "force": True, "options": NO_SPINNING}
+    pool[0].must("POST", "/v1/volumes", {"name": "v", **layout})
+    pool[0].must("POST", "/v1/volumes/v/start")
+    pool.online("v")
+    filler = Writer(pool.mount("v").path)
+    for number in range(40):
+        filler.write(f"folder{number % DIRECTORIES}/file{number}", 100)
+    pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
+    with firewall(pool[2].machine, "tcp dport 24007 tcp flags syn / syn,ack drop"):
+        pool[0].must("POST", "/v1/volumes/v/rebalance/start")
+        until(
+            lambda: "a rebalance waits for bricks" in pool[0].log_tail(), "the daemon warns", JOB_S
+        )
+        for part in job_of(pool[0], "v")["parts"]:
+            assert part["status"] == "waiting" and more[2] in part["note"]
+    assert over(pool[0], "v")["files"] > 0
+    filler.check()

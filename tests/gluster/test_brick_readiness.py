@@ -1,4 +1,4 @@
-"""A job starts when all bricks of its volume are reachable, or after a timeout."""
+"""A job starts when all bricks of its volume are reachable."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_a_job_starts_when_the_last_brick_is_found(ports: dict[str, int]) -> Non
         assert not made.complete("v", "job", BRICKS) and not begun
         ports["two"] = 49153
         await until(lambda: begun == ["v"])
-        assert made.complete("v", "job", BRICKS) and made.missing("v") == []
+        assert made.complete("v", "job", BRICKS) and not made.missing("v")
         assert not made.complete("v", "another job", BRICKS), "its bricks are queried again"
         await until(lambda: begun == ["v", "v"])
         await made.close()
@@ -45,21 +45,28 @@ def test_a_job_starts_when_the_last_brick_is_found(ports: dict[str, int]) -> Non
     asyncio.run(main())
 
 
-def test_the_wait_for_an_offline_brick_times_out(
-    ports: dict[str, int], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(brick_readiness, "WAIT_S", 0.05)
+def test_all_bricks_must_answer_at_once_however_long_that_takes(ports, monkeypatch) -> None:
+    monkeypatch.setattr(brick_readiness, "WARN_S", 0.0)
 
     async def main() -> None:
         begun: list[str] = []
         made = BrickReadiness(begun.append)
         assert not made.complete("v", "job", BRICKS)
-        await until(lambda: begun == ["v"])
-        assert made.complete("v", "job", BRICKS)
+        await until(lambda: made.missing("v") == [("two", "/b")])
+        ports.update(one=0, two=49153)
+        await until(lambda: made.missing("v") == [("one", "/b")])
+        assert not made.complete("v", "job", BRICKS) and not begun
         made.forget("v")
-        assert not made.complete("v", "job", BRICKS)
-        await made.close()
-        assert begun == ["v"], "a closed one tells nothing"
+        await until(lambda: len(asyncio.all_tasks()) == 1)
+
+    asyncio.run(main())
+
+
+def test_a_waiting_job_follows_a_new_address(ports) -> None:
+    async def main() -> None:
+        made = BrickReadiness(lambda volume: None)
+        assert not made.complete("v", "job", [("two", "/b")])
+        await until(lambda: made.complete("v", "job", [("one", "/b")]))
 
     asyncio.run(main())
 

@@ -442,6 +442,25 @@ def test_a_replica_set_counts_from_when_all_its_bricks_were_found() -> None:
     )
 
 
+def test_the_bricks_must_answer_again_before_a_failed_process_is_replaced(peer, monkeypatch):
+    async def port_of_brick(host, path, timeout_s):
+        return 49152
+
+    monkeypatch.setattr("gd2raft.gluster.brick_readiness.port_of_brick", port_of_brick)
+    peer.has(TWO, peers=(ME,))
+
+    async def work(made: Rebalances) -> None:
+        await until(lambda: made.spec(peer.volume))
+        peer.runs(5)
+        made.process_changed(KEY)
+        made.event(0, {**DONE, "status": "4"})
+        peer.processes.pid = 0
+        assert made.spec(peer.volume) is None
+        await until(lambda: made.spec(peer.volume))
+
+    during(peer, work)
+
+
 def test_a_process_that_listed_directories_on_a_new_brick_is_rerun_before_the_job_fails(
     peer: Peer, tmp_path: Path
 ) -> None:

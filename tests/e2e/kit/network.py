@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from .machine import Machine, run_well
+from .machine import Loopback, Machine, run_well
 from .peer import PEER_PORT, REST_PORT, Peer
 from .pool import Pool
 from .waiting import until
@@ -64,6 +64,7 @@ def ip(machine: Machine, *commands: str) -> None:
 @contextlib.contextmanager
 def firewall(machine: Machine, rule: str) -> Iterator[None]:
     """Add an nftables rule for incoming packets."""
+    assert not isinstance(machine, Loopback), "the rule would apply to the host: use 'namespaces'"
     chain = f"chain arriving {{ type filter hook input priority 0; {rule}; }}"
     run_well(machine, ["nft", f"table inet firewall {{ {chain}; }}"])
     yield
