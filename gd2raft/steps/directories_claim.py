@@ -14,7 +14,8 @@ directories anywhere while a daemon is down, so a restart always requires one wh
 
 A mark has no effect while there is one set, so the step needs no undo. But fragments whose marks
 differ can block a heal, and a restart of one daemon ends its thread. All threads therefore stop
-when the volume has shrunk to one set again, where every new directory would get a mark.
+when the command fails or the other sets begin to leave, because every new directory would then
+get a mark.
 """
 
 from __future__ import annotations
@@ -26,7 +27,6 @@ import os
 import threading
 import time
 import uuid
-from functools import partial
 
 import structlog
 
@@ -42,11 +42,11 @@ log = structlog.get_logger("steps")
 
 MARK, NOTHING_PENDING = "trusted.glusterfs.dht.mds", bytes(4)
 LAYOUT, ALL_HASHES = "trusted.glusterfs.dht", bytes(4) + b"\xff" * 4
-"""The layout ends with the range of hashes. Only a client that knows one set gives it all."""
+"""The layout ends with the range of hashes. Only a client that uses one set gives it all."""
 INTERNAL = ".glusterfs"
 BATCH = 100
 """The step can be cancelled after this many directories."""
-FOLLOW_S, SHRUNK_POLL_S = 600.0, 0.5
+FOLLOW_S, PROLONG_S = 600.0, 5.0
 LAYOUT_WAIT_S, LAYOUT_POLL_S = 2.0, 0.005
 """A brick sets the layout just after it has created the directory."""
 
@@ -70,22 +70,31 @@ async def claim(context: StepContext, arguments: ClaimDirectories, position: str
             threading.Thread(target=claims.follow, name="directory-claims", daemon=True).start()
             cleanup.pop_all()
             _following[position := uuid.uuid4().hex] = claims
-            _supervise(context, arguments.volume, position, has_grown=False)
+            claims.supervisor = asyncio.create_task(_supervise(context, arguments.volume, position))
     yield Progress(position, ended=True)
 
 
-def _supervise(context: StepContext, name: str, position: str, *, has_grown: bool) -> None:
-    """Keep a thread running while other bricks are walked, and stop it if the volume has shrunk."""
-    view, claims = context.view(), _following[position]
-    volume = view.volume(name)
-    is_wide = volume is not None and len(list(volume.bricks())) > volume.set_size
-    if view.reader.get(model.TRANSACTIONS + context.transaction) is not None:
-        claims.prolong()
-    if claims.stopped.is_set() or (has_grown and not is_wide):
-        _following.pop(position).stopped.set()
-    else:
-        again = partial(_supervise, context, name, position, has_grown=has_grown or is_wide)
-        asyncio.get_running_loop().call_later(SHRUNK_POLL_S, again)
+async def _supervise(context: StepContext, name: str, position: str) -> None:
+    """Keep a thread running during the command, and stop it unless a second set takes files."""
+    claims, changed = _following[position], asyncio.Event()
+    with contextlib.closing(context.features.store.watch()) as watch:
+        watch.tell(changed.set)  # The thread must stop before clients get the next volfile.
+        while not claims.stopped.is_set():
+            view = context.view()
+            if view.reader.get(model.TRANSACTIONS + context.transaction) is not None:
+                claims.prolong()
+            elif not _uses_second_set(view.volume(name)):
+                break
+            changed.clear()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(PROLONG_S):
+                    await changed.wait()
+    _following.pop(position).stopped.set()
+
+
+def _uses_second_set(volume: model.Volume | None) -> bool:
+    added = list(volume.bricks())[volume.set_size :] if volume else []
+    return any(not brick.decommissioned for brick in added)
 
 
 class Claims:
@@ -97,6 +106,7 @@ class Claims:
         self._pending: list[str] = []
         self._end = 0.0
         self.stopped = threading.Event()
+        self.supervisor: asyncio.Task[None] | None = None
 
     def begin_pass(self) -> None:
         self._pending.append(self._brick)

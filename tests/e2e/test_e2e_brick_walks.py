@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
+import time
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
@@ -172,6 +173,10 @@ def test_add_brick_remove_brick_and_quota_continue_after_a_restart(make_pool: Ma
     assert not pool[0].brick_directory("new").exists()
 
     gd2(pool, "volume set v user.protect-open-files off")
+    (root / "unclaimed").mkdir()
+    time.sleep(0.5)  # Give the daemon the time to set a wrong mark.
+    assert MARK not in os.listxattr(old / "unclaimed")
+
     with held(pool, old, add) as command:
         (root / "meanwhile").mkdir()
         restart_all(pool)

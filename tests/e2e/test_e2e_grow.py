@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import os
 import shutil
 import signal
@@ -17,6 +16,8 @@ from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import FILES, JOB_S, data_files, job_of, over
 from kit.traffic import writing
 from kit.waiting import pause, until
+
+from gd2raft.steps.directories_claim import LAYOUT, MARK
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -287,23 +288,30 @@ def test_a_file_that_every_migration_skips_moves_with_force_migration(unmounted:
     assert (unmounted.mount("v").path / marked).read_text() == "data"
 
 
-def test_new_directories_are_not_claimed_once_the_volume_has_one_set_again(make_pool):
+def test_new_directories_are_not_claimed_once_the_second_set_is_leaving(make_pool):
     """A restart ends one peer's marking, and fragments with different marks can block a heal."""
     pool = make_pool(1).start()
     pool.made("v", peers=[0])
     pool.online("v")
-    mount, brick = pool.mount("v"), pool[0].brick_directory("v")
-    (mount.path / "before").mkdir()
+    bricks = [pool[0].brick_directory(name) for name in ("v", "new")]
+
+    def marks_of_new_directories(prefix: str) -> set[int]:
+        root, names = pool.mount("v").path, [f"{prefix}{number}" for number in range(20)]
+        for name in names:
+            (root / name).mkdir()
+        time.sleep(0.5)  # Give the daemon the time to set a wrong mark.
+        copies = [[brick / name for brick in bricks if (brick / name).exists()] for name in names]
+        return {sum(MARK in os.listxattr(path) for path in paths) for paths in copies}
+
+    (pool.mount("v").path / "before").mkdir()
     pool[0].gd2_done("volume", "add-brick", "v", pool[0].brick("new"), "force")
-    assert "trusted.glusterfs.dht.mds" in os.listxattr(brick / "before")
+    assert MARK in os.listxattr(bricks[0] / "before")
+    (pool.mount("v").path / "spread").mkdir()
+    layouts = {brick: os.getxattr(brick / "spread", LAYOUT) for brick in bricks}
     removal = ("volume", "remove-brick", "v", pool[0].brick("new"))
     pool[0].gd2_done(*removal, "start", "--wait")
+    for brick, layout in layouts.items():  # This is a directory that the job has not reached.
+        os.setxattr(brick / "spread", LAYOUT, layout)
+    assert marks_of_new_directories("spread/during") == {1}
     pool[0].gd2_done("-y", *removal, "commit")
-    fresh, names = pool.mount("v"), map(str, itertools.count())
-
-    def is_left_alone() -> bool:
-        (fresh.path / (name := next(names))).mkdir()
-        time.sleep(0.5)
-        return "trusted.glusterfs.dht.mds" not in os.listxattr(brick / name)
-
-    until(is_left_alone, "the daemon no longer marks new directories", 10)
+    assert marks_of_new_directories("after") == {0}

@@ -16,7 +16,8 @@ from gd2raft.steps.brick_paths import VOLUME_ID
 from gd2raft.steps.directories_claim import ALL_HASHES, BATCH, LAYOUT, MARK, do
 
 pytestmark = pytest.mark.real  # Only root can set trusted attributes.
-CONTEXT = Mock(peer_id="p", transaction="t", view=lambda: model.View({}))
+RUNNING = {model.TRANSACTIONS + "t": Mock(modified=1)}
+CONTEXT = Mock(peer_id="p", transaction="t", view=lambda: model.View(RUNNING))
 
 
 def test_every_directory_of_the_volume_is_marked_and_nothing_else(tmp_path: Path) -> None:
