@@ -247,8 +247,12 @@ def upgraded(pool: Pool, old: Program, roles: str, *, thorough: bool = False) ->
     finally:
         for writer in writers:
             writer.ending.set()
-    for writer in writers:
+    fresh = {name: pool.mount(name).path for name in ("v", "plain")}
+    for writer, volume in zip(writers, ("v", "v", "plain"), strict=True):
         writer.end()
+        assert writer.sums
+        writer.mount = fresh[volume] / writer.mount.name
+        writer.check()
     assert {peer["version"] for peer in pool[0].status["peers"]} == {__version__}
     return upgrade
 
