@@ -5,7 +5,11 @@ subvolume whose bricks it found at startup, and the first of them also takes the
 missing ones. If a daemon is offline for just two seconds at that moment, two processes move the
 same files and the later one counts thousands of failures. A process also begins without a brick
 whose port it has not learned within ten seconds, which can leave a wrong copy there. The wait
-therefore has no deadline. This module must not depend on what a job does.
+therefore has no deadline.
+
+A new process reaches a returning brick sooner than the clients do. If it changed a layout then, they
+would miss that brick's files and could create them again, so they get time to reconnect. This module
+must not depend on what a job does.
 """
 
 from __future__ import annotations
@@ -43,21 +47,27 @@ class _Wait:
 class BrickReadiness:
     """Waits for bricks. `changed(volume)` is called when the volume's job can start."""
 
-    def __init__(self, changed: Callable[[str], None]) -> None:
+    def __init__(self, changed: Callable[[str], None], reconnect_s: float) -> None:
         self._changed = changed
+        self._reconnect_s = reconnect_s
         self._waits: dict[str, _Wait] = {}  # by volume
 
     async def close(self) -> None:
         await cancel_tasks(*(wait.task for wait in self._waits.values()))
 
-    def complete(self, volume: str, job: str, bricks: Sequence[Where]) -> bool:
-        """Return whether the job may start. The first call begins polling the bricks."""
+    def complete(
+        self, volume: str, job: str, bricks: Sequence[Where], *, has_failed: bool = False
+    ) -> bool:
+        """Return whether the job may start. The first call begins polling the bricks.
+
+        A job that has failed may have met an outage that was too short for the polls to see.
+        """
         if not bricks:
             return True
         wait = self._waits.get(volume)
         if wait is None or (wait.job, wait.bricks) != (job, bricks):
             self.forget(volume)
-            task = asyncio.create_task(self._ask(volume), name=f"bricks of {volume}")
+            task = asyncio.create_task(self._wait(volume, has_failed), name=f"bricks of {volume}")
             wait = self._waits[volume] = _Wait(job, bricks, task)
         return wait.is_over
 
@@ -70,7 +80,16 @@ class BrickReadiness:
         if wait := self._waits.pop(volume, None):
             wait.task.cancel()
 
-    async def _ask(self, volume: str) -> None:
+    async def _wait(self, volume: str, has_failed: bool) -> None:
+        had_outage = await self._ask(volume) or has_failed
+        while had_outage:
+            await asyncio.sleep(self._reconnect_s)
+            had_outage = await self._ask(volume)
+        self._waits[volume].is_over = True
+        self._changed(volume)
+
+    async def _ask(self, volume: str) -> bool:
+        """Poll until all bricks answer, and return whether any was missing."""
         wait, now = self._waits[volume], asyncio.get_running_loop().time
         warn_at = now() + WARN_S
         while missing := await _not_found(wait.missing) or await _not_found(wait.bricks):
@@ -83,8 +102,8 @@ class BrickReadiness:
                     bricks=missing,
                 )
             await asyncio.sleep(AGAIN_S)
-        wait.missing, wait.is_over = (), True
-        self._changed(volume)
+        were_missing, wait.missing = wait.missing, ()
+        return bool(were_missing)
 
 
 async def _not_found(bricks: Sequence[Where]) -> list[Where]:

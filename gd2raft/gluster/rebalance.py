@@ -63,10 +63,10 @@ A process fails if a brick is unreachable at its start, for example while a daem
 failure during a pause does not count.
 """
 CLIENTS_LEARN_S = 5.0
-"""Delay before a rebalance after a change of the bricks or of LOOKUP_OPTIMIZE.
+"""Delay before a rebalance after an outage, or a change of the bricks or of LOOKUP_OPTIMIZE.
 
-By then, clients have loaded their new volfile. glusterd also sleeps before it gives the process its
-volfile (observed).
+By then, clients have reconnected or loaded their new volfile. glusterd also sleeps before it gives
+the process its volfile (observed).
 """
 MISLED = (
     "on every attempt, the process listed directories on newly added bricks that do not have all "
@@ -102,7 +102,7 @@ class Rebalances:
         self._announced: dict[str, tuple[tuple[str, ...], float]] = {}
         # By volume: a timer that fires once clients know that layout.
         self._timers: dict[str, asyncio.TimerHandle] = {}
-        self._brick_readiness = BrickReadiness(changed)
+        self._brick_readiness = BrickReadiness(changed, CLIENTS_LEARN_S)
         self._runs: dict[str, Run] = {}  # by volume
         self.half_moved: HalfMoved | None = None
 
@@ -135,11 +135,11 @@ class Rebalances:
             (self._membership.view().brick_host(brick), brick.served_as)
             for brick in volume.bricks()
         ]
-        return (
-            self._spec(volume, job)
-            if self._brick_readiness.complete(volume.name, job.id, places)
-            else None
+        note = self._notes.of(job)
+        is_ready = self._brick_readiness.complete(
+            volume.name, job.id, places, has_failed=note.failed_runs > note.misled
         )
+        return self._spec(volume, job) if is_ready else None
 
     def _offline_bricks(self, job: Job) -> list[str]:
         view = self._membership.view()

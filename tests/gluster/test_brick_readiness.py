@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 
 import pytest
 from waiting import until
@@ -31,7 +32,7 @@ def ports(monkeypatch: pytest.MonkeyPatch) -> dict[str, int]:
 def test_a_job_starts_when_the_last_brick_is_found(ports: dict[str, int]) -> None:
     async def main() -> None:
         begun: list[str] = []
-        made = BrickReadiness(begun.append)
+        made = BrickReadiness(begun.append, 0.0)
         assert not made.complete("v", "job", BRICKS)
         await until(lambda: made.missing("v") == [("two", "/b")])
         assert not made.complete("v", "job", BRICKS) and not begun
@@ -50,7 +51,7 @@ def test_all_bricks_must_answer_at_once_however_long_that_takes(ports, monkeypat
 
     async def main() -> None:
         begun: list[str] = []
-        made = BrickReadiness(begun.append)
+        made = BrickReadiness(begun.append, 0.0)
         assert not made.complete("v", "job", BRICKS)
         await until(lambda: made.missing("v") == [("two", "/b")])
         ports.update(one=0, two=49153)
@@ -64,7 +65,7 @@ def test_all_bricks_must_answer_at_once_however_long_that_takes(ports, monkeypat
 
 def test_a_waiting_job_follows_a_new_address(ports) -> None:
     async def main() -> None:
-        made = BrickReadiness(lambda volume: None)
+        made = BrickReadiness(lambda volume: None, 0.0)
         assert not made.complete("v", "job", [("two", "/b")])
         await until(lambda: made.complete("v", "job", [("one", "/b")]))
 
@@ -72,4 +73,18 @@ def test_a_waiting_job_follows_a_new_address(ports) -> None:
 
 
 def test_a_volume_without_bricks_does_not_wait() -> None:
-    assert BrickReadiness(lambda volume: None).complete("v", "job", [])
+    assert BrickReadiness(lambda volume: None, 0.0).complete("v", "job", [])
+
+
+def test_clients_get_time_to_reconnect_only_if_a_brick_was_missing(ports) -> None:
+    async def main() -> None:
+        made = BrickReadiness(lambda volume: None, 0.3)
+        assert not made.complete("v", "job", BRICKS)
+        await until(lambda: made.missing("v"))
+        ports["two"], returned_at = 49153, time.monotonic()
+        await until(lambda: made.complete("v", "job", BRICKS))
+        assert time.monotonic() - returned_at >= 0.3
+        patient = BrickReadiness(lambda volume: None, 3600.0)
+        await until(lambda: patient.complete("v", "job", BRICKS))
+
+    asyncio.run(main())

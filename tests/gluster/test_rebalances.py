@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
@@ -442,11 +443,12 @@ def test_a_replica_set_counts_from_when_all_its_bricks_were_found() -> None:
     )
 
 
-def test_the_bricks_must_answer_again_before_a_failed_process_is_replaced(peer, monkeypatch):
+def test_a_failed_process_is_replaced_only_after_clients_could_reconnect(peer, monkeypatch):
     async def port_of_brick(host, path, timeout_s):
         return 49152
 
     monkeypatch.setattr("gd2raft.gluster.brick_readiness.port_of_brick", port_of_brick)
+    monkeypatch.setattr(rebalance, "CLIENTS_LEARN_S", 0.3)
     peer.has(TWO, peers=(ME,))
 
     async def work(made: Rebalances) -> None:
@@ -454,9 +456,9 @@ def test_the_bricks_must_answer_again_before_a_failed_process_is_replaced(peer, 
         peer.runs(5)
         made.process_changed(KEY)
         made.event(0, {**DONE, "status": "4"})
-        peer.processes.pid = 0
-        assert made.spec(peer.volume) is None
+        peer.processes.pid, failed_at = 0, time.monotonic()
         await until(lambda: made.spec(peer.volume))
+        assert time.monotonic() - failed_at >= 0.3
 
     during(peer, work)
 
