@@ -51,7 +51,14 @@ class Mount:
         return self
 
     def detach(self) -> None:
+        """Unmount the volume, also in the mount namespaces that other tests have copied meanwhile.
+
+        A copy would keep the client running. The kernel drops it when the mount point is removed.
+        """
         self.peer.machine.run(["umount", "-l", str(self.target)])
+        with contextlib.suppress(OSError):
+            self.path.rmdir()
+            self.path.mkdir()
 
     def xlators(self) -> set[str]:
         """Names in the graph that the client uses at the moment."""
