@@ -37,6 +37,7 @@ from gd2raft.steps.brick_paths import explained, volume_id_of
 from gd2raft.steps.step import StepCode, StepContext, nothing_to_undo
 from gd2raft.steps.threads import in_thread
 from gd2raft.steps.walking import Pieces, Progress, Walker
+from gd2raft.tasks import start_supervised, wait_event
 
 log = structlog.get_logger("steps")
 
@@ -70,7 +71,9 @@ async def claim(context: StepContext, arguments: ClaimDirectories, position: str
             threading.Thread(target=claims.follow, name="directory-claims", daemon=True).start()
             cleanup.pop_all()
             _following[position := uuid.uuid4().hex] = claims
-            claims.supervisor = asyncio.create_task(_supervise(context, arguments.volume, position))
+            claims.supervisor = start_supervised(
+                "directory claims", lambda: _supervise(context, arguments.volume, position)
+            )
     yield Progress(position, ended=True)
 
 
@@ -86,9 +89,7 @@ async def _supervise(context: StepContext, name: str, position: str) -> None:
             elif not _uses_second_set(view.volume(name)):
                 break
             changed.clear()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(PROLONG_S):
-                    await changed.wait()
+            await wait_event(changed, PROLONG_S)
     _following.pop(position).stopped.set()
 
 
