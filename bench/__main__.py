@@ -107,6 +107,10 @@ BENCHMARKS = {
         "bench.integrity.run",
         "Check that no operation loses or corrupts data, on every volume type.",
     ),
+    "moves": (
+        "bench.moves.run",
+        "Count the files that a rebalance of an idle volume harms, compared with glusterd.",
+    ),
     "soak": (
         "bench.soak.run",
         "Check that a busy pool loses no data and does not grow during a long run.",

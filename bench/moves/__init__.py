@@ -1,0 +1,1 @@
+"""Compares the harm of a rebalance under both daemons."""
