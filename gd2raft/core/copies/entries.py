@@ -80,6 +80,11 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
         """Whether this is a pointer of the distribute layer to a file in another subvolume."""
         return self.mode == stat.S_IFREG | stat.S_ISVTX and bool(self.placement)
 
+    @property
+    def has_lost_mode(self) -> bool:
+        """Whether a file with data has the mode of a link file, as after it was moved twice."""
+        return self.mode == stat.S_IFREG | stat.S_ISVTX and self.size > 0 and not self.placement
+
 
 class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Everything that one brick knows about a path.

@@ -21,7 +21,7 @@ from gd2raft.features.check.rules.verdicts import ADDITIVE, Verdict
 UNPROVEN_MAX = 12
 HARMLESS = (
     *("metadata", "orphan", "gfid-link", "immutable", "shard", "layout", "directory"),
-    *("link-file", "lost", "duplicate", "renamed", "usage"),
+    *("link-file", "lost", "duplicate", "renamed", "usage", "mode"),
 )
 """With these problems, no brick lacks data that another brick of its set has."""
 

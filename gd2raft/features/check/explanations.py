@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Collection, Sequence
 
-from gd2raft.core.copies.entries import readable
+from gd2raft.core.copies.entries import readable, shard_of
 from gd2raft.features.check.rules.gate import losses
 from gd2raft.features.check.rules.gate.clearance import OFFLINE
 from gd2raft.features.check.rules.sites import Site
@@ -71,6 +71,14 @@ UNDO = (
     f"Bring the replaced file back with {COMMAND}. If the restored data is right, copy it out of "
     "the brick first, and write it through a mount afterwards."
 )
+SET_MODE = (
+    "A rebalance can cause this. Set the right mode with `chmod` through a mount, and check again. "
+    "Clients that have read the file meanwhile must mount again."
+)
+SET_SHARD_MODE = (
+    "A rebalance can cause this. Give {place} in each of these bricks the mode of its file with "
+    "`chmod`, and check again. Clients that have read the file meanwhile must mount again."
+)
 CHOOSE_FRAGMENTS = (
     "The fragments contradict each other. Restore it from a backup, or name as many good ones as "
     f"a read needs with {COMMAND}."
@@ -82,7 +90,7 @@ RESTORE = "The bricks do not hold enough to tell which data is right. Restore it
 
 
 def public_kind(kind: str) -> str:
-    return {"bad-file": "bitrot", "usage": "quota"}.get(kind, kind)
+    return {"bad-file": "bitrot", "usage": "quota", "mode": "metadata"}.get(kind, kind)
 
 
 def of_action(action: Verdict, names: Sequence[str]) -> str:
@@ -121,6 +129,8 @@ def advice(
     doubts = dict.fromkeys(v.doubt for v in verdicts if v.doubt and not v.remedy)
     if OFFLINE in doubts:
         return OFFLINE
+    if any(verdict.kind == "mode" for verdict in verdicts):
+        return SET_SHARD_MODE.format(place=site.place) if shard_of(site.place) else SET_MODE
     source = "BRICK"
     effects = {tuple((a.remedy, a.bad) for a in option.actions) for option in site.options}
     removals = [o for o in site.options if all(a.remedy == "remove" for a in o.actions)]

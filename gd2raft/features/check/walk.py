@@ -302,7 +302,7 @@ def sort_out(
             # A second look compares the contents of small files.
             if path in recent or not look_alike(subvol.shape, entries, len(subvol.online)):
                 triage.differing[subvol.number].append(path)
-            if any(entry.miscounted for entry in entries.values()):
+            if any(entry.miscounted or entry.has_lost_mode for entry in entries.values()):
                 triage.spread.append(path)
             if (deep or path in recent) and stat.S_ISREG(first.mode):
                 triage.size += first.size * subvol.shape.fragments

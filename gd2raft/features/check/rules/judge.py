@@ -22,6 +22,7 @@ from gd2raft.features.check.rules.verdicts import CHOSEN, Choice, Loss, Verdict,
 from gd2raft.features.check.rules.within_set import INDEPENDENT, Outcome
 
 UNLINKED = "clients cannot open it by name, because its link file in another subvolume is missing"
+LOST_MODE = "it has the mode 1000 of a link file, so clients read it as empty or as zeros"
 FULL = "A brick that is too full to keep it deletes it."
 FULL_BYTES = 1 << 20
 NOWHERE = Choice(frozenset({-1}))
@@ -64,7 +65,17 @@ def _proposals(evidence: Evidence, choice: Choice) -> Judgement:
     verdicts = {number: list(outcome.verdicts) for number, outcome in outcomes.items()}
     if len(outcomes) > 1 and evidence.is_whole and all(o.decided for o in outcomes.values()):
         verdicts = _across(evidence, outcomes, verdicts, holder)
-    return Judgement((*_numbered(evidence, verdicts), *_counts(evidence)), healing)
+    found = (*_numbered(evidence, verdicts), *_counts(evidence))
+    return Judgement(found if found or healing else tuple(_lost_mode(evidence)), healing)
+
+
+def _lost_mode(evidence: Evidence) -> Iterator[Verdict]:
+    """Report a mode that all copies have lost. It has no remedy, so it must not hold up others."""
+    for number, found in enumerate(evidence.sets):
+        for file in found.files:
+            if any(entry.has_lost_mode for entry in file.entries.values()):
+                bricks = (number * evidence.width + at for at in file.named)
+                yield verdict("mode", LOST_MODE, bricks)
 
 
 def _counts(evidence: Evidence) -> Iterator[Verdict]:
