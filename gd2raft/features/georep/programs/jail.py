@@ -21,7 +21,7 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from .mount_options import CLIENT_PID, FRESH, GSYNCD_PID
+from .mount_options import CLIENT_PID, FRESH, GSYNCD_PID, IN_ALL_SETS
 
 SYSTEM = ("bin", "lib", "lib64", "libexec")
 CAPABILITIES = "-all,+fowner,+fsetid"
@@ -73,7 +73,7 @@ class Jail:
         point.mkdir(exist_ok=True)
         options = [*FRESH, f"client-pid={client_pid}", f"user-map-root={self._user.pw_name}"]
         options += ["fuse-mountopts=nosuid,nodev", "aux-gfid-mount", "acl", "no-daemon"]
-        options += ["capability"] if client_pid == CLIENT_PID else []
+        options += ["capability"] if client_pid == CLIENT_PID else [IN_ALL_SETS]
         nothing, deadline = subprocess.DEVNULL, time.monotonic() + MOUNT_S
         command = [*self._client, *(f"--{each}" for each in options), str(point)]
         client = subprocess.Popen(command, stdin=nothing, stdout=nothing, stderr=nothing)
