@@ -68,7 +68,10 @@ def _entries_for_secondary(brick: Brick, records: Iterable[list[str]]) -> Iterat
         if words[0] != "E":
             yield from [] if words[1] in hidden else [words]
         elif words[2] == "RENAME" and hidden & {words[3][:36], words[4][:36]}:
-            continue  # The brick that was online has recorded what happened to the name.
+            # Self-heal renames a directory by way of a hidden one. No other brick may have sent
+            # that rename, and gsyncd answers the MKDIR of an existing directory by moving it.
+            if words[4][:36] not in hidden and (status := brick.status(words[1])):
+                yield [*creation(words[1], status, "").split(), words[4]]
         elif words[2] == "SYMLINK" and (status := brick.status(words[1])) and status.st_nlink > 2:
             yield ["E", words[1], "LINK", words[3]]  # A second SYMLINK of one gfid would fail.
         elif words[1] not in hidden and words[-1][:36] not in hidden:
