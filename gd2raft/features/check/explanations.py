@@ -76,8 +76,9 @@ SET_MODE = (
     "Clients that have read the file meanwhile must mount again."
 )
 SET_SHARD_MODE = (
-    "A rebalance can cause this. Give {place} in each of these bricks the mode of its file with "
-    "`chmod`, and check again. Clients that have read the file meanwhile must mount again."
+    "A rebalance can cause this. Look up the file's mode in a mount. Set that mode with `chmod` on "
+    "{place} in each of these bricks, and check again. Clients that have read the file meanwhile "
+    "must mount again."
 )
 CHOOSE_FRAGMENTS = (
     "The fragments contradict each other. Restore it from a backup, or name as many good ones as "
