@@ -41,6 +41,7 @@ LEVELS: Mapping[int, str] = {
     6: "0.9.0",
     7: "1.0.0",
     8: "1.1.0",
+    9: "1.2.0",
 }
 """The first release of each level."""
 
