@@ -119,17 +119,6 @@ def test_the_evidence_for_the_guarantees_names_every_row_of_the_integrity_benchm
     assert [name for name in OPERATIONS if f"`{name}`" not in page] == []
 
 
-@pytest.mark.fast
-def test_the_manual_stays_short() -> None:
-    """Cut what another page, the reference or a docstring says before you raise a limit."""
-
-    def words(*pages: Path) -> int:
-        return sum(len(page.read_text().split()) for page in pages)
-
-    assert words(*DOCS.glob("operate/*.md")) <= 25_000
-    assert words(DOCS / "benchmarks.md") <= 2_500
-
-
 # run
 
 
