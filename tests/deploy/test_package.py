@@ -112,7 +112,7 @@ def upgrade_removal_and_purge(machine: SystemdMachine) -> None:
     machine.done("gd2 -y volume delete r")
     machine.done("gd2 volume create v peer1:/bricks/v && gd2 volume start v")
     (page,) = re.findall(r"/\S+\.md", created)
-    machine.done(f"cmp {page} {ROOT}/docs/operate/guarantees.md")
+    machine.done(f"cmp {page} {ROOT}/docs/operate/known-issues.md")
     line = "localhost:/v /srv/v glusterfs _netdev,x-systemd.requires=glusterd.service 0 0"
     machine.done(f"mkdir /srv/v && echo '{line}' >> /etc/fstab && systemctl daemon-reload")
     machine.done("systemctl start srv-v.mount && echo text > /srv/v/file")

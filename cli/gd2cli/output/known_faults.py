@@ -1,12 +1,12 @@
 """Notes about the faults of GlusterFS that can lose a change and that gd2raft cannot prevent.
 
-A command prints a note when it exposes data to the fault. docs/operate/guarantees.md describes
+A command prints a note when it exposes data to the fault. docs/operate/known-issues.md describes
 every fault, and bench/integrity/limits.py defines the ones that the benchmark meets.
 """
 
 from __future__ import annotations
 
-PAGE = "/usr/share/doc/gd2raft/docs/operate/guarantees.md"
+PAGE = "/usr/share/doc/gd2raft/docs/operate/known-issues.md"
 MIGRATION = (
     "A rename, a truncation or a change of attributes can be undone while the file is being moved.",
     "A record that is appended while the file is being moved can be written twice.",
