@@ -165,12 +165,14 @@ def lacks(before: Any, now: Any, where: str) -> Iterator[str]:
 def test_the_log_of_a_newer_daemon_is_left_alone_with_a_word_on_what_to_do(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(wal, "FEATURE_LEVEL", 9)
+    monkeypatch.setattr(wal, "FEATURE_LEVEL", 99)
     log = Log(0, 0, Config(0, ("a",)), HardState(0, ""))
-    (tmp_path / WAL).write_bytes(wal.encode_file(wal.Identity("pool", "a", 9), b"12345678", log)[0])
+    (tmp_path / WAL).write_bytes(
+        wal.encode_file(wal.Identity("pool", "a", 99), b"12345678", log)[0]
+    )
     before = hashlib.sha256((tmp_path / WAL).read_bytes()).digest()
     assert read_folder(tmp_path, "a").pool == "pool"
     monkeypatch.undo()
-    with pytest.raises(StorageError, match=r"format 9.*formats up to \d.*Upgrade this daemon"):
+    with pytest.raises(StorageError, match=r"format 99.*formats up to \d.*Upgrade this daemon"):
         read_folder(tmp_path, "a")
     assert hashlib.sha256((tmp_path / WAL).read_bytes()).digest() == before
