@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1800)]
 
 COMMAND_S = 900.0
 DOCUMENTED = (
-    "--network=host --uts=host --cap-add=SYS_ADMIN,MKNOD --device=/dev/fuse",
+    "--network=host --uts=host --cap-add=SYS_ADMIN,MKNOD,NET_RAW --device=/dev/fuse",
     "--security-opt=apparmor=unconfined --security-opt=label=disable",
     "--tmpfs=/run --stop-timeout=90",
 )
