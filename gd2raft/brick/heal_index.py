@@ -1,5 +1,8 @@
 """Reads and extends a brick's self-heal index on its disk. All functions block.
 
+No other module lists the indices. A missing index is empty, because a brick creates it when it first
+runs. Any other error reaches the caller, because an unreadable index proves nothing.
+
 GlusterFS keeps a file in the index after the brick that missed its change has been removed from the
 volume. Such an entry is obsolete and is left out here. A self-heal daemon drops it eventually, but a
 volume that has only one copy left has no such daemon.
@@ -14,12 +17,14 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from gd2raft.brick import marks
+from gd2raft.brick.tree import attribute
 from gd2raft.core import model
 from gd2raft.core.copies.entries import DATA, NAMES
-from gd2raft.core.volumes.brick_layout import INDEX, NAME_INDEX, handle_of, is_entry
+from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, NAME_INDEX, handle_of, is_entry
 
 EXAMINED_MAX = 5000
 """The marks of this many entries are read. Any further entries are assumed to need healing."""
+GONE = (FileNotFoundError, NotADirectoryError)
 _AGAINST_BRICK = re.compile(r".+-client-\d+")
 
 
@@ -33,17 +38,37 @@ def members_of(volume: model.Volume, own: model.Brick) -> frozenset[str]:
     )
 
 
+def listed(path: str, index: str = INDEX) -> Iterator[str]:
+    """Yield the gfids in one of a brick's indices. Raises OSError."""
+    return filter(is_entry, _names(f"{path}/{index}"))
+
+
+def require_readable(path: str) -> None:
+    """Raise OSError if one of the indices cannot be listed."""
+    for index in (INDEX, DIRTY_INDEX):
+        next(listed(path, index), None)
+
+
+def missed_names(path: str, gfid: str) -> Iterator[bytes]:
+    """Yield the names in a directory that another replica has missed. Raises OSError."""
+    return map(os.fsencode, _names(f"{path}/{NAME_INDEX}/{gfid}"))
+
+
+def _names(directory: str) -> Iterator[str]:
+    with contextlib.suppress(FileNotFoundError), os.scandir(directory) as entries:
+        yield from (entry.name for entry in entries)
+
+
 def pending(path: str, members: frozenset[str]) -> Iterator[str]:
     """Yield the gfids of the files that a member of the set may lack. Raises OSError."""
-    with os.scandir(f"{path}/{INDEX}") as entries:
-        gfids = (entry.name for entry in entries if is_entry(entry.name)) if members else ()
-        for number, gfid in enumerate(gfids):
-            if number >= EXAMINED_MAX or not is_obsolete(path, gfid, members):
-                yield gfid
+    for number, gfid in enumerate(listed(path) if members else ()):
+        if number >= EXAMINED_MAX or not is_obsolete(path, gfid, members):
+            yield gfid
 
 
 def count(volume: model.Volume, brick: model.Brick) -> int:
     """Return the number of files that another brick of the set may lack. Raises OSError."""
+    os.stat(f"{brick.path}/.glusterfs")  # A disk that is not mounted must not be shown as healed.
     return sum(1 for _ in pending(brick.path, members_of(volume, brick)))
 
 
@@ -94,13 +119,13 @@ def unrecorded(path: str, lacking: Mapping[str, list[str]]) -> dict[str, list[st
 
 
 def is_marked(path: str, gfid: str, attributes: set[str]) -> bool:
-    """Return whether one of these attributes of a file has a count above zero."""
+    """Return whether one of these attributes of a file has a count above zero, or may have one."""
     try:
         file = file_of(path, gfid)
         present = attributes.intersection(os.listxattr(file, follow_symlinks=False))
-        return any(any(os.getxattr(file, name, follow_symlinks=False)) for name in present)
-    except OSError:  # It has just been deleted.
-        return False
+        return any(any(attribute(file, name)) for name in present)
+    except OSError as error:
+        return not isinstance(error, GONE)
 
 
 def file_of(path: str, gfid: str) -> str:

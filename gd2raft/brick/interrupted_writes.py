@@ -18,7 +18,7 @@ from collections.abc import Iterator
 
 from gd2raft.brick import heal_index
 from gd2raft.brick.marks import against
-from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, is_entry
+from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX
 
 ENTRIES_MAX = 1000
 """Limits the work for a heal backlog. `find` always reads the whole dirty index."""
@@ -29,30 +29,36 @@ _LEFT_OVER = 0
 
 def note_start(brick: str) -> None:
     """Mark the present index entries as left over. Call it just before the brick's process starts."""
-    for entry in _entries(brick):
-        with contextlib.suppress(OSError):
-            os.utime(entry, (_LEFT_OVER, _LEFT_OVER), follow_symlinks=False)
+    # An unreadable index must not keep the brick offline. `find` reports the error.
+    with contextlib.suppress(OSError):
+        for _, entry in _entries(brick):
+            with contextlib.suppress(OSError):
+                os.utime(entry, (_LEFT_OVER, _LEFT_OVER), follow_symlinks=False)
 
 
 def find(brick: str, members: frozenset[str], *, running: bool) -> Iterator[str]:
-    """Yield the gfids of marked files that no change in progress explains, some of them twice."""
+    """Yield the gfids of marked files that no change in progress explains, some of them twice.
+
+    Raises OSError.
+    """
     marks = {against(name) for name in (*members, "dirty")}
-    for entry in _entries(brick, dirty_max=None) if members else ():
-        if not heal_index.is_marked(brick, entry.name, marks):
+    for gfid, entry in _entries(brick, dirty_max=None) if members else ():
+        if not heal_index.is_marked(brick, gfid, marks):
             continue
-        with contextlib.suppress(OSError):  # The file has just been healed or deleted.
-            changed_at = os.lstat(heal_index.file_of(brick, entry.name)).st_ctime
-            left_over = not running or entry.stat().st_mtime == _LEFT_OVER
+        with contextlib.suppress(*heal_index.GONE):  # The file has just been healed or deleted.
+            changed_at = os.lstat(heal_index.file_of(brick, gfid)).st_ctime
+            left_over = not running or os.stat(entry).st_mtime == _LEFT_OVER
             if left_over or time.time() - changed_at > ABANDONED_S:
-                yield entry.name
+                yield gfid
 
 
 def listed(brick: str) -> Iterator[str]:
-    """Yield the gfids of the first files that are being changed, or have been."""
-    return (entry.name for entry in _entries(brick))
+    """Yield the gfids of the first files that are being changed, or have been. Raises OSError."""
+    return (gfid for gfid, _ in _entries(brick))
 
 
-def _entries(brick: str, dirty_max: int | None = ENTRIES_MAX) -> Iterator[os.DirEntry[str]]:
+def _entries(brick: str, dirty_max: int | None = ENTRIES_MAX) -> Iterator[tuple[str, str]]:
+    """Yield the gfid and the path of each entry of both indices."""
     for index, most in ((DIRTY_INDEX, dirty_max), (INDEX, ENTRIES_MAX)):
-        with contextlib.suppress(OSError), os.scandir(f"{brick}/{index}") as entries:
-            yield from itertools.islice((e for e in entries if is_entry(e.name)), most)
+        for gfid in itertools.islice(heal_index.listed(brick, index), most):
+            yield gfid, f"{brick}/{index}/{gfid}"

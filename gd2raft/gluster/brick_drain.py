@@ -19,7 +19,6 @@ import asyncio
 import contextlib
 import errno
 import itertools
-import os
 import time
 from collections.abc import Collection, Iterable
 from typing import Literal
@@ -27,9 +26,8 @@ from typing import Literal
 import msgspec
 
 from gd2raft.brick import marks
-from gd2raft.brick.heal_index import file_of
+from gd2raft.brick.heal_index import file_of, listed
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.devices.pause import Pauses
 from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.feature_context import FeatureContext
@@ -165,9 +163,7 @@ class BrickDrain:
         return [gfid for gfid, counter in counters.items() if counter is not None]
 
     def _index(self) -> list[str]:
-        with os.scandir(f"{self._brick.path}/{INDEX}") as entries:
-            names = (entry.name for entry in entries if is_entry(entry.name))
-            gfids = list(itertools.islice(names, LOCKS_MAX + 1))
+        gfids = list(itertools.islice(listed(self._brick.path), LOCKS_MAX + 1))
         if len(gfids) > LOCKS_MAX:
             raise QueryFailed(
                 f"brick {self._brick.path} has more than {LOCKS_MAX} files that are being changed "

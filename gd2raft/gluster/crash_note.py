@@ -26,12 +26,14 @@ class Note(msgspec.Struct, frozen=True):
     `changed_since` is the time from which their bricks may have lost writes, by this peer's clock.
     It follows from the file's time, which the daemon renews while it runs.
     `earlier` has that file time for each boot that crashed, and None for one that ended cleanly.
+    `unproven` means that the checks are due because a note could not be read.
     """
 
     boot: str = ""
     due: tuple[str, ...] = ()
     changed_since: float = 0.0
     earlier: dict[str, float | None] = {}
+    unproven: bool = False
 
     def stopped(self) -> Note:
         return msgspec.structs.replace(self, boot="", earlier={**self.earlier, self.boot: None})
@@ -44,15 +46,20 @@ def boot_id() -> str:
 
 
 def read(state_dir: Path) -> tuple[Note, bool]:
-    """Return the note for this boot, and whether the machine has crashed since it was saved."""
+    """Return the note for this boot, and whether the machine may have crashed since it was saved."""
     boot, saved, alive_at = boot_id(), Note(), 0.0
-    with contextlib.suppress(OSError, msgspec.MsgspecError):
+    try:
         alive_at = (state_dir / FILE).stat().st_mtime
         saved = msgspec.json.decode((state_dir / FILE).read_bytes(), type=Note)
+    except FileNotFoundError:
+        pass
+    except (OSError, UnicodeError, msgspec.MsgspecError):
+        return Note(boot, changed_since=alive_at - WRITEBACK_S, unproven=True), True
     since = (saved.changed_since if saved.due else 0.0) or alive_at - WRITEBACK_S
     boots = {**saved.earlier, saved.boot: alive_at}
     earlier = [each for each in boots.items() if each[0] not in ("", boot)][-BOOTS_KEPT:]
-    return Note(boot, saved.due, since, dict(earlier)), saved.boot not in ("", boot)
+    unproven = saved.unproven and bool(saved.due)
+    return Note(boot, saved.due, since, dict(earlier), unproven), saved.boot not in ("", boot)
 
 
 def lost_since(note: Note, run: Ended) -> float | None:

@@ -82,7 +82,9 @@ class MarksSearch:
         if not gfids:
             return first, first
         await asyncio.sleep(IN_FLIGHT_S if self.wait else 0)
-        return first, await self._read(MarksWanted(set=self.number, gfids=gfids), first)
+        later = await self._read(MarksWanted(set=self.number, gfids=gfids), first)
+        # A brick may be able to read these fragments although it could not read its whole index.
+        return first, {**later, **{brick: marks for brick, marks in first.items() if marks.lost}}
 
     @property
     def _bricks(self) -> tuple[model.Brick, ...]:

@@ -21,7 +21,7 @@ import structlog
 from gd2raft.brick import heal_index, marks
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_layout import NAME_INDEX, is_internal
+from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
@@ -60,15 +60,15 @@ async def remove_from_accused(
 
 def _deleted(brick: str, gfids: Iterable[str]) -> Iterator[Deleted]:
     for gfid in gfids:
-        with (
-            contextlib.suppress(OSError),
-            os.scandir(os.fsencode(f"{brick}/{NAME_INDEX}/{gfid}")) as record,
-        ):
+        with contextlib.suppress(OSError):
+            names = list(itertools.islice(heal_index.missed_names(brick, gfid), PER_DIRECTORY_MAX))
+            if not names:
+                continue
             directory = os.fsencode(heal_index.file_of(brick, gfid))
             accused = marks.lacking_names(directory)
-            for entry in itertools.islice(record, PER_DIRECTORY_MAX):
-                if not os.path.lexists(os.path.join(directory, entry.name)):
-                    yield from (Deleted(client, gfid, entry.name) for client in accused)
+            for name in names:
+                if not os.path.lexists(os.path.join(directory, name)):
+                    yield from (Deleted(client, gfid, name) for client in accused)
 
 
 async def _remove(context: FeatureContext, volume: model.Volume, wanted: Deletions) -> Deletions:

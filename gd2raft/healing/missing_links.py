@@ -24,7 +24,7 @@ from gd2raft.brick import heal_index, marks
 from gd2raft.brick.tree import recorded_entries, status_of
 from gd2raft.core import model
 from gd2raft.core.copies.entries import METADATA, NAMES
-from gd2raft.core.volumes.brick_layout import INDEX, NAME_INDEX, handle_of, is_entry
+from gd2raft.core.volumes.brick_layout import NAME_INDEX, handle_of
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
 from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
@@ -95,12 +95,10 @@ async def _subtract(
 
 def _search(brick: str, start: int) -> Search:
     counts: dict[Copy, int] = {}
-    with os.scandir(f"{brick}/{INDEX}") as entries:
-        gfids = (entry.name for entry in entries if is_entry(entry.name))
-        for examined, gfid in enumerate(itertools.islice(gfids, start, None)):
-            if examined >= EXAMINED_MAX or len(counts) >= LINKS_MAX:
-                return Search(counts, start + examined)
-            counts.update(_marked_links(brick, [gfid]))
+    for examined, gfid in enumerate(itertools.islice(heal_index.listed(brick), start, None)):
+        if examined >= EXAMINED_MAX or len(counts) >= LINKS_MAX:
+            return Search(counts, start + examined)
+        counts.update(_marked_links(brick, [gfid]))
     return Search(counts)
 
 

@@ -100,14 +100,19 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
     if failure := failure_of(brick.path):
         return Disk(failure=failure)
     try:
-        percent, inodes = percent_if_full(brick.path, before)
-        if brick.members and percent < EXHAUSTED_PERCENT <= before.percent:
-            unlisted_marks.begin(brick.path)
-        searches = percent < EXHAUSTED_PERCENT and unlisted_marks.advance(brick.path, brick.members)
-        names = _index_of(brick)
+        return _look_at(brick, before, now)
     except OSError as error:  # An index that cannot be read is not an empty one.
         failure = os.strerror(error.errno) if error.errno in FAILURES else ""
         return before._replace(due={}, failure=failure)
+
+
+def _look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
+    percent, inodes = percent_if_full(brick.path, before)
+    if brick.members and percent < EXHAUSTED_PERCENT <= before.percent:
+        unlisted_marks.begin(brick.path)
+    searches = percent < EXHAUSTED_PERCENT and unlisted_marks.advance(brick.path, brick.members)
+    heal_index.require_readable(brick.path)
+    names = list(itertools.islice(heal_index.pending(brick.path, brick.members), INDEX_READ_MAX))
     busy = before.heals and brick.lists_writes and all(_is_only_written(brick, n) for n in names)
     busy_since = min(now, before.busy_since) if busy else math.inf
     if now - busy_since > BUSY_S:
@@ -203,11 +208,3 @@ def _is_idle(brick: WatchedBrick, gfid: str) -> bool:
 
 def _is_only_written(brick: WatchedBrick, gfid: str) -> bool:
     return _write_explains_s(brick, gfid) is not None and not _is_idle(brick, gfid)
-
-
-def _index_of(brick: WatchedBrick) -> list[str]:
-    """Return the first gfids in the brick's index of changes that other bricks have missed."""
-    try:
-        return list(itertools.islice(heal_index.pending(brick.path, brick.members), INDEX_READ_MAX))
-    except FileNotFoundError:
-        return []

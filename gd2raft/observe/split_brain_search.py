@@ -17,11 +17,11 @@ from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
-from gd2raft.brick import marks
+from gd2raft.brick import heal_index, marks
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import suspect_copies
-from gd2raft.core.volumes.brick_layout import INDEX, handle_of
+from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.feature_context import FeatureContext
 from gd2raft.process.disk_calls import DISKS, Budget
 from gd2raft.queries.kind import QueryKind
@@ -98,8 +98,8 @@ def _read(path: str, gfids: Sequence[uuid.UUID], names: Mapping[str, str]) -> di
 
 
 def _indexed(path: str) -> list[str]:
-    """Leave out the index's base file, and whatever another program has put there."""
-    return list(filter(_GFID.fullmatch, os.listdir(f"{path}/{INDEX}")))
+    """Leave out whatever another program has put into the index."""
+    return list(filter(_GFID.fullmatch, heal_index.listed(path)))
 
 
 class SplitBrainSearch:

@@ -132,8 +132,8 @@ def notices(facts: Facts) -> Iterator[Problem]:
     for name in facts.healing:
         yield Problem(
             "heal",
-            f"volume {name} has files that are waiting for self-heal or are being written; "
-            "healing continues during the takeover",
+            f"volume {name} has files that are waiting for self-heal or are being written, or "
+            "a heal index that cannot be read; healing continues during the takeover",
             f"if a brick is down, start it and let it heal first: gluster volume heal {name} info summary",
         )
     if facts.quota_at_risk:

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 import itertools
-import os
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
+from gd2raft.brick import heal_index
 from gd2raft.config import Config
-from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.core.volumes.options import is_user_option
 from gd2raft.features.georep import takeover as georep
 from gd2raft.gluster import glusterd_directory
@@ -69,10 +67,11 @@ def _copies(hosts: list[str]) -> Copies:
 
 
 def _heals(brick: str) -> bool:
-    """Return whether a local brick has marked files that another brick is missing."""
-    with contextlib.suppress(OSError), os.scandir(f"{brick}/{INDEX}") as entries:
-        return any(is_entry(entry.name) for entry in entries)
-    return False
+    """Return whether a local brick has marked files that another brick is missing, or may have."""
+    try:
+        return any(heal_index.listed(brick))
+    except OSError:
+        return True
 
 
 def _cannot_listen(config: Config) -> str:

@@ -127,7 +127,8 @@ class Machine:
         view, me = self._pool.view(), self._pool.peer_id
         if not crash_note.unchecked(view, me, note, crashed):
             return []
-        text = f"peer {view.host(me)} has crashed, and its bricks have not been checked yet"
+        has = "may have" if note.unproven else "has"
+        text = f"peer {view.host(me)} {has} crashed, and its bricks have not been checked yet"
         return [machine.MachineNotice(crash_note.CHECK_PENDING, text)]
 
     async def _check_certificate(self) -> None:

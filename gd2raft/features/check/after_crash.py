@@ -70,8 +70,10 @@ class AfterCrash:
         if feature_levels.enabled(view, "automatic-checks"):
             compares = volume.kind == "disperse" and feature_levels.enabled(view, "recent-contents")
             since = note.changed_since if compares else 0.0
+            # If it is unknown which bricks kept running, none of them may serve as a witness.
+            peers = volume.peer_ids() if note.unproven else [context.peer_id]
             return await automatic.request(
-                context, volume.name, "crash", context.peer_id, changed_since=since
+                context, volume.name, "crash", *peers, changed_since=since, unproven=note.unproven
             )
         # During an upgrade, the pool can only run an ordinary check.
         if due_checks.obstacle(view, volume) or due_checks.is_healing(view, volume):

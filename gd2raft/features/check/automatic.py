@@ -20,7 +20,12 @@ COMMAND_S, COMMIT_S, RETRY_S, LOOK_S = 60.0, 10.0, 1.0, 10.0
 
 
 async def request(
-    context: FeatureContext, name: str, cause: Cause, *crashed: str, changed_since: float = 0.0
+    context: FeatureContext,
+    name: str,
+    cause: Cause,
+    *crashed: str,
+    changed_since: float = 0.0,
+    unproven: bool = False,
 ) -> bool:
     """Ask for a check that begins after this moment. Return False if that must be repeated."""
     view = plan.View(context.view().reader, context.view().cache)
@@ -36,6 +41,7 @@ async def request(
         since=old.since if old and before else time.time(),
         crashed=tuple(sorted({*before, *crashed})),
         changed_since=min(filter(None, times), default=0.0),
+        unproven=unproven or bool(old and old.unproven),
     )
     return await store(context, view, due)
 

@@ -70,6 +70,8 @@ def obstacle(view: model.View, volume: model.Volume) -> str:
 
 def may_repair(view: model.View, volume: model.Volume) -> bool:
     """Return whether a repair may follow an automatic check. A misspelled value forbids it."""
+    if (due := due_of(view, volume.name)) and due.unproven:
+        return False
     wanted = truth(volume.options.get(AUTOMATIC_REPAIR, "on")) is True
     possible = not heal_blockers.disabling_option(volume)
     return wanted and possible and feature_levels.enabled(view, "first-heals")
@@ -101,6 +103,8 @@ def urgent_cause(view: model.View, volume: model.Volume, due: Due) -> str:
 
     A move that fails because a rename has replaced the file leaves a link file in its place.
     """
+    if due.unproven:
+        return "a possible crash"
     if due.crashed:
         return f"the crash of {listed(sorted(map(view.host, due.crashed)), 3)}"
     job = jobs.of_volume(view, volume) if due.cause == "rebalance" else None

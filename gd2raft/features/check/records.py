@@ -177,6 +177,7 @@ class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     `crashed` has the ids of peers. `rounds` counts the checks that left something for another one.
     `pending` has the gfids that waited for self-heal, and a `limited` check examines only those.
     Files that have changed on those peers after `changed_since` are compared by their contents.
+    `unproven` means that a peer cannot tell whether it has crashed, so no repair follows unasked.
     """
 
     volume: str
@@ -188,6 +189,7 @@ class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     pending: tuple[str, ...] = ()
     limited: bool = False
     changed_since: float = 0.0
+    unproven: bool = False
 
 
 class Filling(model.Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -17,10 +17,10 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from gd2raft.brick import interrupted_writes, marks
-from gd2raft.brick.heal_index import file_of
+from gd2raft.brick import heal_index, interrupted_writes, marks
+from gd2raft.brick.heal_index import GONE, file_of
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_layout import INDEX, UNLISTED_MARKS, is_entry
+from gd2raft.core.volumes.brick_layout import UNLISTED_MARKS
 from gd2raft.core.volumes.heal_sources import Marks, Version
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
@@ -35,7 +35,6 @@ FRAGMENTS_MAX = 200
 MESSAGE_FRAGMENTS_MAX = 40_000
 """Each brick reports on the pages of all bricks of its set, and one peer may have them all."""
 ABANDONED_S = 30.0
-GONE = (FileNotFoundError, NotADirectoryError)
 
 
 @dataclass
@@ -122,9 +121,11 @@ def _marks(
             found = replace(found, interrupted=not (found.pending or found.more) and any(files))
         else:
             found = _fragment_page(path, wanted, page)
+        heal_index.require_readable(path)
         return replace(found, index_incomplete=searching)
-    except OSError:
-        return Marks(lost=True)
+    except OSError:  # The replicas that the brick has accused so far still lack its writes.
+        accused = sorted(wanted.accused) if isinstance(wanted, _Search) else []
+        return Marks(lost=True, pending=accused)
 
 
 def _replica_page(brick: model.Brick, members: Mapping[str, str], search: _Search) -> Marks:
@@ -168,8 +169,6 @@ def _indexed(brick: str) -> Iterator[str]:
     yield ROOT_GFID
     seen = {ROOT_GFID}
     for _ in range(INDEX_PASSES):
-        with contextlib.suppress(FileNotFoundError):
-            for name in os.listdir(f"{brick}/{INDEX}"):
-                if name not in seen and is_entry(name):
-                    seen.add(name)
-                    yield name
+        new = [gfid for gfid in heal_index.listed(brick) if gfid not in seen]
+        seen.update(new)
+        yield from new

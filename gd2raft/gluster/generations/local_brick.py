@@ -159,7 +159,7 @@ class LocalBrick:
 
         def write(stamp: Stamp) -> Stamp:
             if advance:
-                source = self.redundant and stamp_file.has_pending_heals(path)
+                source = self.redundant and stamp_file.may_have_pending_heals(path)
                 stamp = stamp.advanced(at=round(time.time(), 1), source=source, port=port)
             stamp_file.write(path, stamp)
             return stamp

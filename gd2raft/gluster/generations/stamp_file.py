@@ -21,8 +21,9 @@ from typing import NamedTuple
 
 import msgspec
 
+from gd2raft.brick import heal_index
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_layout import INDEX, STAMP, is_entry, is_internal
+from gd2raft.core.volumes.brick_layout import STAMP, is_internal
 from gd2raft.core.volumes.generations import Memory, Stamp
 from gd2raft.durable_files import create_durably, sync_directory
 
@@ -116,10 +117,11 @@ def remove(brick_path: str) -> None:
         Path(brick_path, STAMP).unlink()
 
 
-def has_pending_heals(brick_path: str) -> bool:
-    with contextlib.suppress(OSError), os.scandir(f"{brick_path}/{INDEX}") as entries:
-        return any(is_entry(entry.name) for entry in entries)
-    return False
+def may_have_pending_heals(brick_path: str) -> bool:
+    try:
+        return any(heal_index.listed(brick_path))
+    except OSError:  # The stamp must still advance, and must not vouch for the other copies.
+        return True
 
 
 def recall(state: Path, brick_id: str) -> Memory:

@@ -12,6 +12,7 @@ import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from gd2raft.brick import heal_index
 from gd2raft.brick.tree import (
     Tree,
     gfid_of,
@@ -100,7 +101,7 @@ def strays(tree: Tree) -> Strays:
 
 
 def nameless(tree: Tree, wanted: ListNameless) -> Nameless:
-    sources = [_listed(tree.root, index, wanted.after) for index in INDICES]
+    sources = [_indexed(tree, index, wanted.after) for index in INDICES]
     if wanted.everything:
         sources.append(_all_files(tree, wanted.after))
     found, examined = list[str](), 0
@@ -124,6 +125,12 @@ def _is_file_or_indexed(tree: Tree, gfid: str) -> bool:
     with contextlib.suppress(FileNotFoundError):
         return bool(gfid_of(tree.handle(gfid))) or is_indexed(tree, gfid)
     return False
+
+
+def _indexed(tree: Tree, index: str, after: str) -> Iterator[str]:
+    """Yield an index in order, as far as one request can examine it."""
+    gfids = filter(_GFID.fullmatch, heal_index.listed(os.fsdecode(tree.path), index))
+    yield from heapq.nsmallest(EXAMINED_MAX, (gfid for gfid in gfids if gfid > after))
 
 
 def _listed(root: int, path: str, after: str) -> Iterator[str]:
