@@ -6,7 +6,6 @@ import re
 from pathlib import Path
 
 from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, Pool
-from bench.rig import ours
 from bench.rig.namespaces import Host
 from bench.rig.sides import wait_for
 from gd2raft.core.volumes.read_mostly import GROUP
@@ -14,9 +13,6 @@ from gd2raft.core.volumes.read_mostly import GROUP
 
 class OurPool(Gd2raftPool):
     """Its volumes start with the default options."""
-
-    label = ours.PROGRAM
-    form = Pool.form
 
     def apply_group(self, volume: str) -> str:
         """Apply read-mostly, and return the mount options that the command names."""

@@ -111,7 +111,7 @@ class Pool(abc.ABC):
 
 
 class Gd2raftPool(Pool):
-    label = f"{ours.PROGRAM} with fast-failover"
+    label = ours.PROGRAM
 
     def __init__(self, rig: Rig, volumes: Mapping[str, Sequence[str]] = VOLUMES) -> None:
         super().__init__(rig, volumes)
@@ -119,11 +119,6 @@ class Gd2raftPool(Pool):
 
     def start_daemon(self, host: Host) -> None:
         self.daemons[host].start()
-
-    def form(self) -> None:
-        super().form()
-        for volume in self.volumes:
-            self.manage("volume", "set", volume, "group", "fast-failover")
 
     def hanging_bricks(self) -> list[str]:
         with contextlib.closing(self.daemons[self.peers[0]]) as daemon:
@@ -138,6 +133,15 @@ class Gd2raftPool(Pool):
             *("--secret-file", str(self.daemons[host].state / "auth")),
         ]
         return host.run([*command, *arguments], timeout_s=DEADLINE_S).stdout
+
+
+class FastFailoverPool(Gd2raftPool):
+    label = f"{ours.PROGRAM} with fast-failover"
+
+    def form(self) -> None:
+        super().form()
+        for volume in self.volumes:
+            self.manage("volume", "set", volume, "group", "fast-failover")
 
 
 class GlusterdPool(Pool):

@@ -1,9 +1,9 @@
 """`./dev bench outage`: measure how long clients wait when a server, a client or a disk fails.
 
-Each side has one pool with a replica 3, an arbiter and a dispersed volume. gd2raft's volumes have
-`group fast-failover`, and glusterd's have the timeouts that are the default of both. A dead
+Each side has one pool with a replica 3, an arbiter and a dispersed volume. Both daemons run with the
+default timeouts, and a third side is gd2raft with `group fast-failover`. A dead
 machine's packets are dropped. The sides run at the same time, because they mostly wait for timers.
-On gd2raft, one disk is then frozen, and later throttled under heavy writes.
+On the third side, one disk is then frozen, and later throttled under heavy writes.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from bench.common import arguments as common
 from bench.common import report
 from bench.outage import faults, trials
 from bench.outage.load import HEAVY, LIGHT
-from bench.outage.pools import HOSTS, VOLUMES, Gd2raftPool, GlusterdPool, Pool
+from bench.outage.pools import HOSTS, VOLUMES, FastFailoverPool, Gd2raftPool, GlusterdPool, Pool
 from bench.outage.trials import Outcome, Outcomes
 from bench.rig import namespaces, ours, theirs
 from bench.rig.namespaces import Rig, RigError
@@ -71,18 +71,18 @@ def main(arguments: list[str]) -> int:
     if reason := namespaces.why_not() or ours.why_not() or theirs.why_not():
         raise NotDone(reason)
     try:
-        mine, other = measure(options)
+        mine, default, other = measure(options)
     except RigError as error:
         raise NotDone(str(error)) from error
-    rows, text = table(mine, other), conclusion(mine, other, options.minutes)
+    rows, text = table(mine, default, other), conclusion(mine, other, options.minutes)
     report.show(rows)
     print(text)
     if options.write_docs:
         facts = [" ".join(__doc__.split("\n\n")[1].split())]
         report.write_section("outage", "Outages", facts, f"{report.markdown(rows)}\n\n{text}")
     if options.json:
-        print(json.dumps(result(mine, other)))
-    return int(bool(mine.errors or mine.false_disconnects))
+        print(json.dumps(result(mine, default, other)))
+    return int(bool(mine.errors or default.errors or mine.false_disconnects))
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -101,16 +101,17 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def measure(options: argparse.Namespace) -> tuple[Results, Results]:
-    # After an error, the rigs close first, which also stops the thread.
-    with ThreadPoolExecutor(1) as thread, contextlib.ExitStack() as stack:
-        rigs = [stack.enter_context(Rig(HOSTS, keep=options.keep)) for _ in range(2)]
-        other = thread.submit(_on_either_side, GlusterdPool(rigs[1]), options)
-        mine = _on_either_side(pool := Gd2raftPool(rigs[0]), options)
+def measure(options: argparse.Namespace) -> tuple[Results, Results, Results]:
+    # After an error, the rigs close first, which also stops the threads.
+    with ThreadPoolExecutor(2) as threads, contextlib.ExitStack() as stack:
+        rigs = [stack.enter_context(Rig(HOSTS, keep=options.keep)) for _ in range(3)]
+        default = threads.submit(_on_either_side, Gd2raftPool(rigs[2]), options)
+        other = threads.submit(_on_either_side, GlusterdPool(rigs[1]), options)
+        mine = _on_either_side(pool := FastFailoverPool(rigs[0]), options)
         mine.hang_reported_s, released = trials.frozen_disk(pool, pool.peers[1])
         mine.add(FROZEN, released)
         mine.add(THROTTLED, trials.throttled_disk(pool, pool.peers[1], options.minutes * 60))
-        return mine, other.result()
+        return mine, default.result(), other.result()
 
 
 def _on_either_side(pool: Pool, options: argparse.Namespace) -> Results:
@@ -136,7 +137,7 @@ def ratios(mine: Results, other: Results) -> dict[str, float]:
     return {t: max(mine.median_s(t, v) / other.median_s(t, v) for v in VOLUMES) for t in COMPARED}
 
 
-def table(mine: Results, other: Results) -> list[list[str]]:
+def table(mine: Results, *others: Results) -> list[list[str]]:
     def pause(side: Results, trial: str, volume: str) -> str:
         values = [found[volume].pause_s for found in side.trials[trial]]
         spread = f" ({min(values):.1f} - {max(values):.1f})" if values[1:] else ""
@@ -151,7 +152,7 @@ def table(mine: Results, other: Results) -> list[list[str]]:
         return [trial.replace("_", " "), side.label, *pauses, *sums]
 
     counted = ["failed writes", "wrong blocks", "disconnects", "lost locks"]
-    rows = [row(side, t) for t in mine.trials for side in (mine, other) if t in side.trials]
+    rows = [row(side, t) for t in mine.trials for side in (mine, *others) if t in side.trials]
     return [["", "", *(f"{volume}, s" for volume in VOLUMES), *counted], *rows]
 
 
@@ -160,7 +161,7 @@ def conclusion(mine: Results, other: Results, minutes: float) -> str:
     written_mib = sum(each.written_bytes for each in mine.of(THROTTLED)) >> 20
     return (
         "Times are the longest wait of a client, as the median and range of the rounds. The worst "
-        f"ratio of a volume type is {found[DEAD_SERVER]:.2f} for a dead server and "
+        f"ratio of fast-failover to glusterd is {found[DEAD_SERVER]:.2f} for a dead server and "
         f"{found[DEAD_CLIENT]:.2f} for a dead client's lock (goal: at most {GOAL:g}, "
         f"{'met' if max(found.values()) <= GOAL else 'MISSED'}). Health reported the frozen disk "
         f"after {mine.hang_reported_s:.0f} s. In {minutes:g} minutes with one disk throttled to "
@@ -169,15 +170,15 @@ def conclusion(mine: Results, other: Results, minutes: float) -> str:
     )
 
 
-def result(mine: Results, other: Results) -> dict[str, object]:
+def result(mine: Results, default: Results, other: Results) -> dict[str, object]:
     return {
-        "errors": mine.errors,
+        "errors": mine.errors + default.errors,
         "their_errors": other.errors,
         "false_disconnects": mine.false_disconnects,
         "ours_over_theirs": ratios(mine, other),
         "hang_reported_s": mine.hang_reported_s,
         "pause_s": {
             name: {trial: {v: side.median_s(trial, v) for v in VOLUMES} for trial in side.trials}
-            for name, side in (("ours", mine), ("theirs", other))
+            for name, side in (("ours", mine), ("ours_by_default", default), ("theirs", other))
         },
     }

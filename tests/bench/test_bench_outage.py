@@ -35,6 +35,6 @@ def test_only_a_client_without_a_network_may_fail_to_write(
 ) -> None:
     mine = results(7, 7, 7)
     mine.add(trial, dict.fromkeys(VOLUMES, Outcome(7, ("failed",), ("wrong",), disconnects=1)))
-    found = json.loads(json.dumps(run.result(mine, results(50, 50, 50))))
+    found = json.loads(json.dumps(run.result(mine, results(50, 50, 50), results(50, 50, 50))))
     assert (found["errors"], found["false_disconnects"]) == (errors, false_disconnects)
     assert len(set(map(len, run.table(mine, mine)))) == 1
