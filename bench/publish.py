@@ -60,17 +60,13 @@ def record(name: str, arguments: Sequence[str], run: Callable[[], int]) -> int:
 def _latest(section: str, runs: Sequence[Run], file: str) -> str:
     """Return a section's latest text, and count its runs and those that reported nothing."""
     own = [run for run in runs if section in run.sections or not run.sections]
-    counts = ", ".join(
-        f"{sum(not run.failed for run in group)} of {len(group)} at {commit}"
-        for commit, group in records.grouped(own, lambda run: run.commit).items()
-    )
     last = [run for run in own if run.sections][-1]
     command = shlex.join(["./dev", "bench", file.removesuffix(".runs.jsonl"), *last.arguments])
     # A section's default command is its name, but one benchmark can write several sections.
     text = last.sections[section].replace(f"`./dev bench {section} --write-docs`", f"`{command}`")
     return (
         f"{text}\n\nThis is the latest result of [the stored runs](results/{file}). "
-        f"Runs that ended without a failure: {counts}."
+        f"Runs that ended without a failure: {sum(not run.failed for run in own)} of {len(own)}."
     )
 
 

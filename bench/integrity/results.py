@@ -88,19 +88,26 @@ def totals(attempts: Sequence[Attempt]) -> str:
     ).format(**summary(attempts))
 
 
+def _passes(attempts: Sequence[Attempt]) -> str:
+    return f"{sum(each.outcome in (PASSED, LIMIT) for each in attempts)}/{len(attempts)}"
+
+
 def _cell(row: Sequence[Attempt], volume_type: str) -> str:
-    if outcomes := [each.outcome for each in row if each.volume_type == volume_type]:
-        passes = outcomes.count(PASSED) + outcomes.count(LIMIT)
-        return f"{max(outcomes, key=BY_SEVERITY.index)} {passes}/{len(outcomes)}"
+    if own := [each for each in row if each.volume_type == volume_type]:
+        return f"{max((each.outcome for each in own), key=BY_SEVERITY.index)} {_passes(own)}"
     operation = OPERATIONS.get(row[0].operation)
     return "not run" if operation and TYPES[volume_type] in operation.types else "-"
 
 
-def table(attempts: Sequence[Attempt], types: Sequence[str]) -> list[list[str]]:
-    """Return one row for each operation and commit."""
+def table(
+    attempts: Sequence[Attempt], types: Sequence[str], *, by_commit: bool = True
+) -> list[list[str]]:
+    """Return one row for each operation, and with `by_commit` for each of its commits."""
+    groups = records.grouped(attempts, lambda a: (a.operation, a.daemon if by_commit else ""))
     rows = [
-        [*key, *(_cell(row, name) for name in types)]
-        for key, row in records.grouped(attempts, lambda a: (a.operation, a.daemon)).items()
+        [operation, ", ".join(records.grouped(row, lambda each: each.daemon))]
+        + [_cell(row, name) for name in types]
+        for (operation, _), row in groups.items()
     ]
     places = {name: place for place, name in enumerate(OPERATIONS)}
     return [["operation", "commit", *types], *sorted(rows, key=lambda row: places.get(row[0], 0))]
@@ -137,17 +144,23 @@ def _limits_met(attempts: Sequence[Attempt]) -> list[str]:
     ]
 
 
-def _part(title: str, attempts: Sequence[Attempt]) -> list[str]:
+def _part(title: str, stored: Sequence[Attempt]) -> list[str]:
+    latest = {each.name: each.commit for each in stored}
+    attempts = [each for each in stored if each.commit == latest[each.name]]
+    earlier = [each for each in stored if each.commit != latest[each.name]]
+    by_row = records.grouped(earlier, lambda each: each.operation)
+    heading, *rows = table(attempts, list(TYPES), by_commit=False)
+    rows = [[*row, _passes(by_row[row[0]]) if row[0] in by_row else "-"] for row in rows]
     seeds = ", ".join(dict.fromkeys(str(each.seed) for each in attempts))
     failures = [
-        f"**{each.outcome}:** `{each.name}` at {each.daemon} with seed {each.seed}: "
-        + records.quoted(each.reason)
+        f"**{each.outcome}:** `{each.name}` with seed {each.seed}: " + records.quoted(each.reason)
         for each in attempts
         if each.outcome in (FAILED, REFUSED)
     ]
     return [
         f"**{title}: {totals(attempts)}**",
-        report.markdown(table(attempts, list(TYPES))),
+        report.markdown([[*heading, "earlier"], *rows]),
+        *([f"Earlier commits ran {totals(earlier)}"] if earlier else []),
         report.bullets(
             [f"Seeds: {seeds}.", *failures, *_limits_met(attempts), *_options(attempts)]
         ),
@@ -155,18 +168,19 @@ def _part(title: str, attempts: Sequence[Attempt]) -> list[str]:
 
 
 def section(attempts: Sequence[Attempt]) -> str:
-    """Show each row at its latest commit, and all other attempts in a second table."""
+    """Show each cell at its latest commit, and count all other attempts."""
     facts = [
         *records.origin("integrity", attempts),
-        "A cell shows its worst outcome, and then its passes and attempts at the row's commit. "
-        "`ok` and `limit` count as passes.",
+        "A cell shows its worst outcome, and then its passes and attempts at its latest commit. "
+        "`ok` and `limit` count as passes. The last column counts the row at earlier commits.",
         "Repeat: `./dev bench integrity --write-docs`.",
     ]
-    current, earlier = [], []
-    for version, own in sorted(records.grouped(attempts, lambda each: each.glusterfs).items()):
-        latest = {each.operation: each.daemon for each in own if not each.against}
-        if shown := [each for each in own if latest.get(each.operation) == each.daemon]:
-            current += _part(f"GlusterFS {version}", shown)
-        if rest := [each for each in own if latest.get(each.operation) != each.daemon]:
-            earlier += _part(f"Earlier commits and other daemons with GlusterFS {version}", rest)
-    return "\n\n".join([report.bullets(facts), *current, *earlier])
+    parts = []
+    groups = records.grouped(attempts, lambda each: (each.glusterfs, each.against))
+    for (version, against), own in sorted(groups.items()):
+        if against:
+            rows = ", ".join(f"`{name}`" for name in records.grouped(own, lambda a: a.operation))
+            parts.append(f"Under {against} with GlusterFS {version}, {rows} ran {totals(own)}")
+        else:
+            parts += _part(f"GlusterFS {version}", own)
+    return "\n\n".join([report.bullets(facts), *parts])

@@ -15,6 +15,7 @@ CHOSEN, REPLANNED = "with_choice", "several_plans"
 CRASHED, AUTOMATIC = "with_crash", "changed_unasked"
 COUNTS = (REPAIRED, UNDECIDABLE, LEFT_OPEN, CHOSEN, REPLANNED, CRASHED, AUTOMATIC, *FAILURES)
 SHOWN_MAX = 8
+FULL_ROUNDS = 300
 
 
 @dataclass
@@ -73,20 +74,28 @@ def table(attempts: Sequence[Attempt]) -> list[list[str]]:
 
 
 def section(attempts: Sequence[Attempt]) -> str:
+    """Show the latest run of full size and any later ones, and count the earlier attempts."""
     facts = [
         *records.origin("repair", attempts),
-        "Repeat: `./dev bench repair --rounds 300 --write-docs`.",
+        f"Repeat: `./dev bench repair --rounds {FULL_ROUNDS} --write-docs`.",
     ]
     parts = []
-    for run, own in reversed(records.grouped(attempts, lambda each: each.run).items()):
+    runs = list(reversed(records.grouped(attempts, lambda each: each.run).values()))
+    sizes = [min(totals(own)["rounds"], FULL_ROUNDS) for own in runs]
+    shown = sizes.index(max(sizes)) + 1
+    for own in runs[:shown]:
         title = (
             "**Commit {}, seed {}, GlusterFS {}, `{}`: {passed} of {attempts} attempts passed.**"
         )
-        parts += [title.format(*run, **totals(own)), report.markdown(table(own))]
+        parts += [title.format(*own[0].run, **totals(own)), report.markdown(table(own))]
         if failures := [
             f"Round {each.number} ({each.layout}) is `{failure}`: {records.quoted(sentences[0])}"
             for each in sorted(own, key=lambda each: each.number)
             for failure, sentences in each.complaints.items()
         ]:
             parts.append(report.bullets(failures))
+    if earlier := [each for own in runs[shown:] for each in own]:
+        parts.append(
+            "In earlier runs, {passed} of {attempts} attempts passed.".format(**totals(earlier))
+        )
     return "\n\n".join([report.bullets(facts), *parts])

@@ -63,16 +63,19 @@ def test_a_run_that_breaks_off_is_counted_and_a_wrong_argument_is_not(page: Path
     assert publish.record("speed", [], lambda: benchmark("2")) == 0
     stored = records.load(records.published("speed.runs"), publish.Run)
     assert [(each.seed, each.failed) for each in stored] == [(1, True), (2, False)]
-    assert f"1 of 2 at {report.commit()}" in page.read_text() and publish.differing() == []
+    assert "without a failure: 1 of 2." in page.read_text() and publish.differing() == []
 
 
 def test_a_repeated_cell_hides_neither_its_failure_nor_the_rest_of_its_row() -> None:
     first = [cell("grow/distribute", "FAILED", reason="'f' is missing")]
     first += [cell("grow/distribute", "ok"), cell("grow/replica2", "ok")]
-    text = results.section([*first, cell("grow/distribute", "ok", "def")])
-    current, earlier = text.split("Earlier commits")
-    assert "| grow | def | ok 1/1 | not run |" in current
-    assert "| grow | abc | FAILED 1/2 | ok 1/1 |" in earlier and "'f' is missing" in earlier
+    text = results.section(first)
+    assert "| grow | abc | FAILED 1/2 | ok 1/1 |" in text and "'f' is missing" in text
+    theirs = cell("grow/replica2", "FAILED", "def", against="glusterd")
+    text = results.section([*first, cell("grow/distribute", "ok", "def"), theirs])
+    assert "| grow | abc, def | ok 1/1 | ok 1/1 |" in text and "| not run | 1/2 |" in text
+    assert "Earlier commits ran 1 cells in 2 attempts, of which 1 failed" in text
+    assert "Under glusterd" in text and "'f' is missing" not in text
 
 
 def test_a_result_names_its_limits_and_options() -> None:
@@ -104,6 +107,18 @@ def test_a_repeated_round_of_repairs_keeps_its_failure() -> None:
     bad = repairs.Attempt(**same, counts=["worse"], complaints={"worse": ["f is lost"]})
     text = repairs.section([bad, repairs.Attempt(**same, counts=["repaired"])])
     assert "1 of 2 attempts passed" in text and "Round 4 (arbiter) is `worse`: `f is lost`" in text
+
+
+def test_a_short_run_of_repairs_does_not_replace_the_latest_full_one() -> None:
+    text = repairs.section(
+        [
+            repairs.Attempt(commit=commit, arguments="", number=n, layout="arbiter", counts=[])
+            for commit, rounds in (("old", 3), ("full", 3), ("short", 1))
+            for n in range(rounds)
+        ]
+    )
+    assert "Commit short" in text and "Commit full" in text and "Commit old" not in text
+    assert "In earlier runs, 3 of 3 attempts passed." in text
 
 
 def test_only_a_change_of_the_code_changes_the_measured_commit(
