@@ -31,6 +31,7 @@ DOWNLOADS = TOOLS / "downloads"  # The packages in .venv. docs/deploy/package/bu
 ZCBOR_LOCK = ROOT / "docs" / "rpc" / "codegen" / "zcbor.lock"
 ANSIBLE, ANSIBLE_LOCK = TOOLS / "ansible", ROOT / "docs" / "deploy" / "requirements.lock"
 AUDIT, AUDIT_LOCK = TOOLS / "audit", ROOT / "docs" / "deploy" / "package" / "audit.lock"
+MKDOCS, MKDOCS_LOCK = TOOLS / "mkdocs", ROOT / "docs" / "site" / "requirements.lock"
 SOURCES = ("gd2raft", "cli", "volgen")
 SYSTEM_PYTHON = Path("/usr/bin/python3")
 # These packages build our editable install and the dependencies that have no wheel. They are

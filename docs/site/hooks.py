@@ -1,0 +1,62 @@
+"""Lets MkDocs build the unchanged manual as a site that needs neither a server nor a network."""
+
+from __future__ import annotations
+
+import json
+import posixpath
+import re
+import runpy
+from pathlib import Path
+
+from mkdocs.config.defaults import MkDocsConfig
+from mkdocs.structure.files import File, Files
+from mkdocs.structure.pages import Page
+
+ROOT = Path(__file__).resolve().parents[2]
+INDEX = "docs/README.md"
+WORKER = "assets/search-worker.js"
+TASK_BOOST = 3
+"""The search ranks the pages of docs/operate this much higher than the others."""
+
+
+def on_config(config: MkDocsConfig) -> None:
+    """Take the navigation from the manual's index, and replace the theme's remote script."""
+    config.nav = [{"Overview": "README.md"}, {"Contents": INDEX}]
+    for section in (ROOT / INDEX).read_text(encoding="utf-8").split("\n## ")[1:]:
+        links = re.findall(r"^\* \[(.+?)\]\((.+?)\)", section.replace("`", ""), re.M)
+        pages = [{title: posixpath.normpath(f"docs/{path}")} for title, path in links]
+        config.nav.append({section.splitlines()[0]: pages})
+    config.extra["polyfills"] = [WORKER]
+
+
+def on_files(files: Files, config: MkDocsConfig) -> Files:
+    """Select the files that the packages install, so that links which leave docs/ work too."""
+    theme = [file for file in files if file.src_dir != config.docs_dir]
+    paths = runpy.run_path(str(ROOT / "docs/deploy/package/documents.py"))["files"]()
+    manual = [File(str(path), str(ROOT), config.site_dir, False) for path in paths]
+    return Files([*theme, *manual, File.generated(config, WORKER, content=_inline_worker(theme))])
+
+
+def _inline_worker(theme: list[File]) -> str:
+    """Return a script that starts the search from memory. Browsers load no worker from a disk."""
+    (worker,) = (file for file in theme if re.search(r"workers/search\..*\.js$", file.src_uri))
+    url = f"URL.createObjectURL(new Blob([{json.dumps(worker.content_string)}]))"
+    return f"window.Worker = class extends Worker {{ constructor() {{ super({url}) }} }}\n"
+
+
+def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
+    """Rank the page, and translate the two forms that Python-Markdown reads unlike GitHub."""
+    if page.file.src_uri.startswith("docs/operate/"):
+        page.meta["search"] = {"boost": TASK_BOOST}
+    # The body of a numbered item needs four spaces, and a blank line after it.
+    markdown = re.sub(
+        r"(?m)^\d+\. .*\n(?:\n*   .*\n)+",
+        lambda item: item[0].replace("\n   ", "\n    ") + "\n",
+        markdown,
+    )
+    # Within code in a table, a pipe needs no backslash.
+    return re.sub(r"(?m)^\|.*", lambda row: _unescape_pipes(row[0]), markdown)
+
+
+def _unescape_pipes(row: str) -> str:
+    return re.sub(r"`[^`]*`", lambda code: code[0].replace(r"\|", "|"), row)
