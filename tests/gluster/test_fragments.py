@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import os
 import shutil
 import struct
@@ -18,11 +19,10 @@ import msgspec
 import pytest
 
 from bench.integrity.fragments import encode
-from gd2raft.brick import heal_index, marks
-from gd2raft.core.volumes.brick_layout import INDEX, handle_of
+from gd2raft.brick import bitrot, heal_index, marks
+from gd2raft.core.volumes.brick_layout import HELD, INDEX, handle_of
 from gd2raft.core.volumes.generations import Generation, Stamp
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.daemon.controllers import fragments
 from gd2raft.gluster import crash_note
 from gd2raft.gluster.fragments import changed_files, examination, holds, on_disk, testimony
 from gd2raft.gluster.fragments.holds import Fragment
@@ -104,12 +104,13 @@ class Set:
             )
             os.setxattr(file, marks.EC_VERSION, struct.pack(">QQ", versions[at], 1))
 
-    def outdated(self) -> list[int]:
+    def outdated(self, *, complete: bool = True) -> list[int]:
         bricks = [SimpleNamespace(id=str(at), peer_id=str(at)) for at in range(6)]
         subvol: Any = SimpleNamespace(bricks=bricks, data_count=4)
         stamp, path = Stamp(brick="0", seen={"2": Generation(number=7)}), str(self.bricks[0])
         survivors = Survivors(self._ask, "v", subvol, stamp, 0)
-        assert asyncio.run(examination.Examination(self.context, path, survivors).after_crash(0))
+        work = examination.Examination(self.context, path, survivors)
+        assert asyncio.run(work.after_crash(0)) == complete
         numbers = sorted(int(file.name) for file in self.bricks[0].glob("[0-9]"))
         return [number for number in numbers if not on_disk.states(path, [gfid_with(number)])]
 
@@ -131,10 +132,43 @@ def test_a_fragment_is_outdated_only_if_enough_others_can_rebuild_it(
     files.add(4, stale=(0,), versions=(2, 2, 2, 2, 1, 1))
     files.add(5, stale=(0,), versions=(2, 1, 1, 1, 1, 1))
     files.add(6, stale=(0, 5), versions=(2, 2, 2, 2, 2, 1))
+    with monkeypatch.context() as hurried:
+        hurried.setattr(examination, "COMPARE_S", 0.0)
+        assert files.outdated(complete=False) == []
     assert files.outdated() == files.outdated() == [1, 6]
 
-    monkeypatch.setattr(examination, "COMPARE_S", 0.0)
-    assert files.outdated() == [1, 2, 3, 6]
+
+def sign(file: Path) -> None:
+    signature = bitrot.SIGNATURE.pack(1, 2, hashlib.sha256(file.read_bytes()).digest())
+    os.setxattr(file, "trusted.bit-rot.signature", signature)
+    os.setxattr(file, "trusted.bit-rot.version", struct.pack("=QQ", 2, 0))
+
+
+@pytest.mark.parametrize("scrubbed", [True, False])
+def test_a_corrupted_fragment_does_not_outvote_a_sound_one(tmp_path: Path, scrubbed: bool) -> None:
+    files = Set(tmp_path)
+    files.answers = {5: Answered(error="unreachable")}  # Any four fragments agree.
+    files.add(1, stale=())
+    files.add(2, stale=(0,))
+    for file in tmp_path.glob("*/[12]"):
+        sign(file)
+    with (rotten := files.bricks[1] / "1").open("r+b") as opened:
+        opened.write(b"rotten")
+    if scrubbed:
+        os.setxattr(rotten, bitrot.BAD_FILE, b"1")
+    assert files.outdated(complete=scrubbed) == [2]
+
+
+def test_only_the_holes_that_all_fragments_share_are_skipped(tmp_path: Path) -> None:
+    files = Set(tmp_path)
+    for number in (1, 2, 3):
+        files.add(number, stale=())
+    for at, data in enumerate(encode(os.urandom(5000), 4, 6)):
+        for number, has_data in ((1, True), (2, at != 0), (3, at == 0)):
+            with (files.bricks[at] / str(number)).open("r+b") as file:
+                file.truncate(4 << 40)
+                os.pwrite(file.fileno(), data if has_data else b"", (1 << 40) + 8192)
+    assert files.outdated() == [2, 3]
 
 
 @pytest.mark.parametrize(
@@ -166,17 +200,14 @@ def test_a_crash_is_remembered_until_the_brick_has_been_examined() -> None:
     assert crash_note.lost_since(crash_note.Note("first").stopped(), stamp.ended) is None
 
 
-def test_holds_continue_after_their_deadline_and_a_release_finishes_a_deletion(
-    brick: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(fragments, "HOLD_S", 0.0)
+def test_the_release_of_a_hold_finishes_a_deletion(brick: Path) -> None:
+    (brick / HELD).mkdir()
     kept, deleted = create(brick, "kept", 1), create(brick, "deleted", 2)
     create(brick, "healed", 3)
     path, gfids = str(brick), [gfid_with(1), gfid_with(2)]
     for gfid in gfids:
         heal_index.add(path, gfid)
-    steps = holds.hold_unhealed(path)
-    assert [fragments._finishes(steps) for _ in range(3)] == [False, False, True]
+        (brick / HELD / gfid).hardlink_to(brick / handle_of(gfid))
     assert sorted(holds.held(path)) == gfids
 
     deleted.unlink()
@@ -197,3 +228,9 @@ def test_a_hold_stays_until_every_brick_has_caught_up_or_none_has_a_name() -> No
     assert holds.is_needed(nameless, [own, missing])
     assert not holds.is_needed(own, [own, Fragment(True, 6)])
     assert not holds.is_needed(nameless, [nameless, missing])
+
+
+def test_a_hold_ends_without_the_third_brick_once_its_own_name_is_healed() -> None:
+    old, new, silent = Fragment(True, 5, ["d/old"]), Fragment(True, 5, ["d/new"]), Fragment()
+    assert holds.is_needed(old, [new, silent])
+    assert not holds.is_needed(new, [new, silent])

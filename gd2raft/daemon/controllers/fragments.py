@@ -1,17 +1,15 @@
-"""Protects the fragments on this peer's bricks, before each brick starts and while it runs."""
+"""Examines this peer's dispersed bricks before they start, and releases the holds of 1.1.0."""
 
 from __future__ import annotations
 
 import contextlib
 import itertools
-import time
 from collections.abc import Iterator
 
 import msgspec
 import structlog
 
 from gd2raft.core import model
-from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Key, KeyedController
@@ -30,8 +28,6 @@ PATIENCE_S = 10.0
 """A crashed brick waits this long for enough other bricks to answer."""
 DELAYED_S = 120.0
 """The changes of this long before a stop are examined for versions that a client had yet to store."""
-HOLD_S = 5.0
-"""A brick waits this long for its holds. The rest are made while it runs."""
 DISK_S, RETRY_S, LOOK_S = 10.0, 10.0, 2.0
 REST_FACTOR = 10
 """The pause between two looks at all holds is this many times as long as a look."""
@@ -45,90 +41,63 @@ class Wanted(msgspec.Struct, frozen=True):
     gfids: list[Gfid] = []
 
 
-class Fragments:
-    """This daemon's one instance is `context.instance(Fragments)`. A key's part is a brick's path."""
-
-    def __init__(self, context: FeatureContext) -> None:
-        self._context = context
-        self._unheld: dict[str, Iterator[str]] = {}
-
-    def forget(self, key: Key) -> None:
-        self._unheld.pop(key.part, None)
-
-    async def before_start(self, path: str) -> None:
-        """Prepare a brick whose process is about to start. No failure keeps it offline."""
-        if (local := self._brick(path)) is None or local.volume.kind != "disperse":
-            return
-        if enabled(self._context.view(), "held-fragments"):
-            with contextlib.suppress(OSError):
-                await self._hold(path, holds.hold_unhealed(path))
+async def before_start(context: FeatureContext, path: str) -> None:
+    """Examine a brick whose process is about to start. No failure keeps it offline."""
+    if (local := context.instance(Gate).bricks.at(path)) and local.volume.kind == "disperse":
         with contextlib.suppress(OSError):
-            await self._examine(local)
-        self._context.wake(CONTROLLER.name, local.volume.name)
+            await _examine(context, local)
+        context.wake(CONTROLLER.name, local.volume.name)
 
-    async def _examine(self, local: LocalBrick) -> None:
-        if (stamp := local.stamp) is None or stamp.ended is None:
-            return
-        context, path, complete = self._context, local.brick.path, False
-        since = await testimony.lost_since(context, stamp)
-        subvol = next(subvol for subvol in local.volume.subvols if local.brick in subvol.bricks)
-        ask, patience_s = (
-            context.instance(Gate).exchange.ask_peer,
-            0 if since is None else PATIENCE_S,
-        )
-        work = Examination(
-            context, path, Survivors(ask, local.volume.name, subvol, stamp, patience_s)
-        )
-        with contextlib.suppress(TooFew, OSError):
-            if since is None:
-                await work.after_stop(stamp.ended.at - DELAYED_S)
-            else:
-                log.info("comparing a crashed brick with its set before it starts", brick=path)
-                complete = await work.after_crash(since)
-                log.info("compared a crashed brick", brick=path, outdated=work.outdated)
-        if not (verified := complete or since is None):
-            log.warning(
-                "a crashed brick starts unverified; wait for the automatic check", brick=path
-            )
-        if count := work.outdated + work.listed:
-            change = f"marked {counted(count, 'stale fragment')} for self-heal"
-            assistance.record(context, local.volume, local.brick, change)
-        await local.note_examined(verified=verified)
 
-    async def tend_holds(self, path: str) -> float | None:
-        """Make the remaining holds, and release those that the set no longer needs."""
-        disks, listing, needed = self._context.disks, holds.held(path), False
-        try:
-            while steps := self._unheld.pop(path, None):
-                await self._hold(path, steps)
-            began = loop_time()
-            while (gfids := await disks.run(path, _some, listing)) and (local := self._brick(path)):
-                if (spare := await self._spare(local.volume, local.brick, gfids)) is None:
-                    return LOOK_S
-                await disks.run(path, holds.release, path, spare)
-                needed |= len(spare) < len(gfids)
-        except OSError:  # Health reports a disk that is full, fails or hangs.
-            return RETRY_S
-        return max(LOOK_S, REST_FACTOR * (loop_time() - began)) if needed else None
+async def _examine(context: FeatureContext, local: LocalBrick) -> None:
+    if (stamp := local.stamp) is None or stamp.ended is None:
+        return
+    path, complete = local.brick.path, False
+    since = await testimony.lost_since(context, stamp)
+    subvol = next(subvol for subvol in local.volume.subvols if local.brick in subvol.bricks)
+    ask, patience_s = context.instance(Gate).exchange.ask_peer, 0 if since is None else PATIENCE_S
+    work = Examination(context, path, Survivors(ask, local.volume.name, subvol, stamp, patience_s))
+    with contextlib.suppress(TooFew, OSError):
+        if since is None:
+            await work.after_stop(stamp.ended.at - DELAYED_S)
+        else:
+            log.info("comparing a crashed brick with its set before it starts", brick=path)
+            complete = await work.after_crash(since)
+            log.info("compared a crashed brick", brick=path, outdated=work.outdated)
+    if not (verified := complete or since is None):
+        log.warning("a crashed brick starts unverified; wait for the automatic check", brick=path)
+    if count := work.outdated + work.listed:
+        change = f"marked {counted(count, 'stale fragment')} for self-heal"
+        assistance.record(context, local.volume, local.brick, change)
+    await local.note_examined(verified=verified)
 
-    def _brick(self, path: str) -> LocalBrick | None:
-        return self._context.instance(Gate).bricks.at(path)
 
-    async def _hold(self, path: str, steps: Iterator[str]) -> None:
-        if not await self._context.disks.run(path, _finishes, steps, timeout_s=DISK_S):
-            self._unheld[path] = steps
+async def _release_holds(context: FeatureContext, key: Key) -> float | None:
+    path, bricks = key.part, context.instance(Gate).bricks
+    listing, needed, began = holds.held(path), False, loop_time()
+    try:
+        while (gfids := await context.disks.run(path, _some, listing)) and (own := bricks.at(path)):
+            if (spare := await _spare(context, own.volume, own.brick, gfids)) is None:
+                return LOOK_S
+            await context.disks.run(path, holds.release, path, spare)
+            needed |= len(spare) < len(gfids)
+    except OSError:  # Health reports a disk that is full, fails or hangs.
+        return RETRY_S
+    return max(LOOK_S, REST_FACTOR * (loop_time() - began)) if needed else None
 
-    async def _spare(
-        self, volume: model.Volume, own: model.Brick, gfids: list[str]
-    ) -> list[str] | None:
-        """Return the files that need no hold, or None unless every brick of the set answers."""
-        bricks = next(subvol.bricks for subvol in volume.subvols if own in subvol.bricks)
-        wanted, peers = Wanted([b.id for b in bricks], gfids), sorted({b.peer_id for b in bricks})
-        found = (await VERSIONS.send(self._context, volume, wanted, peers=peers)).merged()
-        if len(found) < len(bricks):
-            return None
-        rows = zip(gfids, found.pop(own.id), *found.values(), strict=True)
-        return [gfid for gfid, held, *others in rows if not holds.is_needed(held, others)]
+
+async def _spare(
+    context: FeatureContext, volume: model.Volume, own: model.Brick, gfids: list[str]
+) -> list[str] | None:
+    """Return the files that need no hold, or None if too few bricks answer to know every rename."""
+    subvol = next(subvol for subvol in volume.subvols if own in subvol.bricks)
+    ids, peers = [b.id for b in subvol.bricks], sorted({b.peer_id for b in subvol.bricks})
+    found = (await VERSIONS.send(context, volume, Wanted(ids, gfids), peers=peers)).merged()
+    if own.id not in found or len(found) < subvol.data_count:
+        return None
+    silent = [Fragment()] * (len(ids) - len(found))
+    rows = zip(gfids, found.pop(own.id), *found.values(), strict=True)
+    return [gfid for gfid, held, *others in rows if not holds.is_needed(held, others + silent)]
 
 
 def _keys(context: FeatureContext, name: str) -> list[Key]:
@@ -136,11 +105,6 @@ def _keys(context: FeatureContext, name: str) -> list[Key]:
     if not volume or volume.kind != "disperse" or volume.state is not model.VolumeState.STARTED:
         return []
     return [Key(name, brick.path) for brick in context.bricks(volume.with_joining())]
-
-
-def _finishes(steps: Iterator[str]) -> bool:
-    deadline = time.monotonic() + HOLD_S
-    return all(time.monotonic() < deadline for _ in steps)
 
 
 def _some(gfids: Iterator[str]) -> list[str]:
@@ -164,8 +128,7 @@ QUERIES = (VERSIONS, testimony.QUERY)
 CONTROLLER: KeyedController = KeyedController(
     name="holds on unhealed fragments",
     keys=_keys,
-    reconcile=lambda context, key: context.instance(Fragments).tend_holds(key.part),
-    forget=lambda context, key: context.instance(Fragments).forget(key),
+    reconcile=_release_holds,
     watches_own_volumes=True,
     needs_current_state=False,
 )

@@ -11,8 +11,7 @@ from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.config import Config
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.daemon.admission.graph_switch import GraphCheck
-from gd2raft.daemon.controllers import rolled_back_bricks
-from gd2raft.daemon.controllers.fragments import Fragments
+from gd2raft.daemon.controllers import fragments, rolled_back_bricks
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.parts.peers import PeerParts
 from gd2raft.daemon.registry import Registry
@@ -118,7 +117,7 @@ class GlusterParts:
 
     async def _admit(self, brick_path: str) -> int:
         port = await self.context.instance(Gate).admit(brick_path)
-        await self.context.instance(Fragments).before_start(brick_path)
+        await fragments.before_start(self.context, brick_path)
         return port
 
     async def _terminate(self, socket_path: str, brick_path: str, timeout_s: float) -> None:

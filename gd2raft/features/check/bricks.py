@@ -274,4 +274,6 @@ def _locks(bricks: BrickSet, path: str, looks: Mapping[int, Look]) -> list[Lock]
         return [Lock(bricks.xlator, gfid) for gfid in sorted(parents | files)]
     name = path.rpartition("/")[2].encode("latin-1")
     names = [Lock(bricks.xlator, gfid, name) for gfid in sorted(parents)]
-    return names + [Lock(bricks.xlator, gfid) for gfid in sorted(files)]
+    # A brick keeps the locks for chmod, chown and attributes apart from those for data.
+    domains = bricks.xlator, f"{bricks.xlator}:metadata"
+    return names + [Lock(domain, gfid) for gfid in sorted(files) for domain in domains]

@@ -42,8 +42,8 @@ PENDING = Code(
     "A peer has crashed or lost power, or a rebalance has failed to move a file. Until the "
     "automatic check has finished, deleted or replaced files can reappear or be unreadable. See [automatic checks](../operate/check.md#automatic-checks).",
     "Leave the files and names alone that changed just before the crash if the bricks lack wsync, or "
-    "if a second peer or its daemon was down too. On a dispersed volume, those files can then return "
-    "wrong bytes. The check starts once all bricks are online, so bring a missing peer back or "
+    "if a second peer or its daemon was down too. On a dispersed volume, the fragments that the "
+    "daemon could not verify before their brick started can return wrong bytes. The check starts once all bricks are online, so bring a missing peer back or "
     "replace it. `gd2 volume check VOLUME status` shows its progress.",
     remark="check pending",
 )
@@ -140,6 +140,10 @@ def _pending(view: model.View) -> Iterator[Finding]:
             what = f"the check of volume {name} after {cause} has not finished"
             if reason := due_checks.reason_to_wait(view, volume, due):
                 what += f": {reason}"
+            if volume.kind == "disperse" and due.changed_since:
+                what += (
+                    "; recently changed files may have stale fragments that only the check finds"
+                )
             yield Finding(PENDING.name, what, About.VOLUME, name, "", name, due.since)
 
 

@@ -1,5 +1,4 @@
-"""Keeps a crash or a second outage from destroying the fragments of a dispersed volume.
+"""Finds the stale fragments of a dispersed volume's brick before it rejoins its set.
 
-examination.py finds the stale fragments of a returning brick, and holds.py keeps the fragments that
-other bricks still need. daemon/controllers/fragments.py applies both to this peer's bricks.
+examination.py leads that work, and daemon/controllers/fragments.py applies it to this peer's bricks.
 """

@@ -4,8 +4,8 @@ A client raises a directory's version only when it unlocks it, and leaves no mar
 stopped in between. Such entries are listed for self-heal after every outage.
 
 A crash also undoes writes without a trace in the marks. It can undo their change times too, so the
-other bricks then search as well. Fragments that the others contradict are outdated. Sound ones stay
-usable, because a second failure before the heal would otherwise lose their files.
+other bricks then search as well. A fragment is outdated only if sound ones contradict it, because
+self-heal then overwrites it. Whatever remains in doubt is left to the automatic check.
 
 Every step can be repeated, so an interrupted examination simply starts again.
 """
@@ -15,6 +15,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import time
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import TypeVar
 
@@ -31,7 +32,7 @@ from gd2raft.tasks import loop_time
 T = TypeVar("T")
 SEARCH_S, CRASH_SEARCH_S = 5.0, 600.0
 COMPARE_S = 300.0
-"""The files that have not been compared by then, which are the largest, are outdated unseen."""
+"""The files that have not been compared by then, which are the largest, are left to the check."""
 FILES_AT_ONCE, RANGES_AT_ONCE = 200, 64
 
 
@@ -41,6 +42,8 @@ class Examination:
     def __init__(self, context: FeatureContext, path: str, survivors: Survivors) -> None:
         self._context, self._path, self._survivors = context, path, survivors
         self._doubtful: dict[str, tuple[int, list[int]]] = {}  # The length and the sources.
+        self._holes_end: dict[str, int] = {}  # All bricks have a hole up to this offset.
+        self._left_to_check = False
         self.listed = self.outdated = 0
 
     async def after_stop(self, since: float) -> None:
@@ -48,16 +51,13 @@ class Examination:
         await self._search(since, crashed=False)
 
     async def after_crash(self, since: float) -> bool:
-        """Return whether the search was complete."""
+        """Return whether every recent change has been found and compared."""
         await self._survivors.find()
         complete = await self._search(since, crashed=True)
         await self._compare()
-        for gfids in _batches(list(self._doubtful), FILES_AT_ONCE):
-            found = await self._judge(gfids)  # The other bricks may have changed meanwhile.
-            await self._outdate([gfid for gfid in found if found[gfid] is not Verdict.LEAVE])
         if self.outdated:
             await self._context.disks.run(self._path, sync_file_system, self._path)
-        return complete
+        return complete and not self._doubtful and not self._left_to_check
 
     async def _search(self, since: float, *, crashed: bool) -> bool:
         searching = [self._survivors.own, *(self._survivors.bricks if crashed else ())]
@@ -101,26 +101,40 @@ class Examination:
                 sums = {at: answers[at].sums[number] for at in (own, *sources) if at in answers}
                 if verdicts.is_contradicted(own, sums, needed):
                     stale.add(gfid)
+                self._holes_end[gfid] = min(
+                    answers[at].next_data[number] if answers[at].next_data else 0 for at in sums
+                )
                 if offset + on_disk.RANGE_BYTES >= length:
-                    del self._doubtful[gfid]
+                    del self._doubtful[gfid], self._holes_end[gfid]
             await self._outdate(sorted(stale))
 
     def _ranges(self) -> Iterator[tuple[str, int]]:
+        """Skip the holes that earlier answers have shown, but end each file with its last range."""
+        size = on_disk.RANGE_BYTES
         for gfid in sorted(self._doubtful, key=self._doubtful.__getitem__):
-            for offset in range(0, self._doubtful[gfid][0], on_disk.RANGE_BYTES):
-                if gfid not in self._doubtful:
-                    break
+            offset, last = 0, self._doubtful[gfid][0] - 1
+            while offset <= last and gfid in self._doubtful:
+                offset = max(offset, min(self._holes_end.get(gfid, 0), last) // size * size)
                 yield gfid, offset
+                offset += size
 
-    async def _outdate(self, gfids: list[str]) -> None:
-        """The marks on the other bricks make `ok-to-stop` and the holds protect their fragments."""
-        if not gfids:
+    async def _outdate(self, contradicted: list[str]) -> None:
+        """The marks on the other bricks make `ok-to-stop` protect their fragments."""
+        if not contradicted:
             return
+        for gfid in contradicted:
+            self._doubtful.pop(gfid, None)
+        answers = await self._survivors.ask(
+            lambda _: Question(states=contradicted, verify=contradicted)
+        )
+        suspect = {g for each in answers.values() for g in each.suspect if g in each.states}
+        usable = Counter(gfid for each in answers.values() for gfid in each.states)
+        suspect.update(gfid for gfid in contradicted if usable[gfid] < self._survivors.needed)
+        self._left_to_check |= bool(suspect)
+        gfids = [gfid for gfid in contradicted if gfid not in suspect]
         await self._ask(Question(mark=gfids))
         await self._context.disks.run(self._path, on_disk.outdate, self._path, gfids)
         self.outdated += len(gfids)
-        for gfid in gfids:
-            self._doubtful.pop(gfid, None)
 
     async def _ask(
         self, question: Question, positions: dict[int, str] | None = None

@@ -33,6 +33,7 @@ class Question(msgspec.Struct, frozen=True, kw_only=True):
     position: Continue the search for the files that changed after `since`, or in the last `age_s`
         seconds. The earlier time applies, because a peer that has just booted may have a wrong clock.
     states, sums: Read these fragments and ranges.
+    verify: Compare these fragments with their bitrot signatures.
     mark: List these files for self-heal.
     """
 
@@ -42,11 +43,15 @@ class Question(msgspec.Struct, frozen=True, kw_only=True):
     age_s: float = 0.0
     states: list[Gfid] = []
     sums: list[tuple[Gfid, int]] = []
+    verify: list[Gfid] = []
     mark: list[Gfid] = []
 
 
 class Testimony(msgspec.Struct, frozen=True, kw_only=True):
-    """A brick has `crashed` until it has been examined. `unverified` is that of its stamp."""
+    """A brick has `crashed` until it has been examined. `unverified` is that of its stamp.
+
+    A daemon of 1.1.0 reports neither `next_data` nor `suspect`.
+    """
 
     online: bool = False
     crashed: bool = False
@@ -54,6 +59,8 @@ class Testimony(msgspec.Struct, frozen=True, kw_only=True):
     changed: Page = Page()
     states: dict[str, State] = {}
     sums: list[str] = []
+    next_data: list[int] = []
+    suspect: list[str] = []
 
 
 async def lost_since(context: FeatureContext, stamp: Stamp) -> float | None:
@@ -74,6 +81,8 @@ async def read(context: FeatureContext, path: str, question: Question) -> Testim
             changed=Page() if position is None else changed_files.page(path, since, position),
             states=on_disk.states(path, question.states),
             sums=on_disk.sums(path, question.sums),
+            next_data=on_disk.next_data(path, question.sums),
+            suspect=on_disk.suspect(path, question.verify),
         )
 
     return await context.disks.run(path, work, timeout_s=DISK_S)

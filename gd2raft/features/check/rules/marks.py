@@ -8,7 +8,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from gd2raft.core.copies.entries import DATA, DIRTY, METADATA, NAMES, Look, Marks, SetShape
+from gd2raft.core.copies.entries import (
+    BEING_HEALED,
+    DATA,
+    DIRTY,
+    METADATA,
+    NAMES,
+    Look,
+    Marks,
+    SetShape,
+)
+from gd2raft.features.check.rules.comparisons import data_version
 from gd2raft.features.check.rules.contents import outvoted
 from gd2raft.features.check.rules.evidence import File
 
@@ -27,7 +37,12 @@ def outdated(shape: SetShape, file: File) -> set[int]:
     if not shape.is_dispersed:
         return {at for counter in (DATA, METADATA, NAMES) for at in accused(shape, file, counter)}
     versions = {at: entry.version for at, entry in file.entries.items()}
-    return set(versions if (old := outvoted(versions, shape.fragments)) is None else old)
+    if (old := outvoted(versions, shape.fragments)) is None:
+        return set(versions)
+    # A heal cannot finish from corrupted fragments, so they do not outvote the one that it rebuilds.
+    sources = [at for at in versions.keys() - old if file.entries[at].fault != "bad-file"]
+    has_begun = any(data_version(file.entries[at])[0] & BEING_HEALED for at in old)
+    return set(versions if has_begun and len(sources) < shape.fragments else old)
 
 
 def is_split(shape: SetShape, file: File, counter: int) -> bool:

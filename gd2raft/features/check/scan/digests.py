@@ -9,12 +9,12 @@ import hashlib
 import itertools
 import os
 import stat
-import struct
 from collections.abc import Iterator
 
 import xxhash
 
-from gd2raft.brick.tree import GONE, attribute, hole_end
+from gd2raft.brick import bitrot
+from gd2raft.brick.tree import GONE, hole_end
 from gd2raft.core.copies.entries import CHUNK_BYTES, RANGE_BYTES, UNREADABLE, Summed
 from gd2raft.core.copies.parity import plane_sums
 from gd2raft.features.check.rules.contents import Piece
@@ -22,8 +22,6 @@ from gd2raft.features.check.rules.contents import Piece
 ZERO_RUN = bytes(4)
 SUM_RANGES = 8
 DISK_ERRORS = (errno.EIO, errno.EBADMSG, errno.EUCLEAN)
-SIGNATURE = struct.Struct("=bQ32s")
-"""trusted.bit-rot.signature: the algorithm, the signed version and the SHA-256."""
 
 _buffer = memoryview(bytearray(RANGE_BYTES))
 
@@ -107,9 +105,5 @@ class WholeFile:
         return Summed(bytes_read=SUM_RANGES * RANGE_BYTES)
 
     def _matches_signature(self, file: int) -> bool | None:
-        try:
-            _, signed, digest = SIGNATURE.unpack_from(attribute(file, "trusted.bit-rot.signature"))
-            (current,) = struct.unpack_from("=Q", attribute(file, "trusted.bit-rot.version"))
-        except struct.error:
-            return None
-        return bool(digest == self._hash.digest()) if signed == current else None
+        signed = bitrot.signature(file)
+        return None if signed is None else signed == self._hash.digest()

@@ -14,6 +14,7 @@ import xxhash
 from msgspec.structs import replace
 
 from gd2raft.brick import marks
+from gd2raft.brick.bitrot import BAD_FILE
 from gd2raft.brick.marks import AFR, EC, EC_CONFIG, EC_VERSION, LINK_TO
 from gd2raft.brick.tree import (
     GONE,
@@ -197,7 +198,7 @@ class Reader:
                     placement = attribute(name, key)[8:16].hex()
                 elif key == LINK_TO and not is_directory:
                     placement = attribute(name, key).rstrip(b"\0").decode("latin-1")
-            fault: Fault = "bad-file" if "trusted.bit-rot.bad-file" in keys else ""
+            fault: Fault = "bad-file" if BAD_FILE in keys else ""
             return Entry(
                 path,
                 status.st_mode,
