@@ -3,8 +3,9 @@
 The core's `Judge` makes the decision, and reconciler.py starts and stops the bricks. Nothing runs
 here while no volume enables server quorum.
 
-The leader's leases normally show enough online peers, so monitoring sends no messages. If they do
-not, or if there is no leader, this peer pings the others until enough of them have answered.
+This peer pings the others, because `timeoutmultiplier` lengthens the leader's leases beyond the
+clients' timeouts. Rounds of pings overlap, so a slow answer still counts, and the end of a break is
+noticed at once. Only a large pool without a multiplier relies on the leases while they suffice.
 """
 
 from __future__ import annotations
@@ -20,12 +21,16 @@ from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.pool.server_quorum import RATIO, Judge, Standing, asks, needed
 from gd2raft.membership import Membership
-from gd2raft.tasks import Worker, loop_time
+from gd2raft.tasks import Tasks, Worker, cancel_tasks, loop_time
+from gd2raft.timeouts import multiplier
 
 LOOK_EVERY_S = 1.0
 PINGS_AT_ONCE, PINGS_PER_S = 32, 50
 ROUND_S = 8.0
 """Time limit for one round of pings. It must be shorter than the grace period."""
+SMALL_POOL = 9
+ANSWER_S = 1.5
+"""An answer counts until this long after the next round was due."""
 ELECTION_S = 4.0
 """A pool of more than PINGS_AT_ONCE peers first waits this long for a new leader."""
 
@@ -53,7 +58,8 @@ class ServerQuorum(Worker):
         self._running = running
         self._on_change = on_change
         self._ping = ping
-        self._answered: frozenset[str] = frozenset()  # In the last round of pings.
+        self._answered: dict[str, float] = {}  # When each peer last answered a ping.
+        self._interval_s = LOOK_EVERY_S
         self._short_since: float | None = None  # Since when the leases have not been enough.
         self._volumes: list[str] = []
         self._judge = Judge()
@@ -70,7 +76,7 @@ class ServerQuorum(Worker):
         if not (asking := [volume for volume in volumes if asks(volume)]):
             self._asked.clear()
             self._standing = None
-            self._answered = frozenset()
+            self._answered.clear()
             self.stopped = frozenset()
             return
         self._asked.set()
@@ -107,13 +113,15 @@ class ServerQuorum(Worker):
         return members, needed(len(members), view.global_options().get(RATIO))
 
     def _leased(self) -> frozenset[str]:
-        """Return the online peers if there is a leader with a quorum, or else only this peer."""
-        if self._membership.store.status().quorum:
+        """Return the peers that need no ping. The first decision cannot wait for one."""
+        is_large = len(self._membership.online()) > SMALL_POOL and multiplier() == 1
+        if (is_large or self._standing is None) and self._membership.store.status().quorum:
             return self._membership.online()
         return frozenset({self._membership.peer_id})
 
     def _live(self) -> frozenset[str]:
-        return self._leased() | self._answered
+        since = loop_time() - self._interval_s - ANSWER_S
+        return self._leased().union(p for p, at in self._answered.items() if at > since)
 
     def _look(self) -> Standing:
         """Evaluate the quorum. It is assumed to hold while any peer still runs glusterd."""
@@ -134,28 +142,42 @@ class ServerQuorum(Worker):
             )
         return standing
 
-    async def _ping_missing(self) -> frozenset[str]:
-        """Ping peers without a lease until there is a quorum, and return those that answered."""
+    def _to_ping(self) -> tuple[list[str], int]:
+        """Return the peers for the next round, and how many of them must answer."""
         members, least = self._members()
         leased = self._leased() & members
-        if len(leased) >= least:
+        if (wanted := least - len(leased)) <= 0:
             self._short_since = None
-            return frozenset()
+            return [], 0
         self._short_since = self._short_since or loop_time()
         if len(members) > PINGS_AT_ONCE and loop_time() - self._short_since < ELECTION_S:
-            return frozenset()
-        # Peers that answered before come first. The rest are shuffled, so that each gets its turn.
-        order = sorted(members - leased, key=lambda p: (p not in self._answered, random.random()))
-        return await first_answers(order, least - len(leased), self._ping)
+            return [], 0
+        # Peers that answered last come first. The rest are shuffled, so that each gets its turn.
+        order = sorted(members - leased, key=lambda p: (-self._answered.get(p, 0), random.random()))
+        return (order[:wanted] if len(self._live() & members) >= least else order), wanted
+
+    async def _ping_one(self, peer_id: str) -> bool:
+        if answered := await self._ping(peer_id):
+            self._answered[peer_id] = loop_time()
+        return answered
 
     async def _run(self) -> None:
-        while True:
-            await self._asked.wait()
-            self._answered = await self._ping_missing()
-            before = self._standing
-            if self._asked.is_set() and self._look() is not before:
-                self._on_change()
-            await asyncio.sleep(max(LOOK_EVERY_S, len(self._answered) / PINGS_PER_S))
+        rounds, due = Tasks(), 0.0
+        try:
+            while await self._asked.wait():
+                began = loop_time()
+                if began >= due:
+                    peers, wanted = self._to_ping()
+                    self._interval_s = max(LOOK_EVERY_S, wanted / PINGS_PER_S)
+                    due = began + self._interval_s - LOOK_EVERY_S / 2
+                    pings = rounds.spawn(first_answers(peers, wanted, self._ping_one))
+                    await asyncio.wait([pings], timeout=LOOK_EVERY_S / 2)
+                before = self._standing
+                if self._asked.is_set() and self._look() is not before:
+                    self._on_change()
+                await asyncio.sleep(began + LOOK_EVERY_S - loop_time())
+        finally:
+            await cancel_tasks(*rounds)
 
 
 async def first_answers(

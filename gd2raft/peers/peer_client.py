@@ -5,6 +5,7 @@ The server side is in daemon/peer_rpc.py.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -36,6 +37,7 @@ from gd2raft.store.interface import StoreError
 from gd2raft.timeouts import scaled
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader, StepCall
 
+PING_S, PING_LATE_S = 8.0, 0.9
 ALIVE_S, ALIVE_AT_ONCE_S = 2.0, 0.1
 REPORT_S = 1.0
 STEP_PATIENCE_S = 1.0
@@ -268,8 +270,20 @@ class PeerClient:
         return msgspec.json.decode(reply.payload, type=VolumeClients) if reply else VolumeClients()
 
     async def ping(self, peer_id: str) -> bool:
-        """Return whether the peer's daemon answers over the shared connection."""
-        return await self._try(peer_id, methods.JOIN_ASK, methods.Empty(), ALIVE_S) is not None
+        """Return whether the peer's daemon answers.
+
+        After a network break, TCP can take as long again to revive the shared connection. A new
+        connection is therefore tried too if the answer is late.
+        """
+        shared = asyncio.create_task(self._try(peer_id, methods.JOIN_ASK, methods.Empty(), PING_S))
+        try:
+            await asyncio.wait([shared], timeout=PING_LATE_S)
+            if shared.done() and shared.result() is not None:
+                return True
+            peer = self._membership.view().peer(peer_id)
+            return (peer is not None and await self.answers(peer)) or await shared is not None
+        finally:
+            shared.cancel()
 
     async def is_alive(self, peer: model.Peer) -> bool:
         """Check the peer like `answers`, but try an inbound connection first to save a handshake."""

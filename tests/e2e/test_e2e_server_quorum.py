@@ -12,11 +12,13 @@ from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import pause, until
 
+from gd2raft.core.pool.server_quorum import GRACE_S
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 TYPE, RATIO = "cluster.server-quorum-type", "cluster.server-quorum-ratio"
 LOST_S = 60.0
-"""Leases (5 s) and the grace (15 s), on a slow machine."""
+"""The grace period, on a slow machine."""
 
 
 def serving(peer: Peer) -> dict[str, int]:
@@ -28,7 +30,6 @@ def serving(peer: Peer) -> dict[str, int]:
     return found
 
 
-GRACE_S = 15.0
 SHORT_S = 3.0
 
 
@@ -204,3 +205,29 @@ def test_three_of_five_servers_are_a_quorum_without_a_leader_and_after_a_reboot(
     again = pool.mount("asks", places[0])
     assert (again.path / "file").read_text() == "written without a leader"
     (again.path / "other").write_text("written after the reboot")
+
+
+def test_a_cut_off_brick_stops_before_its_clients_give_up_whatever_the_multiplier(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3, "namespaces")
+    for peer in pool.peers:
+        peer.configure(timeoutmultiplier=20)
+    pool.start().form().made("asks", peers=[0, 1], replica=2, options={TYPE: "server"})
+    pool.online("asks")
+    mount, before = pool.mount("asks", 1), [serving(peer) for peer in pool.peers]
+
+    for peer in pool.peers:
+        peer.machine.unplug()
+    pause(20)  # glusterd keeps its bricks through such a break.
+    for peer in pool.peers:
+        peer.machine.plug()
+    (mount.path / "file").write_text("both")
+    pause(8)
+    assert [serving(peer) for peer in pool.peers] == before
+
+    pool[1].machine.unplug()
+    with pytest.raises(OSError, match="not connected"):
+        (mount.path / "alone").mkdir()
+    assert [serving(peer) for peer in pool.peers] == [before[0], {}, {}]
+    pool[1].machine.plug()

@@ -19,11 +19,11 @@ from gd2raft.core.plan import Plan, Refused, View
 from gd2raft.core.volumes.option_values import percentage
 
 TYPE, RATIO = "cluster.server-quorum-type", "cluster.server-quorum-ratio"
-GRACE_S = 15.0
+GRACE_S = 22.0
 """How long quorum must be missing before bricks are stopped.
 
-glusterd stops them at once. We wait because an election and the renewal of all leases take several
-seconds.
+It is missed about three seconds after a break. glusterd stops a cut-off brick after 19 to 24 s, and
+clients give up on the other bricks after 42 s at the earliest.
 """
 
 
