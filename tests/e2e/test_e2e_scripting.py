@@ -217,4 +217,5 @@ def test_a_support_bundle_has_the_logs_and_no_secret(pool: Pool, tmp_path: Path)
     assert "USER_ADD" in everything and '"glusterfs": "1' in everything
     for secret in (*passwords, user, as_root(pool)["GD2_AUTH_SECRET"].strip()):
         assert secret not in everything
-    assert "has no log named" in peer.call("GET", f"/v1/peers/{peer.id}/logs/auth").message
+    unknown = peer.call("GET", f"/v1/peers/{peer.id}/logs/auth")
+    assert unknown.status == 404 and "has no log named" in unknown.message

@@ -2,7 +2,8 @@
 
 The other machine's kernel answers, and our kernel stamps each reply. The figures therefore do not
 depend on how busy either machine is, and they exist for clients and for peers of any version. A
-reply is as large as its request, so a fault in either direction shows.
+reply is as large as its request, so a fault in either direction shows. Missing replies are not
+taken for loss, because firewalls limit ICMP.
 """
 
 from __future__ import annotations
@@ -21,10 +22,8 @@ from gd2raft.features.diagnose.samples import LinkSample
 
 BURST, BURST_BYTES = 256, 1200
 """A burst queues at the narrowest point, which then spaces its packets according to its rate."""
-REPLIES_MIN, LOST_MIN = 9, 3
+REPLIES_MIN = 9
 QUIET_S, POLL_S = 0.1, 0.01
-MOMENT_S = 0.25
-"""Packets that are lost together are one accident, such as another peer's burst."""
 FILTERED = "few or no ICMP echo requests were answered"
 _SO_SNDBUFFORCE, _SO_RCVBUFFORCE, _SO_TIMESTAMPNS = 32, 33, 35
 _BUFFER_BYTES = 2 << 20
@@ -35,11 +34,6 @@ _TIMESPEC = struct.Struct("@ll")
 class Trip(NamedTuple):
     arrived: float
     sent: float
-
-
-def loss_of(lost: int, sent: int) -> float:
-    """Return the share of lost packets. One or two are an accident."""
-    return min(1.0, lost / sent) if lost >= LOST_MIN else 0.0
 
 
 def capacity_of(trips: Sequence[Trip]) -> tuple[float, bool]:
@@ -83,7 +77,7 @@ class Echo:
         self._receive()
 
     def settle(self) -> None:
-        """Derive the delay and the loss. Requests that may still be under way are left out."""
+        """Derive the delay. Requests that may still be under way are left out."""
         now = time.time()
         self._receive()
         delays = [trip.arrived - trip.sent for trip in self._trips.values()]
@@ -91,11 +85,7 @@ class Echo:
             self.sample.delay_s = max(0.0, statistics.median(delays))
         latest = now - QUIET_S - max(delays, default=0.0)
         due = [number for number, sent in enumerate(self._sent) if sent < latest]
-        lost = [self._sent[number] for number in due if number not in self._trips]
-        if 2 * len(lost) < len(due):
-            is_spread = len({sent // MOMENT_S for sent in lost}) >= LOST_MIN
-            self.sample.loss = loss_of(len(lost), len(due)) if is_spread else 0.0
-        else:  # TCP would hardly work with such a loss, so a firewall limits ICMP.
+        if 2 * sum(number in self._trips for number in due) <= len(due):
             self.sample.error = FILTERED
 
     async def burst(self, most_s: float) -> None:

@@ -6,13 +6,14 @@ import asyncio
 import time
 from collections.abc import Iterable
 
-from gd2raft.features.diagnose.echo import loss_of
 from gd2raft.features.diagnose.samples import LinkSample, Traffic
 from gd2raft.process import connections
 from gd2raft.process.connections import Connection, Counts
 
 SEGMENTS_MIN = 20
 """After fewer segments, the kernel's round-trip time still describes the past."""
+LOST_MIN = 3
+"""One or two lost segments are an accident."""
 DELAYED_ACK_S = 0.06
 """The smoothed round-trip time includes up to this much of the receiver's own delay."""
 
@@ -55,4 +56,4 @@ class Connections:
         delay_s = min(max(each.least_rtt_s, each.rtt_s - DELAYED_ACK_S) for each in used)
         link.delay_s = max(link.delay_s or 0.0, delay_s)
         lost = total.resent - total.resent_needlessly
-        link.loss = max(link.loss or 0.0, loss_of(lost, total.segments_out))
+        link.loss = min(1.0, lost / total.segments_out) if lost >= LOST_MIN else 0.0
