@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 import struct
 from pathlib import Path
 
@@ -17,7 +18,7 @@ from bench.integrity import disks
 from bench.integrity.cell import DAMAGED, Cell, Rendezvous
 from bench.integrity.pool import PEERS, Pool, pools
 from bench.integrity.volume_types import TYPES
-from gd2raft.brick import heal_index, marks
+from gd2raft.brick import bitrot, heal_index, marks
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import HELD, INDEX, handle_of, is_entry
@@ -109,23 +110,65 @@ def test_no_fragment_is_outdated_on_the_word_of_a_brick_that_crashed_too(tmp_pat
         assert DAMAGED in {finding.code for finding in files.cell.settle(until=DAMAGED)}
 
 
+def rot(fragment: Path) -> None:
+    """Corrupt a fragment, and mark it as the scrubber would."""
+    with fragment.open("r+b") as file:
+        file.write(b"rot")
+    os.setxattr(fragment, bitrot.BAD_FILE, b"1\0")
+
+
+def test_neither_a_corrupted_nor_a_sparse_file_outdates_a_sound_fragment(tmp_path: Path) -> None:
+    with pools(tmp_path, [PEERS], disks.XFS) as (pool,):
+        pool.create(kind := TYPES["disperse21"], sets=1)
+        pool.gluster("volume", "bitrot", kind.name, "enable")
+        pool.clients.until_connected(mount := pool.fresh_mount(kind.name))
+        bricks = [pool.hosts[at].path(p) for at, p in map(pool.locate, pool.bricks_of(kind.name))]
+        wanted = os.urandom(4 << 20)
+        for name in ("rotten", "sparse"):
+            (pool.client.path(mount) / name).write_bytes(wanted)
+        os.truncate(pool.client.path(mount) / "sparse", 16 << 40)
+        until(lambda: all(map(is_settled, bricks)), "no mark is left")
+        pool.clients.unmount(mount)
+        pool.gluster("volume", "stop", kind.name)  # A brick caches whether a file is bad.
+        rot(bricks[0] / "rotten")
+        pool.gluster("volume", "start", kind.name)
+        pool.write_back([1], disks.BRICKS)
+        pool.cut_power([1])
+        pool.reset_connections(1)
+        pool.boot([1])
+
+        def is_checked() -> bool:
+            return {finding.code for finding in pool.problems(kind.name)} == {DAMAGED}
+
+        until(is_checked, "the automatic check has found the corrupted fragment", 150, every=2)
+        pool.clients.until_connected(mount := pool.fresh_mount(kind.name))
+        for name in ("rotten", "sparse"):
+            with (pool.client.path(mount) / name).open("rb") as file:
+                assert file.read(len(wanted)) == wanted
+        assert 512 * (bricks[1] / "sparse").stat().st_blocks < 2 * len(wanted)
+
+
 def online(pool: Pool, volume: str) -> int:
     return sum(brick["online"] for brick in pool.rest("GET", f"/v1/volumes/{volume}/bricks") or ())
 
 
-@pytest.mark.long
-def test_a_sound_fragment_that_was_outdated_unseen_can_replace_a_lost_one(
-    make_pool: MakePool,
+@pytest.mark.parametrize("fault", [pytest.param("lost", marks=pytest.mark.long), "rotten"])
+def test_a_sound_fragment_that_was_outdated_can_replace_another(
+    make_pool: MakePool, fault: str
 ) -> None:
     pool = make_pool(3).start().form()
     no_heal = {"cluster.disperse-self-heal-daemon": "disable", "disperse.background-heals": "0"}
     root = copies.filled(pool, "v", no_heal, disperse=3)
+    pool[0].gd2_done("volume", "bitrot", "v", "enable")
     (root / "large").write_bytes(wanted := os.urandom(50_000))
     bricks = [peer.brick_directory("v") for peer in pool.peers]
     until(lambda: all(map(is_settled, bricks)), "no mark is left")
     on_disk.outdate(str(bricks[0]), [gfid := gfid_of(os.fsencode(bricks[0] / "large"))])
-    for name in ("large", handle_of(gfid)):
+    rot(bricks[2] / "large")
+    for name in ("large", handle_of(gfid)) if fault == "lost" else ():
         (bricks[2] / name).unlink()
+    for command in ("stop", "start"):  # A brick caches whether a file is bad.
+        pool[0].gd2_done("volume", command, "v")
     set_option(pool[0], "v", "cluster.disperse-self-heal-daemon", "enable")
 
     pool[0].gd2("volume", "check", "v", "--deep", "--wait")
@@ -165,7 +208,45 @@ def test_a_delayed_version_and_the_marks_of_special_files_are_healed(make_pool: 
     assert (bricks[1] / "other/pipe").is_fifo()
 
 
-def test_unhealed_files_that_are_renamed_during_a_second_outage_keep_their_bytes(
+def hold(brick: Path) -> None:
+    """Link the unhealed files as 1.1.0 did before it started a brick."""
+    (brick / HELD).mkdir()
+    for gfid in filter(is_entry, os.listdir(brick / INDEX)):
+        if (handle := brick / handle_of(gfid)).is_file():
+            (brick / HELD / gfid).hardlink_to(handle)
+
+
+def test_saves_and_deletions_work_under_a_quota_after_a_reboot_while_a_peer_is_dead(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3, "namespaces").start().form()
+    copies.filled(pool, "v", disperse=3)
+    brick = pool[1].brick_directory("v")
+    pool[0].gd2_done("volume", "quota", "v", "enable")
+    power_off(pool[2])
+    root = pool.mount("v").path
+    for name in "abcd":
+        (root / name).write_text("old")
+    handles = [brick / handle_of(gfid_of(os.fsencode(brick / name))) for name in "abcd"]
+    until(lambda: marks.fragment_version(str(brick / "d"))[0], "the client has stored the versions")
+    os.listdir(pool.mount("v").path)  # The first client has to unlock it.
+    pool[1].kill(signal.SIGTERM)
+    power_off(pool[1])
+    hold(brick)
+    assert any((brick / HELD).iterdir())
+    pool[1].start().ready()
+    until(lambda: not any((brick / HELD).iterdir()), "the holds have been released", 60)
+
+    root = pool.mount("v").path
+    for saved, deleted in ("ab", "cd"):
+        (root / "draft").write_text(saved)
+        (root / "draft").rename(root / saved)
+        (root / deleted).unlink()
+    assert copies.files(pool.mount("v").path) == copies.OLD | {"a": "a", "c": "c"}
+    assert not any(handle.exists() for handle in handles)
+
+
+def test_the_holds_of_1_1_0_last_until_renamed_fragments_have_their_new_names(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
@@ -195,6 +276,7 @@ def test_unhealed_files_that_are_renamed_during_a_second_outage_keep_their_bytes
     for name in wanted:
         (directory / name).rename(root / "new" / name)
     (directory / "gone").unlink()
+    hold(brick)
     second.start().ready()
     until(lambda: connected() == 3, "the second brick has returned")
     os.getxattr(directory, "trusted.ec.heal")
