@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from bench.common import records
 from bench.georep.sites import GD2RAFT, GLUSTERD
 from bench.integrity import run
+from bench.integrity.versus import documents, space
 from bench.integrity.versus.clients import Clients
 from bench.integrity.versus.records import BYTES, CALLS, LOCKS, NAMES, SPOILED, Attempt, Cell
 from bench.integrity.versus.scene import TYPES
@@ -75,7 +76,9 @@ def test_unfinished_attempts_are_shown_and_do_not_pass(
 def test_the_clients_notice_each_kind_of_harm(tmp_path: Path) -> None:
     """A local directory grants a lock twice to one process, unlike two mounts."""
     (root := tmp_path / "root").mkdir()
-    clients = Clients([str(root)] * 2, "1", os.devnull, TYPES["replica2"], old_files=4)
+    documents.create_subdirectory(str(root))
+    below = root / documents.SUBDIRECTORY
+    clients = Clients([str(root)] * 2, str(below), "1", os.devnull, TYPES["replica2"], old_files=4)
     assert clients.harm(str(root)) == {}
     clients.run(holder=0)
     clients.work(2)
@@ -83,8 +86,14 @@ def test_the_clients_notice_each_kind_of_harm(tmp_path: Path) -> None:
     (root / "client0/a/old0").unlink()
     (root / "client1/a/old0").write_bytes(bytes(5000))
     (root / "contest/ledger").write_bytes(b"")
+    (below / "document").write_bytes(b"line")
+    assert len(space.still_used([root])) == 1
+    clients.delete_ballast(str(root))
+    assert not space.still_used([root])
+    (root / "sparse").write_bytes(bytes(len(space.SPARSE)))
+    assert space.still_used([root])
     harm = clients.harm(str(root))
-    assert [len(harm[kind]) for kind in (NAMES, BYTES, SPOILED)] == [1, 2, 2] and harm[LOCKS]
+    assert [len(harm[kind]) for kind in (NAMES, BYTES, SPOILED)] == [1, 4, 2] and harm[LOCKS]
 
 
 @pytest.mark.real

@@ -14,10 +14,12 @@ from typing import TextIO
 
 from bench.integrity import model
 from bench.integrity.changes import DIRECTORIES, Changes, Steps
-from bench.integrity.pacing import DEADLINE_S, Stuck
+from bench.integrity.pacing import DEADLINE_S, Paced, Stuck
 from bench.integrity.tree import Tree, read_entry, read_tree
 from bench.integrity.versus.contest import Contender, Contest
-from bench.integrity.versus.records import BYTES, CALLS, LOCKS, NAMES, OTHER, SPOILED
+from bench.integrity.versus.documents import Document
+from bench.integrity.versus.records import BYTES, CALLS, LOCKS, NAMES, OTHER, READS, SPOILED
+from bench.integrity.versus.space import LargeFiles
 from bench.integrity.volume_types import VolumeType
 from bench.integrity.workload import HIDDEN
 from bench.integrity.writer import Writer
@@ -80,14 +82,24 @@ class Client:
 
 
 class Clients:
-    """Each client changes a tree of its own and takes part in the contest."""
+    """Each client changes a tree of its own and takes part in the contest.
+
+    The last of the `roots` is on a machine that never fails, as is the mount `subdirectory`.
+    """
 
     def __init__(
-        self, roots: Sequence[str], seed: str, journal: str, kind: VolumeType, old_files: int
+        self,
+        roots: Sequence[str],
+        subdirectory: str,
+        seed: str,
+        journal: str,
+        kind: VolumeType,
+        old_files: int,
     ) -> None:
         log = open(journal, "a", buffering=1)  # noqa: SIM115 (it is open until the process exits)
         self._contest = Contest()
         self._contest.create(roots[-1])
+        self._document, self._large = Document(roots[-1], subdirectory, log), LargeFiles(roots[-1])
         self._all = [
             Client(SmallChanges(root, f"client{n}", f"{seed}/{n}", kind), self._contest, log)
             for n, root in enumerate(roots)
@@ -111,6 +123,8 @@ class Clients:
         for client in self._alive():
             for program in client.programs:
                 program.set_pace(PACE_S)
+        self._document.saver.set_pace(PACE_S)
+        self._document.reader.set_pace(PACE_S / 3)
 
     def work(self, turns: int) -> None:
         """Wait until each running writer has tried this many more changes."""
@@ -123,7 +137,8 @@ class Clients:
         )
 
     def pause(self) -> None:
-        programs = [program for client in self._all for program in client.programs]
+        programs: list[Paced] = [program for client in self._all for program in client.programs]
+        programs += [self._document.saver, self._document.reader]
         for program in programs:
             program.set_pace(None)
         for program in programs:
@@ -134,6 +149,12 @@ class Clients:
     def change_names(self) -> None:
         for client in self._alive():
             client.writer.perform(client.changes.change_names())
+
+    def add_ballast(self) -> None:
+        self._large.add_ballast()
+
+    def delete_ballast(self, root: str) -> None:
+        self._large.delete_ballast(root)
 
     def lose(self, numbers: Sequence[int]) -> None:
         """Stop counting the errors and the lock of clients that are about to lose power."""
@@ -160,8 +181,13 @@ class Clients:
         found = {
             NAMES: [],
             BYTES: self._contest.faults(root)
+            + self._document.faults(root)
+            + self._large.faults(root)
             + [f for c in self._all for f in c.writer.wrong_reads],
-            CALLS: [error for client in self._all for error in client.errors()],
+            CALLS: [error for client in self._all for error in client.errors()]
+            + self._document.saver.errors
+            + self._large.errors,
+            READS: self._document.reader.errors,
             LOCKS: self._contest.granted_twice,
             SPOILED: [f"{path!r} was right before" for path in sorted(self._were_right - right)],
         }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
@@ -13,6 +14,8 @@ from bench.integrity.volume_types import VolumeType
 from bench.rig.namespaces import Host
 
 BREAKS_S = ((5, 11), (12, 25))
+REST_S = 3.0
+"""Clients store their marks and versions about a second after their last change."""
 OLD_FILES = 32
 """Each client has this many, so that a first heal takes a while."""
 # To add a replica, every glusterd writes the same file in /tmp, which the machines share.
@@ -21,6 +24,34 @@ mount --mkdir -t tmpfs tmpfs /run/tmp
 mount --mkdir --rbind "$0" "/run/tmp/${0#/tmp/}"
 mount --move /run/tmp /tmp
 """
+
+
+def no_fault(scene: Scene) -> None:
+    scene.set_up()
+    scene.work(12)
+
+
+def replaced_disk(scene: Scene) -> None:
+    """Replace a brick of each volume with an empty one on the same peer, under load."""
+    scene.set_up()
+    scene.work()
+    for kind in scene.types:
+        _replace(scene.pool, kind, scene.pool.new_bricks(kind.name, range(1, 2), "new"))
+    scene.each_volume(scene.until_connected)
+    scene.work(6)
+
+
+def dead_and_reboot(scene: Scene) -> None:
+    """Lose one peer for good, and later reboot another one cleanly while the clients rest."""
+    scene.set_up()
+    scene.lose_for_good(1)
+    scene.work(4)
+    scene.pause()
+    scene.everywhere(lambda clients: clients.add_ballast())
+    time.sleep(REST_S)
+    scene.reboot(0)
+    scene.each_volume(lambda kind: scene.until_connected(kind, subdirectory=True))
+    scene.work(8)
 
 
 def break_all(scene: Scene) -> None:
@@ -89,7 +120,7 @@ def first_heal(scene: Scene) -> None:
 
 def _create_incomplete(pool: Pool, kind: VolumeType) -> list[str]:
     """Create a volume that lacks copies or will have a brick replaced. Return the new bricks."""
-    if kind.data_bricks:
+    if kind.data_bricks or kind.sharded:
         pool.create(kind, kind.sets)
         return pool.new_bricks(kind.name, range(1, 2), "new")
     bricks = pool.new_bricks(kind.name, range(kind.width * kind.sets))
@@ -99,10 +130,14 @@ def _create_incomplete(pool: Pool, kind: VolumeType) -> list[str]:
     return [brick for brick in bricks if brick not in first]
 
 
+def _replace(pool: Pool, kind: VolumeType, new: Sequence[str]) -> None:
+    old = pool.bricks_of(kind.name)[1]
+    pool.gluster("volume", "replace-brick", kind.name, old, *new, "commit", "force")
+
+
 def _complete(pool: Pool, kind: VolumeType, new: Sequence[str]) -> None:
-    if kind.data_bricks:
-        old = pool.bricks_of(kind.name)[1]
-        pool.gluster("volume", "replace-brick", kind.name, old, *new, "commit", "force")
+    if kind.data_bricks or kind.sharded:
+        _replace(pool, kind, new)
     else:
         pool.gluster("volume", "add-brick", kind.name, *kind.arguments.split(), *new, "force")
 
@@ -113,6 +148,9 @@ class Fault(NamedTuple):
 
 
 FAULTS = {
+    "no-fault": Fault(no_fault),
+    "replaced-disk": Fault(replaced_disk),
+    "dead-and-reboot": Fault(dead_and_reboot),
     "break-all": Fault(break_all),
     "break-one": Fault(break_one),
     "power-cut-twice": Fault(power_cut_twice),

@@ -8,7 +8,9 @@ from typing import Any, NamedTuple
 from bench.common import records, report
 from bench.georep.sites import GD2RAFT, GLUSTERD
 
-COMPARED = NAMES, BYTES, CALLS, LOCKS = "lost names", "wrong files", "failed calls", "double locks"
+NAMES, BYTES, CALLS, LOCKS = "lost names", "wrong files", "failed calls", "double locks"
+READS, MOUNTS, SPACE = "failed reads", "ended mounts", "files that keep space"
+COMPARED = NAMES, BYTES, CALLS, LOCKS, READS, MOUNTS, SPACE
 SPOILED = "spoiled files"
 """They were right through a mount before the daemon had settled, and wrong afterwards."""
 OTHER = "other differences"

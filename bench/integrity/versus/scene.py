@@ -6,31 +6,47 @@ import contextlib
 import random
 import subprocess
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 
 from bench.georep import machine
 from bench.georep.sites import GD2RAFT
 from bench.integrity import disks, volume_types
 from bench.integrity.cell import SETTLE_S
 from bench.integrity.pool import PEERS, Finding, Mounter, Pool
+from bench.integrity.versus import documents, space
 from bench.integrity.versus.clients import Clients
+from bench.integrity.versus.records import MOUNTS, SPACE
 from bench.integrity.volume_types import VolumeType
 from bench.rig.namespaces import Host
 from bench.rig.sides import NotDone, wait_for
 
 _KNOWN = volume_types.TYPES | {"replica2x2": VolumeType("replica2x2", "replica 2", 2, sets=2)}
 TYPES = {n: _KNOWN[n] for n in ("replica2", "replica3", "arbiter", "replica2x2", "disperse21")}
+TYPES |= {
+    f"{name}-{suffix}": replace(TYPES[name], name=f"{name}-{suffix}", sharded=suffix == "virt")
+    for suffix in ("features", "virt")
+    for name in ("replica3", "disperse21")
+}
+FEATURES = (
+    "quota {} enable",
+    "quota {} limit-usage / 1GB",
+    "bitrot {} enable",
+    "set {} changelog.changelog on",
+)
 MOUNTING_PEERS = 2
 """The first two clients are on the first two peers. The third has a machine of its own."""
-POLL_S, STANDSTILL_S = 4.0, 30.0
+POLL_S, STANDSTILL_S, FREE_S = 4.0, 30.0, 15.0
 
 
-def _until_connected(root: str, kind: VolumeType) -> None:
+def _until_connected(root: str, kind: VolumeType, dead: Collection[int]) -> None:
+    bricks = sum(at % PEERS not in dead for at in range(kind.width * kind.sets))
+
     def is_connected() -> bool:
         script = 'cat "$0"/.meta/graphs/active/*-client-*/private'
         done = subprocess.run(["sh", "-c", script, root], capture_output=True, text=True)
-        return done.stdout.splitlines().count("connected = 1") == kind.width * kind.sets
+        return done.stdout.splitlines().count("connected = 1") == bricks
 
     wait_for(f"a mount of {kind.name} reaches all bricks", is_connected, every=0.3)
 
@@ -44,7 +60,8 @@ class Scene:
         self.clients: dict[str, Clients] = {}
         self.notes: dict[str, list[str]] = {name: [] for name in types}
         self._seed, self._new_clients = seed, new_clients
-        self._roots: dict[str, list[str]] = {}
+        self._mounts: dict[str, list[tuple[Host, str]]] = {name: [] for name in types}
+        self._dead: list[int] = []
         self._mounters = [*map(Mounter, pool.hosts[:MOUNTING_PEERS]), pool.clients]
 
     def each_volume(self, action: Callable[[VolumeType], object]) -> None:
@@ -66,16 +83,24 @@ class Scene:
                 create(kind)
             else:
                 self.pool.create(kind, kind.sets)
+            for command in FEATURES if kind.name.endswith("-features") else ():
+                self.pool.gluster("volume", *command.format(kind.name).split())
         self.each_volume(lambda kind: self._start_clients(kind, old_files))
         self.pool.write_back(range(PEERS), disks.BRICKS)
 
     def _start_clients(self, kind: VolumeType, old_files: int) -> None:
-        roots = self._roots[kind.name] = []
-        for mounter in self._mounters:
-            mounter.until_connected(path := mounter.mount(self.pool.hosts, kind.name))
-            roots.append(str(mounter.host.path(path)))
+        def mount(mounter: Mounter, *options: str) -> str:
+            mounter.until_connected(path := mounter.mount(self.pool.hosts, kind.name, *options))
+            self._mounts[kind.name].append((mounter.host, path))
+            return str(mounter.host.path(path))
+
+        roots = [mount(mounter) for mounter in self._mounters]
+        documents.create_subdirectory(roots[-1])
+        below = mount(self.pool.clients, f"--subdir-mount=/{documents.SUBDIRECTORY}")
         journal = str(self.pool.rig.directory / f"{kind.name}.journal")
-        self.clients[kind.name] = self._new_clients(roots, self._seed, journal, kind, old_files)
+        self.clients[kind.name] = self._new_clients(
+            roots, below, self._seed, journal, kind, old_files
+        )
 
     def work(self, turns: int = 3, holder: int | None = None) -> None:
         """Let the clients run, and return after some changes while they continue."""
@@ -98,10 +123,10 @@ class Scene:
         self.everywhere(lambda clients: clients.change_names())
         self.cut_power(peers)
 
-    def until_connected(self, kind: VolumeType) -> None:
+    def until_connected(self, kind: VolumeType, *, subdirectory: bool = False) -> None:
         """Wait until the clients use all bricks, which they can find only through the daemons."""
-        for root in self._roots[kind.name]:
-            _until_connected(root, kind)
+        for host, path in self._mounts[kind.name][: None if subdirectory else -1]:
+            _until_connected(str(host.path(path)), kind, self._dead)
 
     def break_network(self, hosts: Sequence[Host], seconds: int) -> None:
         for host in hosts:
@@ -113,8 +138,27 @@ class Scene:
             notes.append(f"a break of {seconds} s")
 
     def cut_power(self, peers: Sequence[int]) -> None:
-        self.everywhere(lambda clients: clients.lose([at for at in peers if at < MOUNTING_PEERS]))
+        self._lose_mounts(peers)
         self.pool.cut_power(peers)
+
+    def lose_for_good(self, peer: int) -> None:
+        self.cut_power([peer])
+        self.pool.reset_connections(peer)
+        self._dead.append(peer)
+
+    def reboot(self, peer: int) -> None:
+        pool, host = self.pool, self.pool.hosts[peer]
+        self._lose_mounts([peer])
+        host.run(["kill", "-TERM", *map(str, pool.daemon_pids(host))])
+        wait_for("the daemon has stopped", lambda: not pool.daemon_pids(host), every=0.2)
+        pool.shut_down([peer])
+        pool.power_up([peer])
+
+    def _lose_mounts(self, peers: Sequence[int]) -> None:
+        self.everywhere(lambda clients: clients.lose([at for at in peers if at < MOUNTING_PEERS]))
+        hosts = [self.pool.hosts[at] for at in peers]
+        for mounts in self._mounts.values():
+            mounts[:] = [(host, path) for host, path in mounts if host not in hosts]
 
     def judge(self, volume: str) -> dict[str, list[str]]:
         """Read a sample at once, and everything when the daemon has done what it does unasked."""
@@ -125,12 +169,28 @@ class Scene:
             self.notes[volume].append(
                 f"still reported: {', '.join(sorted({f.code for f in left}))}"
             )
-        return clients.harm(self._fresh_mount(volume))
+        clients.delete_ballast(root := self._fresh_mount(volume))
+        harm = clients.harm(root) | {MOUNTS: self._ended_mounts(volume), SPACE: self._used(volume)}
+        return {kind: faults for kind, faults in harm.items() if faults}
+
+    def _ended_mounts(self, volume: str) -> list[str]:
+        return [
+            f"a mount on {host.name} has ended"
+            for host, path in self._mounts[volume]
+            if not any(path in argv for argv in host.processes().values())
+        ]
+
+    def _used(self, volume: str) -> list[str]:
+        places = map(self.pool.locate, self.pool.bricks_of(volume))
+        bricks = [self.pool.hosts[at].path(path) for at, path in places if at not in self._dead]
+        with contextlib.suppress(NotDone):  # Shards are deleted in the background.
+            wait_for("the space is free", lambda: not space.still_used(bricks), FREE_S, every=2)
+        return space.still_used(bricks)
 
     def _fresh_mount(self, volume: str) -> str:
         root = str(self.pool.client.path(self.pool.fresh_mount(volume)))
         with contextlib.suppress(NotDone):  # A brick that stays offline is part of the outcome.
-            _until_connected(root, TYPES[volume])
+            _until_connected(root, TYPES[volume], self._dead)
         return root
 
     def _settle(self, volume: str) -> list[Finding]:
