@@ -37,6 +37,8 @@ from gd2raft.process.mount import MountFailed
 
 CLIENT_PID = -4
 """Root squashing does not apply to this client."""
+HEALS_NAMES = "--xlator-option=*-replicate-*.quorum-type=none"
+"""Without this option of a mount, a lookup heals no name."""
 DISK_S, MARKS_S, PREPARE_S = 1.0, 5.0, 20.0
 
 log = structlog.get_logger("healing")
@@ -90,12 +92,12 @@ async def _create(
     port = context.processes.port_of(brick.path)
     options = (
         f"--xlator-option={volume.name}-client-{brick.index}.remote-port={port}",
-        "--xlator-option=*-replicate-*.quorum-type=none",  # Otherwise a lookup heals no name.
+        HEALS_NAMES,
     )
     async with context.mounts.mounted(
         volume.name, client_pid=CLIENT_PID, timeout_s=PREPARE_S, options=options
     ) as root:
-        await DISKS.run(root, _look_up, root, paths)
+        await DISKS.run(root, look_up, root, paths)
     assistance.record(
         context, volume, brick, f"prepared the names of {counted(len(paths), 'open file')}"
     )
@@ -117,7 +119,14 @@ def _stop_merging(path: str) -> bool:
     return False
 
 
-def _look_up(root: Path, paths: Collection[str]) -> None:
+def look_up(root: Path, paths: Collection[str]) -> list[str]:
+    """Look the paths up in a mount, and return those that are not known to be gone."""
+    gone = set()
     for path in paths:
-        with contextlib.suppress(OSError), inside(root, path) as name:
-            os.stat(name)
+        try:
+            with inside(root, path) as name:
+                os.stat(name)
+        except OSError as error:
+            if isinstance(error, FileNotFoundError | NotADirectoryError):
+                gone.add(path)
+    return [path for path in paths if path not in gone]

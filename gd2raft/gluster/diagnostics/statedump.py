@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import signal
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -20,7 +22,7 @@ DIRECTORY = "/var/run/gluster"
 Dumps are written there too, unless server.statedump-path is set.
 """
 PATH_OPTION = "server.statedump-path"
-OPTIONS_READ_S = 1.0
+OPTIONS_READ_S, DUMP_S, POLL_S = 1.0, 5.0, 0.02
 
 
 async def dump(context: FeatureContext, volume: model.Volume, arguments: DumpWanted) -> Dumps:
@@ -36,7 +38,7 @@ async def dump(context: FeatureContext, volume: model.Volume, arguments: DumpWan
         if any(each["pid"] == status.pid for each in dumped):  # One dump covers a shared process.
             dumped.append({"key": key, "pid": status.pid})
             continue
-        options = Path(DIRECTORY) / f"glusterdump.{status.pid}.options"
+        options = _options_of(status.pid)
         await asyncio.to_thread(_write, options, sections)
         if context.processes.signal(key, signal.SIGUSR1):
             dumped.append({"key": key, "pid": status.pid})
@@ -45,6 +47,40 @@ async def dump(context: FeatureContext, volume: model.Volume, arguments: DumpWan
             await asyncio.sleep(OPTIONS_READ_S)
             options.unlink(missing_ok=True)
     return {"dumps": dumped, "folder": directory}
+
+
+class _Turn(asyncio.Lock):
+    """A process has one file of options, even if it serves several bricks."""
+
+    def __init__(self, _: FeatureContext) -> None:
+        super().__init__()
+
+
+async def read(context: FeatureContext, key: str, section: str) -> str:
+    """Return one section of a process's dump, and leave no file behind. Raises OSError."""
+    options = _options_of(context.processes.status(key).pid)
+    async with context.instance(_Turn), asyncio.timeout(DUMP_S):
+        os.makedirs(DIRECTORY, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=DIRECTORY, ignore_cleanup_errors=True) as directory:
+            try:
+                options.write_text(f"path={directory}\n{section}=yes\n")
+                context.processes.signal(key, signal.SIGUSR1)
+                while not (text := await asyncio.to_thread(_finished_dump, directory)):  # noqa: ASYNC110
+                    await asyncio.sleep(POLL_S)
+            finally:
+                options.unlink(missing_ok=True)
+    return text
+
+
+def _finished_dump(directory: str) -> str:
+    dumps = (file.read_bytes() for file in Path(directory).iterdir())
+    with contextlib.suppress(FileNotFoundError):  # The process renames the file at its end.
+        return os.fsdecode(next((dump for dump in dumps if b"\nDUMP-END-TIME" in dump), b""))
+    return ""
+
+
+def _options_of(pid: int) -> Path:
+    return Path(DIRECTORY) / f"glusterdump.{pid}.options"
 
 
 def _check(directory: str) -> None:

@@ -42,8 +42,10 @@ class Mount:
         machine, server = self.peer.machine, self.peer.address
         words = ["mount", "-t", "glusterfs", f"-olog-file={self.log}", f"{server}:/{self.volume}"]
         if machine.forks:
+            volume, _, directory = self.volume.partition("/")
             words = ["glusterfs", f"--log-file={self.log}", "--process-name", "fuse"]
-            words += [f"--volfile-server={server}", f"--volfile-id=/{self.volume}"]
+            words += [f"--volfile-server={server}", f"--volfile-id=/{volume}"]
+            words += [f"--subdir-mount=/{directory}"] if directory else []
         done = machine.run([*words, str(self.target)])
         assert done.returncode == 0 and self.path.stat().st_ino == 1, (
             f"mount of {self.volume} by {server}: {done.stderr or done.stdout}; {self.log_tail()}"
@@ -204,9 +206,9 @@ class Pool:
             peer.must("DELETE", f"/v1/volumes/{name}")
 
     def mount(self, volume: str, peer: int = 0) -> Mount:
-        mount = Mount(
-            self[peer], volume, self[peer].directory / "mounts" / f"{volume}-{len(self.mounts)}"
-        )
+        """`volume` can also be VOLUME/DIRECTORY."""
+        name = f"{volume.partition('/')[0]}-{len(self.mounts)}"
+        mount = Mount(self[peer], volume, self[peer].directory / "mounts" / name)
         self.mounts.append(mount)
         return mount.attach()
 

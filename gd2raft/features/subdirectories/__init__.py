@@ -1,0 +1,5 @@
+"""Creates the directories that clients have mounted on a volume's new and emptied bricks.
+
+A brick refuses the mount of a subdirectory that it lacks. Self-heal can take hours to get there, and
+a new set gets the directory only when a mount of the whole volume looks it up.
+"""

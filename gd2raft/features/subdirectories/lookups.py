@@ -1,0 +1,57 @@
+"""Finds the mounted subdirectories, and looks them up until some bricks have them."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import re
+from collections.abc import Sequence
+
+from gd2raft.core import model
+from gd2raft.core.unknown import at_least
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics import statedump
+from gd2raft.gluster.evidence import brick_listing, open_files
+from gd2raft.gluster.mount_readiness import without_port
+from gd2raft.healing.new_replicas import CLIENT_PID, HEALS_NAMES, look_up
+from gd2raft.process.mount import UNCACHED, MountFailed
+
+CREATE_S, AGAIN_S = 20.0, 0.3
+OPTIONS = (HEALS_NAMES, *UNCACHED)
+
+
+async def mounted(context: FeatureContext, volume: model.Volume) -> list[str]:
+    """Return the subdirectories of a local brick's clients. Raises OSError."""
+    uses = at_least(await open_files.look(context, volume, 0))
+    use = max(uses, key=lambda each: len(each.connections), default=None)
+    dump = await statedump.read(context, use.path, "fd") if use and use.connections else ""
+    found = re.findall(r"^conn\.\d+\.subdir=/*(.+)", dump, re.MULTILINE)
+    return sorted({os.path.normpath(f"/{path}") for path in found} - {"/", "//"})
+
+
+async def create(
+    context: FeatureContext, volume: model.Volume, bricks: Sequence[model.Brick], paths: list[str]
+) -> list[str]:
+    """Return the paths that are not known to exist on all these bricks after CREATE_S."""
+    with contextlib.suppress(MountFailed, TimeoutError):
+        async with asyncio.timeout(CREATE_S):
+            while await without_port(context.view(), bricks):  # noqa: ASYNC110
+                await asyncio.sleep(AGAIN_S)
+            async with context.mounts.mounted(
+                volume.name, client_pid=CLIENT_PID, timeout_s=CREATE_S, options=OPTIONS
+            ) as root:
+                while paths:
+                    paths = await context.disks.run(root, look_up, root, paths)
+                    await asyncio.sleep(AGAIN_S)  # A dispersed set heals in the background.
+                    lacking = await asyncio.gather(*(_lacking(context, b, paths) for b in bricks))
+                    paths = sorted(set[str]().union(*lacking))
+    return paths
+
+
+async def _lacking(context: FeatureContext, brick: model.Brick, paths: list[str]) -> set[str]:
+    names = {os.fsencode(path).decode("latin-1"): path for path in paths}
+    wanted = brick_listing.Wanted(brick=brick.path, paths=list(names))
+    replies = await brick_listing.LIST.send(context, None, wanted, peers=[brick.peer_id])
+    entries = replies.values[brick.peer_id].entries if replies.values else {}
+    return {path for name, path in names.items() if not entries.get(name)}

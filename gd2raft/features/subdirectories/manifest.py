@@ -1,0 +1,13 @@
+"""Lists what the care of mounted subdirectories adds to the daemon."""
+
+from __future__ import annotations
+
+from gd2raft.extension.feature import Feature
+from gd2raft.features.subdirectories import new_bricks
+
+FEATURE = Feature(
+    name="subdirectories",
+    admission=(new_bricks.ADMISSION,),
+    queries=(new_bricks.QUERY,),
+    controllers=(new_bricks.CONTROLLER,),
+)
