@@ -167,9 +167,8 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     for (name, key), theirs in files.items():
         peer = next(p for p in cluster.peers if p.name == name)
         ours = getspec(peer, key).replace(f"{peer.directory}/state/vols/", MARKS)
-        for option, default in (("lazy-open", "off"), ("least-prio-threads", "64")):
-            if f"option {option} " not in theirs:  # These defaults differ on purpose.
-                ours = ours.replace(f"    option {option} {default}\n", "")
+        if "option least-prio-threads " not in theirs:  # This default differs on purpose.
+            ours = ours.replace("    option least-prio-threads 64\n", "")
         for difference in file_differences(theirs, ours):
             if not IN_QUOTAD.match(f"{key.rpartition('/')[2]}.vol: {difference}"):
                 yield f"{name} {key}: {difference}"

@@ -30,6 +30,20 @@ class Switch(NamedTuple):
         return [brick for brick in self.before.bricks() if brick.id not in remaining]
 
 
+class Graph(NamedTuple):
+    """A volume's client graph at one time."""
+
+    volume: model.Volume
+    hosts: tuple[str, ...]
+    topology: int
+
+
+def current(view: model.View, volume: model.Volume, known: Graph | None) -> Graph:
+    """Return the volume's graph. It is not generated again if `known` still describes it."""
+    inputs = volume, hosts(view, volume)
+    return known if known and known[:2] == inputs else Graph(*inputs, topology(view, volume))
+
+
 def topology(view: model.View, volume: model.Volume) -> int:
     """Return a hash, valid in this process, that changes when clients must build a new graph."""
     return hash(client_topology(Describer(view, view.here, "/").describe(volume)))

@@ -120,6 +120,7 @@ class Reconciler(Worker):
             rebalances=self.rebalances,
             certificates=certificates,
             wake=self._wake,
+            refresh=lambda volume: self.changed([volume]),
         )
         volfiles = processes.shared_directory / "volfiles"
         processes.attach_with(

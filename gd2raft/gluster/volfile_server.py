@@ -24,7 +24,7 @@ from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.security import peer_access, removed_acls
 from gd2raft.core.security.secret_options import shown_options
-from gd2raft.core.volumes import heal_tuning, jobs, open_files
+from gd2raft.core.volumes import heal_tuning, jobs
 from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
@@ -35,6 +35,7 @@ from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.rebalance import Rebalances
 from gd2raft.gluster.rebalance_process import key_of as rebalance_key
 from gd2raft.gluster.services import FeatureServices
+from gd2raft.gluster.switching_mounts import SwitchingMounts
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
@@ -66,6 +67,7 @@ class VolfileServer:
         rebalances: Rebalances,
         certificates: volume_tls.VolumeTls,
         wake: asyncio.Event,
+        refresh: Callable[[str], None],
     ) -> None:
         self._membership = membership
         self._workdir = workdir
@@ -76,6 +78,7 @@ class VolfileServer:
         self._certificates = certificates
         self._wake = wake
         self._mount_readiness = MountReadiness(membership)
+        self._switching = SwitchingMounts(membership, refresh)
         self.names = BrickNames(membership)
         self.reloads: dict[str, int] = {}
         """A number for a comment in a brick's volfile, by path. A brick ignores an equal volfile."""
@@ -165,8 +168,8 @@ class VolfileServer:
         trusted = request.connection.is_local
         seen = jobs.for_clients(volume)
         if request.connection.program not in ADMINISTRATION_TOOLS:
-            seen = open_files.for_clients(self._membership.view(), seen)
-        spec = gd2volgen.client_volfile(describer.describe(seen), trusted)
+            seen = self._switching.for_mount(seen, request.connection.id)
+        spec = gd2volgen.client_volfile(describer.describe(seen), trusted) + _emptied_bricks(volume)
         if trusted and (volume.tls or is_for_peers_only(volume.name)):
             # Only this daemon supplies the mount's credentials, so the mount must not fail over.
             return GetspecReply(spec, {}, subject)
@@ -297,6 +300,16 @@ class VolfileServer:
             volume=info.get("volname", ""),
         )
         self._rebalances.event(op, info)
+
+
+def _emptied_bricks(volume: model.Volume) -> str:
+    """Return a comment that changes whenever clients find an empty brick under a known name.
+
+    The mount of a subdirectory exits if a brick lacks that directory, but only until the mount has
+    loaded a second volfile. From then on it tries again.
+    """
+    emptied = (brick for brick in volume.bricks() if brick.epoch or brick.alias)
+    return "".join(f"# brick {brick.id} epoch {brick.epoch}\n" for brick in emptied)
 
 
 def volume_of(key: str) -> str:

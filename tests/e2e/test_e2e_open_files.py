@@ -107,6 +107,35 @@ def test_programs_that_follow_the_warning_after_add_brick_lose_nothing(
     assert verdict(pool.mount("v").path) == (20, 10)
 
 
+def opens_lazily(mount: Mount) -> bool:
+    state = mount.path / ".meta/graphs/active/v-open-behind/private"
+    return "lazy_open = 1" in state.read_text()
+
+
+def test_lazy_open_is_off_only_until_the_files_that_a_switch_reveals_are_closed(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1)
+    pool[0].altered("import gd2raft.core.volumes.open_files as o; o.SWITCH_S = 12")
+    pool.start().made("v")
+    mount, option = pool.mount("v"), "/v1/volumes/v/options/performance.lazy-open"
+    for name in ("unused", "later"):
+        (mount.path / name).write_text("data")
+    assert opens_lazily(mount) and pool[0].get(option)["value"] == "yes"
+    unused = os.open(mount.path / "unused", os.O_RDWR)
+    with os.fdopen(unused):
+        assert "unknown" not in pool[0].gd2_done(*NEW_GRAPH).err
+        await_switch(mount)
+        with (mount.path / "later").open("a"):
+            assert "1 file (/unused)" in until(lambda: at_risk(pool[0]), "health names the file")
+        assert not opens_lazily(mount) and pool[0].get(option)["value"] == "off"
+    until(lambda: opens_lazily(mount) and not at_risk(pool[0]), "the default is back", 60)
+
+    pool[0].gd2_done("volume", "set", "v", "user.protect-open-files", "on")
+    until(lambda: not opens_lazily(mount), "the protection has turned it off")
+    assert pool[0].get(option)["value"] == "off"
+
+
 def test_the_loss_is_never_silent_even_after_restarts_of_a_brick_and_of_all_daemons(
     make_pool: MakePool,
 ) -> None:
@@ -126,15 +155,17 @@ def test_the_loss_is_never_silent_even_after_restarts_of_a_brick_and_of_all_daem
     until(lambda: not at_risk(pool[0]), "the finding is gone")
 
 
-def test_a_file_that_was_only_opened_is_followed_when_its_brick_is_removed(
+def test_a_file_that_was_only_read_is_followed_when_its_brick_is_removed(
     make_pool: MakePool,
 ) -> None:
     pool, mount = mounted(make_pool, peers=[0, 1])
     for number in range(20):
-        (mount.path / f"f{number}").write_text("data")
+        (mount.path / f"f{number}").write_text("too large for the client's cache" * 4096)
     name = min(pool[1].brick_directory("v").glob("f*")).name
     remove = ("volume", "remove-brick", "v", pool[1].brick("v"))
-    with (mount.path / name).open("rb"):
+    with (mount.path / name).open("rb") as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        file.read()
         assert "new graph" not in pool[0].gd2_done(*remove, "start", "--wait").err
         assert f"1 file (/{name})" in pool[0].gd2_done(*remove, "commit").err
         until(lambda: name in at_risk(pool[0]), "health names the file")

@@ -13,13 +13,16 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict
-from gd2raft.core.pool import feature_levels
 from gd2raft.core.unknown import Incomplete, at_least
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted, listed
 
 PROTECT = "user.protect-open-files"
 LAZY_OPEN, OPEN_BEHIND = "performance.lazy-open", "performance.open-behind"
+ENDANGERED = f"{model.FEATURES}open_files/volumes/"
+"""With a volume's name, the key of the files that were open at a switch and are still open."""
+SWITCH_S = 60.0
+"""A mount takes up a new graph at its next operation. We wait this long for it to reveal its files."""
 FILES_MAX = 500
 """The most files of a volume that are listed."""
 OTHERS = "others:"
@@ -100,11 +103,19 @@ def merged(parts: Iterable[OpenFiles], files_max: int = FILES_MAX) -> OpenFiles:
     return OpenFiles(files=files, mounts=tuple(sorted(mounts)))
 
 
-def for_clients(view: model.View, volume: model.Volume) -> model.Volume:
-    """Turn LAZY_OPEN off unless it was set explicitly, because it hides open files from bricks."""
-    if not feature_levels.enabled(view, "open-files"):
-        return volume
-    return replace(volume, options={LAZY_OPEN: "off", **volume.options})
+def for_clients(view: model.View, volume: model.Volume, *, switching: bool = False) -> model.Volume:
+    """Turn LAZY_OPEN off while the bricks must see every open file, unless it was set explicitly.
+
+    It stays off while files are endangered, because an idle mount would otherwise hide them again
+    when it finally switches. At other times, that would slow down small reads and make some fail.
+    """
+    if switching or is_protected(volume) or is_endangered(view, volume.name):
+        return replace(volume, options={LAZY_OPEN: "off", **volume.options})
+    return volume
+
+
+def is_endangered(view: model.View, volume: str) -> bool:
+    return view.reader.get(ENDANGERED + volume) is not None
 
 
 def is_protected(volume: model.Volume) -> bool:
@@ -134,6 +145,7 @@ def judge(
 
 
 def _hides_idle_files(volume: model.Volume) -> bool:
+    """Return whether an explicit option keeps even health from seeing them after a switch."""
     values = volume.options.get(LAZY_OPEN, "off"), volume.options.get(OPEN_BEHIND, "on")
     return all(map(truth, values))
 

@@ -1,10 +1,13 @@
 """Stores the files that are open on this peer's bricks when a volume's client graph changes.
 
 It watches the state and not the commands, so it also notices a peer that reports a new address.
+Files that `lazy-open` has hidden are added as their mounts switch.
 """
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import functools
 from typing import NamedTuple
 
@@ -12,21 +15,26 @@ from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.unknown import Incomplete, at_least
-from gd2raft.core.volumes.open_files import FILES_MAX, OpenFiles, merged
+from gd2raft.core.volumes.open_files import FILES_MAX, SWITCH_S, OpenFiles, merged
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.open_files import changes
+from gd2raft.features.open_files import changes, left_behind
+from gd2raft.features.open_files.evidence import SETTLE_S
 from gd2raft.features.open_files.release import Release
 from gd2raft.gluster import client_graph
 from gd2raft.gluster.evidence import open_files
+from gd2raft.process.log_errors import size_of
+from gd2raft.tasks import loop_time
 
 RETRY_S = 1.0
 
 
-class _Graph(NamedTuple):
-    volume: model.Volume
-    hosts: tuple[str, ...]
-    topology: int
+class _Switch(NamedTuple):
+    """`offsets` says how far each brick's log has been read, and `seen` has the known files."""
+
+    until: float
+    offsets: dict[str, int]
+    seen: set[str]
 
 
 class _Found(NamedTuple):
@@ -39,40 +47,68 @@ class _Found(NamedTuple):
 class Notice:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
-        self._graphs: dict[str, _Graph] = {}
+        self._graphs: dict[str, client_graph.Graph] = {}
+        self._switches: dict[str, _Switch] = {}
         self._unsaved: dict[str, _Found] = {}
 
     async def reconcile(self, name: str) -> float | None:
         view = self._context.view()
         volume = view.volume(name)
         if volume and self._has_switched(volume) and feature_levels.enabled(view, "open-files"):
+            await self._note_logs(volume)
             await self._collect(volume)
+        elif volume and name in self._switches:
+            await self._collect_revealed(volume)
         if (found := self._unsaved.get(name)) is not None:
             if not await changes.update(self._context, name, functools.partial(self._add, found)):
                 return RETRY_S
             del self._unsaved[name]
-        return None
+        return RETRY_S if name in self._switches else None
 
     def forget(self, name: str) -> None:
         self._graphs.pop(name, None)
         self._unsaved.pop(name, None)
+        self._switches.pop(name, None)
 
     def _has_switched(self, volume: model.Volume) -> bool:
         """Return whether the volume's graph has changed since the last call."""
-        view, old = self._context.view(), self._graphs.get(volume.name)
-        hosts = client_graph.hosts(view, volume)
-        if old is not None and (old.volume, old.hosts) == (volume, hosts):
-            return False
-        new = self._graphs[volume.name] = _Graph(volume, hosts, client_graph.topology(view, volume))
+        old = self._graphs.get(volume.name)
+        new = self._graphs[volume.name] = client_graph.current(self._context.view(), volume, old)
         return old is not None and old.topology != new.topology
 
-    async def _collect(self, volume: model.Volume) -> None:
+    async def _note_logs(self, volume: model.Volume) -> None:
+        logs = {
+            b.path: self._context.processes.log_of(b.path) for b in self._context.bricks(volume)
+        }
+        sizes = await asyncio.to_thread(lambda: {path: size_of(log) for path, log in logs.items()})
+        self._switches[volume.name] = _Switch(loop_time() + SWITCH_S, sizes, set())
+
+    async def _collect_revealed(self, volume: model.Volume) -> None:
+        context, left = self._context, set[str]()
+        until, offsets, seen = self._switches[volume.name]
+        for path, offset in offsets.items():
+            log = context.processes.log_of(path)
+            with contextlib.suppress(OSError):  # Health reports a disk that fails or hangs.
+                found, offsets[path] = await context.disks.run(
+                    path, left_behind.since, path, log, offset, timeout_s=open_files.ALL_FILES_S
+                )
+                left |= found
+        if left := left - seen:
+            await asyncio.sleep(SETTLE_S)  # The new graph opens them in the background.
+            await self._collect(volume, among=left)
+        elif loop_time() > until:
+            del self._switches[volume.name]
+
+    async def _collect(self, volume: model.Volume, among: set[str] | None = None) -> None:
         looked = await open_files.look(self._context, volume)
         uses, is_complete = at_least(looked), not isinstance(looked, Incomplete)
-        named = await open_files.named(self._context, volume, uses)
-        beyond = (list(use.descriptors)[FILES_MAX:] for use in uses if use.connections)
+        wanted = uses if among is None else [use.only(among) for use in uses]
+        named = await open_files.named(self._context, volume, wanted)
+        beyond = (list(use.descriptors)[FILES_MAX:] for use in wanted if use.connections)
         if (gfids := set(named.files).union(*beyond)) or not is_complete:
-            self._context.instance(Release).begin(volume.name, uses, gfids, is_complete)
+            self._switches[volume.name].seen.update(gfids)
+            release = self._context.instance(Release)
+            (release.begin if among is None else release.add)(volume.name, uses, gfids, is_complete)
             if (earlier := self._unsaved.get(volume.name)) is not None:
                 named = merged([earlier.named, named])
             self._unsaved[volume.name] = _Found(named, gfids if is_complete else None)

@@ -11,9 +11,9 @@ from gd2raft.core import model, plan
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
-from gd2raft.core.volumes.open_files import OpenFiles
+from gd2raft.core.volumes.open_files import ENDANGERED, OpenFiles
 
-PREFIX = f"{model.FEATURES}open_files/volumes/"
+PREFIX = ENDANGERED
 
 CODE = Code(
     "OPEN_FILES_AT_RISK",

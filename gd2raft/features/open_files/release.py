@@ -48,6 +48,16 @@ class Release:
         evidence.knows_unlisted = is_complete
         self._context.wake(NAME, volume)
 
+    def add(
+        self, volume: str, uses: list[open_files.BrickUse], found: set[str], is_complete: bool
+    ) -> None:
+        """Follow further files of the same switch."""
+        if (evidence := self._evidence.get(volume)) is None:
+            self.begin(volume, uses, found, is_complete)
+        else:
+            evidence.unlisted |= found
+            evidence.knows_unlisted &= is_complete
+
     async def reconcile(self, name: str) -> float | None:
         view, began = self._context.view(), loop_time()
         listed = model.read(view.reader, records.PREFIX + name, records.Endangered)
@@ -76,7 +86,7 @@ class Release:
         await self._watch_closes(uses, listed)
         await self._survey(volume, evidence, unlisted.union(listed.named))
         fitting = unlisted if len(unlisted) + len(listed.files) <= FILES_MAX else set()
-        named = await open_files.named(self._context, volume, [_only(u, fitting) for u in uses])
+        named = await open_files.named(self._context, volume, [u.only(fitting) for u in uses])
 
         def updated(now: OpenFiles) -> OpenFiles:
             if evidence is not self._evidence[volume.name]:  # There has been another switch.
@@ -132,10 +142,6 @@ class Release:
             links = use.links(listed.files).values()
             with contextlib.suppress(TimeoutError):
                 await self._context.disks.run(use.path, watch.watch, links, timeout_s=QUIET_S)
-
-
-def _only(use: open_files.BrickUse, gfids: set[str]) -> open_files.BrickUse:
-    return use._replace(descriptors={g: use.descriptors[g] for g in gfids & use.descriptors.keys()})
 
 
 def _keys(context: FeatureContext, name: str) -> list[Key]:

@@ -51,6 +51,9 @@ class BrickUse(NamedTuple):
         held = (gfid for gfid in gfids if gfid in self.descriptors)
         return {gfid: descriptors.link(self.pid, min(self.descriptors[gfid])) for gfid in held}
 
+    def only(self, gfids: set[str]) -> BrickUse:
+        return self._replace(descriptors={g: n for g, n in self.descriptors.items() if g in gfids})
+
 
 class Wanted(msgspec.Struct, frozen=True):
     """`among` limits the answer to these GFIDs, and leaves out their paths."""

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
+from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import NotFound
 from gd2raft.core.security.secret_options import shown_options
+from gd2raft.core.volumes import heal_tuning, jobs, open_files, refills
 from gd2raft.core.volumes.options import Option, OptionRefused, OptionTable, default_of, find
 from gd2raft.rest.schemas import GlobalOptionInfo, OptionHelp, OptionInfo
 
@@ -17,45 +19,59 @@ def without_secrets(volume: model.Volume) -> model.Volume:
     return replace(volume, options=shown_options(volume.options))
 
 
-def volume_options(table: OptionTable, volume: model.Volume, op_version: int) -> list[OptionInfo]:
+def _in_effect(view: model.View, volume: model.Volume) -> dict[str, str]:
+    """Return the volume's options together with the defaults that we change for it now."""
+    found = open_files.for_clients(view, jobs.for_clients(heal_tuning.for_brick(volume))).options
+    refilled = (volume.subvols[number] for number, _, _ in refills.running(view, volume))
+    for peer_id in {brick.peer_id for subvol in refilled for brick in subvol.bricks}:
+        for defaults in heal_tuning.for_sets(view, volume, peer_id).values():
+            found = defaults | found
+    return found
+
+
+def volume_options(table: OptionTable, view: model.View, volume: model.Volume) -> list[OptionInfo]:
     """Return every option that applies to the volume, plus any others that are set on it."""
     volume = without_secrets(volume)
     kind = volume.subvols[0].type.value
     possible = [o for o in table.options.values() if o.scope == "volume" and o.only in (None, kind)]
-    shown = {o.name: _info(o, volume, op_version) for o in possible}
+    shown = {option.name: option for option in possible}
     for name in volume.options:
-        if name not in shown:
-            shown[name] = _info(
-                table.options.get(name, Option(name=name, documented=False)), volume, op_version
-            )
-    return list(shown.values())
+        shown.setdefault(name, table.options.get(name, Option(name=name, documented=False)))
+    return _infos(shown.values(), view, volume)
 
 
 def volume_option(
-    table: OptionTable, volume: model.Volume, op_version: int, name: str
+    table: OptionTable, view: model.View, volume: model.Volume, name: str
 ) -> OptionInfo:
     """Return one option. Raise NotFound, with suggestions, if the name is unknown."""
     if name in volume.options and name not in table.options:
-        return _info(Option(name=name, documented=False), volume, op_version)
+        return _infos([Option(name=name, documented=False)], view, volume)[0]
     try:
-        return _info(find(table, name), volume, op_version)
+        return _infos([find(table, name)], view, volume)[0]
     except OptionRefused as error:
         raise NotFound(str(error), code="option-not-found") from None
 
 
-def _info(option: Option, volume: model.Volume, op_version: int) -> OptionInfo:
-    subvol = volume.subvols[0]
-    default = default_of(option, subvol.type.value, subvol.replica_count)
-    if option.op_version > op_version:  # The pool's op-version is too low for it.
-        default = ""
-    value = volume.options.get(option.name)
-    return OptionInfo(
-        name=option.name,
-        value=default if value is None else value,
-        modified=value is not None,
-        default_value=default,
-        option_level="Basic" if option.documented else "Advanced",
+def _infos(options: Iterable[Option], view: model.View, volume: model.Volume) -> list[OptionInfo]:
+    subvol, values, op_version = (
+        volume.subvols[0],
+        _in_effect(view, volume),
+        lookup.op_version(view),
     )
+
+    def info(option: Option) -> OptionInfo:
+        default = default_of(option, subvol.type.value, subvol.replica_count)
+        if option.op_version > op_version:  # The pool's op-version is too low for it.
+            default = ""
+        return OptionInfo(
+            name=option.name,
+            value=values.get(option.name, default),
+            modified=option.name in volume.options,
+            default_value=default,
+            option_level="Basic" if option.documented else "Advanced",
+        )
+
+    return list(map(info, options))
 
 
 def global_options(table: OptionTable, view: model.View) -> list[GlobalOptionInfo]:

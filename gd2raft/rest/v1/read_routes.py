@@ -125,8 +125,7 @@ async def get_description(call: Call) -> Reply:
 async def get_options(call: Call) -> Reply:
     """List the options of a volume with their defaults."""
     volume = lookup.volume(call.view(), call.fields["volume"])
-    version = lookup.op_version(call.view())
-    return Reply(body=options.volume_options(call.api.option_table, volume, version))
+    return Reply(body=options.volume_options(call.api.option_table, call.view(), volume))
 
 
 @ROUTES.read(
@@ -143,8 +142,8 @@ async def get_option(call: Call) -> Reply:
     volume = lookup.volume(call.view(), call.fields["volume"])
     if not call.access.includes("operator") or call.access.volume or may_be_overheard(call):
         volume = options.without_secrets(volume)
-    version, name = lookup.op_version(call.view()), call.fields["option"]
-    return Reply(body=options.volume_option(call.api.option_table, volume, version, name))
+    name = call.fields["option"]
+    return Reply(body=options.volume_option(call.api.option_table, call.view(), volume, name))
 
 
 @ROUTES.read("GET /v1/options", "option-help", list[schemas.OptionHelp], scope="any")
