@@ -298,8 +298,8 @@ def printed(cluster: Cluster, volumes: Sequence[str]) -> dict[str, list[str]]:
     """Lines by command. glusterd lists services as their peers happen to answer: those are sorted."""
     commands = ["volume info", "volume get all all", *(f"volume get {v} all" for v in volumes)]
     found = {command: cluster.gluster(*command.split()).splitlines() for command in commands}
-    for command in commands[2:]:  # These defaults differ on purpose.
-        found[command] = [line for line in found[command] if not OWN_DEFAULTS.match(line)]
+    for command in commands[2:]:  # This default differs on purpose.
+        found[command] = [line for line in found[command] if "least-prio-threads" not in line]
     if _is_11():
         # glusterd 11 does not store it: the line is gone after its own restart, too
         found["volume info"] = [line for line in found["volume info"] if line != "nfs.disable: on"]

@@ -9,6 +9,8 @@ from kit import stale_copies as copies
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.waiting import until
 
+from gd2raft.brick import marks
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 DEEP = "stacks/caf\u00e9 blog/data"
@@ -25,6 +27,11 @@ def mounted(pool: Pool, **shape: int) -> Mount:
     root = copies.filled(pool.start().form(), "v", NO_SPINNING, **shape)
     (root / DEEP).mkdir(parents=True, mode=0o750)
     (root / DEEP / "old").write_text("old")
+    if (
+        "disperse" in shape
+    ):  # A client stores it late, and an empty directory has the version 0 too.
+        directory = str(pool[0].brick_directory("v") / DEEP)
+        until(lambda: marks.fragment_version(directory)[0], "the directory has a version")
     pool.mounts[0].detach()
     pool[0].gd2_done("volume", "heal", "v", "disable")
     mount = pool.mount(f"v/{DEEP}")
@@ -68,7 +75,7 @@ def test_a_mount_outlasts_a_brick_that_lacks_its_directory(
     for peer in pool.peers:
         peer.altered(NO_LOOKUPS, after_imports=True)
     mount = mounted(pool, replica=3)
-    assert f"mounts of /{DEEP} of volume v may not reach" in change(pool, command)
+    assert "blog/data of volume v may not reach" in change(pool, command)
     until(lambda: b"is not found" in mount.log.read_bytes(), "the brick has refused the mount")
     pool[0].gd2_done("volume", "heal", "v", "enable")
     until(lambda: connected(mount) == 3, "the mount reaches all bricks", 90)

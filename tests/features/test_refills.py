@@ -17,7 +17,9 @@ from gd2raft.core.volumes.refills import Refill, Refills
 from gd2raft.features.refill import progress, sampling
 from gd2raft.features.refill.sampling import Tally
 from gd2raft.gluster.volgen_input import Describer
+from gd2raft.rest.v1.options import volume_options
 from gd2volgen.graph import shd_graph
+from gd2volgen.tables import option_table_of
 
 pytestmark = pytest.mark.fast
 
@@ -139,3 +141,11 @@ def test_only_the_source_is_tuned_and_only_for_the_refilled_set(options, expecte
     plain = expected if "cluster.shd-max-threads" in options else UNTUNED
     assert tuning(source) == [plain, expected]
     assert tuning(new) == tuning(arbiter) == [plain, plain]
+
+
+def test_volume_get_shows_the_defaults_that_are_in_effect() -> None:
+    pool, volume = two_sets({}, replica=3)
+    moved = replace(volume, job="a rebalance")
+    shown = volume_options(option_table_of(100000), pool.view(), moved)
+    changed = {o.name: o.value for o in shown if not o.modified and o.value != o.default_value}
+    assert changed == {heal_tuning.LEAST_THREADS: "64", "cluster.lookup-optimize": "off"}
