@@ -7,6 +7,7 @@ import math
 import os
 import struct
 import uuid
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -40,7 +41,7 @@ class Peer:
 
     def __init__(self, root: Path, names: str, **layout: Any) -> None:
         self.root, self.is_older, self._store = root, False, MemoryStore()
-        self.rolled_back = ""
+        self.rolled_back = self.silent = ""
         self._searches = heal_marks.Searches(self)
         self.bricks = {
             name: model.Brick(id=name, peer_id="peer", path=str(root / name), index=index)
@@ -51,11 +52,22 @@ class Peer:
             id=str(uuid.UUID(int=7)), name="v", state=model.VolumeState.STARTED,
             username="", password="", subvols=(subvol,),
         )  # fmt: skip
-        commit = Commit(put=(Put(model.volume_key("v"), model.dump(self.volume)),))
-        asyncio.run(self._store.commit(commit, timeout_s=1))
+        self.change()
         for name in names:
             os.makedirs(root / name)
             os.setxattr(root / name, "trusted.glusterfs.volume-id", uuid.UUID(int=7).bytes)
+
+    def store(self, key: str, record: model.Record) -> None:
+        asyncio.run(self._store.commit(Commit(put=(Put(key, model.dump(record)),)), timeout_s=1))
+
+    def change(self, bricks: str = "", **fields: Any) -> None:
+        """Change the record of the volume, or those of these bricks."""
+        changed = partial(msgspec.structs.replace, **fields)
+        if bricks:
+            self.volume = self.volume.with_bricks(lambda b: changed(b) if b.id in bricks else b)
+        else:
+            self.volume = changed(self.volume)
+        self.store(model.volume_key("v"), self.volume)
 
     def backlog(self, bricks: str, count: int, index: str = INDEX) -> list[str]:
         """List files on these bricks, and return their gfids in the order of the first index."""
@@ -83,13 +95,15 @@ class Peer:
         return self._searches if kind is heal_marks.Searches else gate
 
     async def query_peers(self, volume, query, arguments, *, peers, timeout_s):
-        return {"peer": Answered(value=msgspec.to_builtins(await self._answer(query, arguments)))}
+        value = msgspec.to_builtins(await self._answer(query, arguments))
+        return dict.fromkeys(peers, Answered(value=value))
 
     async def _answer(self, query: str, arguments: Any) -> object:
         if query == "file-marks":
             wanted = msgspec.convert(arguments, split_brain_search.Wanted)
             return await split_brain_search.answer(self, self.volume, wanted)
         found = await heal_marks.read(self, self.volume, {"set": 0, **arguments})
+        found = {brick: each for brick, each in found.items() if brick not in self.silent}
         if self.is_older:
             found = {b: msgspec.structs.replace(each, more=None) for b, each in found.items()}
         reports = {b: BrickReport(online=True, mounts=1, marks=each) for b, each in found.items()}

@@ -8,13 +8,15 @@ from typing import Any
 import heketi_kit
 import pytest
 from rest_kit import PEER, HttpAnswer, Rest, make_token
-from users_kit import added
+from users_kit import As, added
 
 from gd2raft.core.plan import Request
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.security.option_reach import OPTION_REACH
 from gd2raft.daemon.registry import registry
 from gd2raft.features.georep.commands.settings import SETTINGS
+from gd2raft.queries.built_in import PROCESS_SHARING
+from gd2raft.queries.kind import Answered
 from gd2raft.rest.call import Call
 from gd2raft.rest.heketi.tokens import Keys
 from gd2raft.rest.reply import Reply
@@ -58,6 +60,35 @@ def test_with_multiplexing_a_silent_peer_may_share_its_processes(pool: Rest) -> 
     on = {"options": {"cluster.brick-multiplex": "on"}}
     assert pool.ask("POST", "/v1/cluster/options", on).status == 200
     assert "did not report" in bob("POST", OPTIONS, body).error["message"]
+
+
+def test_every_peer_must_confirm_that_a_process_serves_only_the_users_volume(
+    pool: Rest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    own, shared = Answered(value={"shared": False}), Answered(value={"shared": True})
+    silent = Answered(error="it is offline")
+    query = pool.api.ask
+
+    def with_second_peer(*arguments: Any, peers: list[str], timeout_s: float) -> Any:
+        return query(*arguments, peers=[*peers, SECONDARY], timeout_s=timeout_s)
+
+    monkeypatch.setattr(pool.api, "ask", with_second_peer)
+    bob, operator = added(pool, "bob", "operator", "mine"), added(pool, "op", "operator")
+
+    def is_refused(second: Answered, user: As = bob) -> bool:
+        pool.api.answers_to[PROCESS_SHARING.name] = {PEER: own, SECONDARY: second}
+        option = user("POST", OPTIONS, {"options": {"brick-log-level": "ERROR"}})
+        route = user("POST", "/v1/volumes/mine/statedump", {})
+        assert (option.status == 403) == (route.status == 403)
+        return option.status == 403
+
+    assert [is_refused(each) for each in (own, shared, silent)] == [False, True, False]
+    on = {"options": {"cluster.brick-multiplex": "on"}}
+    assert pool.ask("POST", "/v1/cluster/options", on).status == 200
+    assert [is_refused(each) for each in (own, shared, silent)] == [False, True, True]
+    assert not is_refused(shared, operator)
+    assert bob("POST", "/v1/volumes/mine/stop", {}).status == 200
+    assert not is_refused(shared)
 
 
 def test_a_stored_path_does_not_hinder_a_restricted_user(pool: Rest) -> None:

@@ -406,5 +406,6 @@ def _open_cut(path: Path, size: int) -> int:
     descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
     if os.fstat(descriptor).st_size != size:
         os.ftruncate(descriptor, size)
-        os.fsync(descriptor)
+    # A daemon that was killed may have left its last records only in the page cache.
+    os.fsync(descriptor)
     return descriptor
