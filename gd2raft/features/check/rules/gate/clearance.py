@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from gd2raft.core.copies.entries import SetShape
 from gd2raft.features.check.rules.evidence import Evidence, File
 from gd2raft.features.check.rules.gate import losses, unasked
-from gd2raft.features.check.rules.verdicts import Verdict, withheld
+from gd2raft.features.check.rules.verdicts import Clearance, Verdict, withheld
 
 OFFLINE = "Bring all bricks of its set online, and check again."
 
@@ -19,13 +19,13 @@ def clear(evidence: Evidence, proposed: Sequence[Verdict]) -> tuple[Verdict, ...
     verdicts = [_if_online(evidence, each) for each in proposed]
     actions = [each for each in verdicts if each.remedy]
     left = _remaining(evidence, actions)
-    if why := next(filter(None, (_objection(evidence, left, each) for each in actions)), ""):
-        return tuple(replace(withheld(each), doubt=why) for each in verdicts)
-    alone = len(actions) == len(verdicts) and unasked.permits(evidence, left, actions)
-    return tuple(
-        replace(each, cleared="unasked" if alone else "asked") if each.remedy else each
-        for each in verdicts
-    )
+    for action in actions:
+        if why := _objection(evidence, left, action):
+            return tuple(replace(withheld(each), doubt=why) for each in verdicts)
+    cleared: Clearance = "asked"
+    if all(each.remedy for each in verdicts) and unasked.permits(evidence, left, actions):
+        cleared = "unasked"
+    return tuple(replace(each, cleared=cleared) if each.remedy else each for each in verdicts)
 
 
 def clear_nameless(shape: SetShape, proposed: Verdict, *, is_file: bool) -> Verdict:
@@ -67,4 +67,6 @@ def _objection(evidence: Evidence, left: dict[int, File], action: Verdict) -> st
         return losses.objection(found, next(meant, left.get(number)), own)
     if evidence.ownerless:  # No brick has the file of this shard, so no client can reach it.
         return ""
-    return min(losses.objection(found, kept, own) for kept in (None, *left.values()))
+    if any(not losses.objection(found, kept, own) for kept in left.values()):
+        return ""  # A file that remains in some set makes this one dispensable.
+    return losses.objection(found, None, own)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -20,7 +21,14 @@ RESTORED = "It was restored into the brick, and may differ from the file that it
 UNWITNESSED = "The copies that agree are all on bricks that have crashed or are still being filled."
 NO_ROOM = "A brick has too little free space for the repair."
 NO_SOURCE = "The copy cannot serve as the file."
-RISKS: dict[Loss, str] = {"name": ONLY_COPY, "file": ONLY_COPY}
+
+
+class Cost(NamedTuple):
+    """What an action gives up, why that needs a choice if it does, and what identifies it."""
+
+    loss: Loss = ""
+    risk: str = ""
+    basis: object = None
 
 
 def admit(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[Verdict]:
@@ -31,14 +39,18 @@ def admit(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[
     if not proposed.remedy:
         yield proposed
         return
-    loss, _, basis = _loss(found, file, proposed)
+    loss, _, basis = _cost(found, file, proposed)
     if loss:
         proposed = replace(proposed, loss=loss, basis=_digest(basis) + _read(found, proposed))
     if refusal := objection(found, file, proposed):
         yield _withdrawn(file, proposed, refusal)
     elif file is None or _has_room(found, file, proposed):
         yield proposed
-    elif proposed.remedy == "rebuild" and proposed.kind == "bad-file":
+    elif (
+        proposed.remedy == "rebuild"
+        and proposed.kind == "bad-file"
+        and not found.shape.is_dispersed
+    ):
         yield from _in_place(found, file, proposed)
     else:
         yield replace(proposed, remedy="", doubt=NO_ROOM, question="")
@@ -46,32 +58,38 @@ def admit(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[
 
 def objection(found: SetEvidence, file: File | None, action: Verdict) -> str:
     """Return why an action must not run, or "" if it may."""
-    if (refusal := _refusal(found, file, action)) or action.chosen:
+    if refusal := _refusal(found, file, action):
         return refusal
-    unwitnessed = file is not None and _is_unwitnessed(found, file, action)
-    return _loss(found, file, action)[1] or UNWITNESSED * unwitnessed
+    if action.chosen:
+        return ""
+    if risk := _cost(found, file, action).risk:
+        return risk
+    if file is not None and _is_unwitnessed(found, file, action):
+        return UNWITNESSED
+    return ""
 
 
 def _is_unwitnessed(found: SetEvidence, file: File, action: Verdict) -> bool:
     """Return whether bricks that may all have lost the same change would undo it on another one."""
-    if not action.good or not found.witnesses.isdisjoint(action.good):
+    if not action.good or found.witnesses.intersection(action.good):
         return False
-    source, losers = action.good[0], file.copies.keys() & set(action.bad)
+    source, replaced = action.good[0], file.copies.keys() & set(action.bad)
     if action.remedy == "attributes":
-        entries, copies = file.entries, file.copies
-        return any(
-            (entries[at].mode, entries[at].attributes)
-            != (entries[source].mode, entries[source].attributes)
-            and (
-                copies[at].owner != copies[source].owner
-                or copies[at].length >= copies[source].length
-            )
-            for at in losers
-        )
-    overwritten = file.vote.conflicting - file.vote.zeros
-    return action.remedy in ("data", "rebuild") and any(
-        (at, source) in overwritten for at in losers
-    )
+        return any(_may_have_newer_attributes(file, at, source) for at in replaced)
+    if action.remedy in ("data", "rebuild"):
+        overwritten = file.vote.conflicting - file.vote.zeros
+        return any((at, source) in overwritten for at in replaced)
+    return False
+
+
+def _may_have_newer_attributes(file: File, at: int, source: int) -> bool:
+    own, theirs = file.entries[at], file.entries[source]
+    if own.mode == theirs.mode and own.attributes == theirs.attributes:
+        return False
+    if file.copies[at].owner != file.copies[source].owner:
+        return True
+    # The length of a sharded file is an attribute too. A copy with a smaller one is merely behind.
+    return file.copies[at].length >= file.copies[source].length
 
 
 def _withdrawn(file: File | None, proposed: Verdict, why: str) -> Verdict:
@@ -81,52 +99,57 @@ def _withdrawn(file: File | None, proposed: Verdict, why: str) -> Verdict:
     return replace(proposed, bad=bad, remedy="", doubt=why, loss="", basis="")
 
 
-def _refusal(found: SetEvidence, file: File | None, proposed: Verdict) -> str:
+def _refusal(found: SetEvidence, file: File | None, action: Verdict) -> str:
     """Return why not even a choice permits an action, or why a doubt needs one."""
-    shape = found.shape
-    if proposed.remedy == "remove" and proposed.directory:
+    if action.remedy == "remove" and action.directory:
         # A check lists the contents of a directory one by one only if a minority has it.
-        return ONLY_COPY if len(proposed.bad) >= shape.quorum() else ""
-    if proposed.remedy in ("adopt", "import") and file is not None:
-        in_pieces = any(look.shards for look in file.copies.values())
-        several = proposed.remedy == "import" and len(proposed.bad) > 1 and not proposed.chosen
-        return NO_SOURCE if in_pieces or several else ""
-    # With redundancy 1, no lost fragment could ever be rebuilt from verified data. A crash that
-    # explains the damage casts no doubt on the other bricks.
-    explained = found.crashed.issuperset(proposed.bad) and found.witnesses == set(proposed.good)
-    avoidable = len(shape.clients) > shape.fragments + 1 and not explained
-    unverified = proposed.doubt == UNVERIFIED and avoidable and not proposed.chosen
-    return UNVERIFIED if unverified and proposed.kind != "unhealed" else ""
+        if len(action.bad) >= found.shape.quorum():
+            return ONLY_COPY
+    elif action.remedy in ("adopt", "import") and file is not None:
+        if any(look.shards for look in file.copies.values()):
+            return NO_SOURCE
+        if action.remedy == "import" and len(action.bad) > 1 and not action.chosen:
+            return NO_SOURCE
+    elif action.doubt == UNVERIFIED and not _may_stay_unverified(found, action):
+        return UNVERIFIED
+    return ""
 
 
-def _loss(found: SetEvidence, file: File | None, action: Verdict) -> tuple[Loss, str, object]:
-    """Return what an action gives up, why that needs a choice if it does, and what identifies it."""
+def _may_stay_unverified(found: SetEvidence, action: Verdict) -> bool:
+    if action.chosen or action.kind == "unhealed":
+        return True
+    redundancy = len(found.shape.clients) - found.shape.fragments
+    if redundancy <= 1:  # No lost fragment could ever be rebuilt from verified data.
+        return True
+    # A crash that explains the damage casts no doubt on the other bricks.
+    return found.crashed.issuperset(action.bad) and found.witnesses == set(action.good)
+
+
+def _cost(found: SetEvidence, file: File | None, action: Verdict) -> Cost:
     if action.remedy == "remove":
-        order = ("", "name", "file").index
-        loss = max((_removal(found, file, at) for at in action.bad), key=order)
-        return loss, RISKS.get(loss, ""), [_state(found.looks[at]) for at in action.bad]
+        return _cost_of_removing(found, file, action)
     if file is None:
-        return "", "", None
+        return Cost()
     if action.remedy in ("data", "rebuild"):
-        risk = _overwriting(found, file, action)
-        differs = found.shape.is_dispersed or not comparisons.equal_to(
-            found.shape, file, action.good[0]
-        ).issuperset(set(action.bad) - {found.shape.arbiter})
-        basis = file.contents and sorted(file.contents.digests.items()), sorted(file.vote.differing)
-        return "version" if risk or (action.chosen and differs) else "", risk, basis
+        return _cost_of_overwriting(found, file, action)
     if action.remedy == "attributes" and _hides_data(found, file, action):
-        return "version", SHORTER, [file.copies[at].length for at in action.bad]
-    everywhere = comparisons.holders(found.shape, file).keys() <= set(action.bad)
-    if action.remedy == "relink" and everywhere:
-        looks = [file.copies[at] for at in action.bad]
-        if any(look.name_is_restored for look in looks):
-            return "version", RESTORED, list(map(_state, looks))
-        if any(look.name_is_newer for look in looks):
-            return "version", NEWER, list(map(_state, looks))
-    return "", "", None
+        return Cost("version", SHORTER, [file.copies[at].length for at in action.bad])
+    if action.remedy == "relink":
+        return _cost_of_relinking(found, file, action)
+    return Cost()
 
 
-def _removal(found: SetEvidence, kept: File | None, at: int) -> Loss:
+def _cost_of_removing(found: SetEvidence, kept: File | None, action: Verdict) -> Cost:
+    lost = {_lost_with_entry(found, kept, at) for at in action.bad}
+    basis = [_state(found.looks[at]) for at in action.bad]
+    if "file" in lost:
+        return Cost("file", ONLY_COPY, basis)
+    if "name" in lost:
+        return Cost("name", ONLY_COPY, basis)
+    return Cost()
+
+
+def _lost_with_entry(found: SetEvidence, kept: File | None, at: int) -> Loss:
     """Return what is lost if a brick's entry goes, while the name leads to `kept` or to nothing."""
     shape, look, file = found.shape, found.looks[at], found.named_at(at)
     assert file is not None and look.entry is not None
@@ -134,37 +157,77 @@ def _removal(found: SetEvidence, kept: File | None, at: int) -> Loss:
         return ""
     if file.is_directory:
         return "file"
-    lives_on = look.names > 1 or any(k.names for n, k in file.copies.items() if n not in file.named)
+    elsewhere = (copy for brick, copy in file.copies.items() if brick not in file.named)
+    has_other_name = look.names > 1 or any(copy.names for copy in elsewhere)
     if kept is None:
-        return "name" if lives_on else "file"
-    if lives_on or comparisons.same_data(shape, kept, file):
+        return "name" if has_other_name else "file"
+    if has_other_name or comparisons.same_data(shape, kept, file):
         return ""
-    raw = file.is_foreign and look.entry.size and not look.entry.encoding
-    readable = len(comparisons.holders(shape, file)) >= shape.fragments
-    return "file" if raw or readable or not file.is_regular else ""
+    if not file.is_regular or len(comparisons.holders(shape, file)) >= shape.fragments:
+        return "file"
+    if file.is_foreign and look.entry.size > 0 and not look.entry.encoding:
+        return "file"  # It was put into the brick directly, so it is whole and not a fragment.
+    return ""  # Too few bricks have its data for anyone to read it.
 
 
-def _overwriting(found: SetEvidence, file: File, action: Verdict) -> str:
+def _cost_of_overwriting(found: SetEvidence, file: File, action: Verdict) -> Cost:
+    digests = sorted(file.contents.digests.items()) if file.contents else None
+    basis = digests, sorted(file.vote.differing)
+    if risk := _risk_of_overwriting(found, file, action):
+        return Cost("version", risk, basis)
+    if action.chosen and not _are_equal_replicas(found, file, action):
+        return Cost("version", "", basis)
+    return Cost()
+
+
+def _risk_of_overwriting(found: SetEvidence, file: File, action: Verdict) -> str:
     entries, source = comparisons.holders(found.shape, file), action.good[0]
-    losers = [at for at in action.bad if at in entries]
+    replaced = entries.keys() & set(action.bad)
     if found.shape.is_dispersed:
-        fitting = (file.contents.compared if file.contents else frozenset()) - file.vote.wrong
-        if any(comparisons.is_ahead(entries[at], entries[source]) for at in set(losers) - fitting):
+        fitting = _compared(file) - file.vote.wrong
+        if any(comparisons.is_ahead(entries[at], entries[source]) for at in replaced - fitting):
             return NEWER
-    elif file.is_regular and any(entries[at].size > entries[source].size for at in losers):
+    elif file.is_regular and any(entries[at].size > entries[source].size for at in replaced):
         return SHORTER
-    return ZEROS if any((source, at) in file.vote.zeros for at in losers) else ""
+    if any((source, at) in file.vote.zeros for at in replaced):
+        return ZEROS
+    return ""
+
+
+def _compared(file: File) -> frozenset[int]:
+    return file.contents.compared if file.contents else frozenset()
+
+
+def _are_equal_replicas(found: SetEvidence, file: File, action: Verdict) -> bool:
+    if found.shape.is_dispersed:
+        return False
+    equal = comparisons.equal_to(found.shape, file, action.good[0])
+    return all(at in equal for at in action.bad if at != found.shape.arbiter)
+
+
+def _cost_of_relinking(found: SetEvidence, file: File, action: Verdict) -> Cost:
+    if any(at not in action.bad for at in comparisons.holders(found.shape, file)):
+        return Cost()  # A sound copy shows which file the name should lead to.
+    looks = [file.copies[at] for at in action.bad]
+    basis = [_state(look) for look in looks]
+    if any(look.name_is_restored for look in looks):
+        return Cost("version", RESTORED, basis)
+    if any(look.name_is_newer for look in looks):
+        return Cost("version", NEWER, basis)
+    return Cost()
 
 
 def _hides_data(found: SetEvidence, file: File, action: Verdict) -> bool:
     """Return whether new attributes would make a file shorter for clients, or a link file."""
     source, entries = action.good[0], file.entries
-    return any(
-        file.copies[at].length > file.copies[source].length
-        or (entries[source].is_link_file and not entries[at].is_link_file and entries[at].size > 0)
-        for at in action.bad
-        if at != found.shape.arbiter
-    )
+    for at in action.bad:
+        if at == found.shape.arbiter:
+            continue
+        if file.copies[at].length > file.copies[source].length:
+            return True
+        if entries[source].is_link_file and not entries[at].is_link_file and entries[at].size > 0:
+            return True
+    return False
 
 
 def room_needed(found: SetEvidence, file: File, action: Verdict, at: int) -> int:
@@ -183,8 +246,7 @@ def room_needed(found: SetEvidence, file: File, action: Verdict, at: int) -> int
 
 def is_kept_whole(file: File, action: Verdict, at: int) -> bool:
     """Return whether unverified data replaces a fragment that was too old to be compared with it."""
-    compared = file.contents.compared if file.contents else ()
-    return action.doubt == UNVERIFIED and at not in compared
+    return action.doubt == UNVERIFIED and at not in _compared(file)
 
 
 def _has_room(found: SetEvidence, file: File, action: Verdict) -> bool:
@@ -193,15 +255,14 @@ def _has_room(found: SetEvidence, file: File, action: Verdict) -> bool:
 
 
 def _in_place(found: SetEvidence, file: File, action: Verdict) -> Iterator[Verdict]:
-    """Repair a marked copy where it is, because its brick cannot hold it twice."""
-    bad = action.bad
-    if not found.shape.is_dispersed:
-        bad = tuple(sorted(set(bad) - comparisons.equal_to(found.shape, file, action.good[0])))
-    healing = replace(action, remedy="data", bad=bad)
-    if found.shape.is_dispersed or not _has_room(found, file, healing):
+    """Repair a marked replica where it is, because its brick cannot hold it twice."""
+    equal = comparisons.equal_to(found.shape, file, action.good[0])
+    healing = replace(action, remedy="data", bad=tuple(sorted(set(action.bad) - equal)))
+    if not _has_room(found, file, healing):
         yield replace(action, remedy="", doubt=NO_ROOM, question="")
         return
-    yield from [healing] * bool(bad)
+    if healing.bad:
+        yield healing
     yield replace(action, remedy="unmark", loss="", basis="")
 
 

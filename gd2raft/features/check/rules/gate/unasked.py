@@ -21,10 +21,9 @@ def permits(evidence: Evidence, left: Mapping[int, File], actions: Sequence[Verd
     """`left` has the file that the name leads to after the actions, by set."""
     if all(action.remedy == "spread" and action.directory for action in actions):
         return False  # New hash ranges change where clients look for every name in the directory.
-    return all(
-        not (action.chosen or action.loss) and _permits(evidence, left, action)
-        for action in actions
-    )
+    if any(action.chosen or action.loss for action in actions):
+        return False
+    return all(_permits(evidence, left, action) for action in actions)
 
 
 def _permits(evidence: Evidence, left: Mapping[int, File], action: Verdict) -> bool:
@@ -50,8 +49,9 @@ def _is_leftover(
     if file.is_pointer:
         usable = file.points_to(targets) and len(file.named) >= found.shape.fragments
         return file.is_disused or not usable
-    is_sought = any(look.sought for look in found.looks.values())
-    return not is_sought and any(
+    if any(look.sought for look in found.looks.values()):
+        return False
+    return any(
         kept.gfid == file.gfid and comparisons.same_data(found.shape, kept, file)
         for kept in witnessed
     )
@@ -60,10 +60,14 @@ def _is_leftover(
 def _follows_witnesses(found: SetEvidence, file: File, action: Verdict) -> bool:
     """Return whether an action gives crashed bricks only what all witnesses have."""
     shape, witnesses = found.shape, found.witnesses
-    if not (found.crashed.issuperset(action.bad) and witnesses <= file.named) or file.is_foreign:
+    if not found.crashed.issuperset(action.bad):  # A brick that kept running would change.
+        return False
+    if file.is_foreign or not file.named.issuperset(witnesses):
         return False
     sources = witnesses & comparisons.holders(shape, file).keys()
-    if len(sources) < shape.fragments or (action.good and not sources.issubset(action.good)):
+    if len(sources) < shape.fragments:  # The witnesses alone cannot supply the data.
+        return False
+    if action.good and not sources.issubset(action.good):  # A witness differs from the source.
         return False
     if shape.is_dispersed and file.vote.undecided:  # Nothing shows that the witnesses agree.
         return False
@@ -73,6 +77,8 @@ def _follows_witnesses(found: SetEvidence, file: File, action: Verdict) -> bool:
 
 
 def _only_appends(found: SetEvidence, file: File, action: Verdict) -> bool:
-    compared = file.contents is not None and file.contents.compared.issuperset(action.bad)
-    is_replica_data = action.remedy == "data" and not found.shape.is_dispersed
-    return is_replica_data and compared and not file.vote.conflicting
+    if action.remedy != "data" or found.shape.is_dispersed:
+        return False
+    if file.contents is None or not file.contents.compared.issuperset(action.bad):
+        return False
+    return not file.vote.conflicting
