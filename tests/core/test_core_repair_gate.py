@@ -130,6 +130,8 @@ class TestOverwriting:
         assert decision(holding(SAME, sharded, sharded), proposed) == "asked"
         assert decision(holding(SAME, SAME, sharded, shape=ARBITER), proposed) == "asked"
         assert decision(holding(link_file(size=8), link_file(), copy(size=0)), proposed) == "asked"
+        first_arbiter = holding(SAME, SAME, sharded, shape=replace(ARBITER, arbiter=0))
+        assert decision(first_arbiter, proposed) == SHORTER
         assert decision(holding(SAME, SAME, sharded), action("link", [2], [1])) == "asked"
 
     @pytest.mark.parametrize(
@@ -163,6 +165,7 @@ class TestOverwriting:
 
         longer = copy(attributes="longer", length=100)
         assert of(PRIVATE) == of(copy(attributes="acl")) == of(PRIVATE, longer) == UNWITNESSED
+        assert of(longer) == SHORTER
         assert of(SAME) == of(SAME, longer) == "asked"
 
     def test_unverified_fragments_need_a_choice_or_an_explanation(self):

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import errno
 import hashlib
 import os
 import shutil
@@ -14,6 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import msgspec
 import pytest
@@ -24,17 +27,32 @@ from gd2raft.core.volumes.brick_layout import HELD, INDEX, handle_of
 from gd2raft.core.volumes.generations import Generation, Stamp
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.gluster import crash_note
-from gd2raft.gluster.fragments import changed_files, examination, holds, on_disk, testimony
+from gd2raft.gluster.fragments import (
+    changed_files,
+    examination,
+    holds,
+    on_disk,
+    testimony,
+    verdicts,
+)
+from gd2raft.gluster.fragments.changed_files import Page
 from gd2raft.gluster.fragments.holds import Fragment
 from gd2raft.gluster.fragments.survivors import Survivors, TooFew
+from gd2raft.gluster.fragments.verdicts import State, Verdict
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.kind import UNSUPPORTED, Answered
 
-pytestmark = [pytest.mark.root, pytest.mark.system]
+pytestmark = pytest.mark.root
 
 
-@pytest.fixture(params=["xfs", "ext4"])
+@pytest.fixture
 def brick(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Path]:
+    """Yield a brick in a plain directory, or on a file system of its own."""
+    if not hasattr(request, "param"):
+        (root := tmp_path / "brick").mkdir()
+        register(root, root, ROOT_GFID)
+        yield root
+        return
     script = f"truncate -s 300M image; mkfs.{request.param} -q image; mount --mkdir image disk"
     subprocess.run(["sh", "-ec", script], cwd=tmp_path, check=True)
     try:
@@ -62,6 +80,8 @@ def create(brick: Path, name: str, first_byte: int) -> Path:
     return path
 
 
+@pytest.mark.system
+@pytest.mark.parametrize("brick", ["xfs", "ext4"], indirect=True)
 def test_the_search_finds_only_the_recent_changes_of_its_own_brick(
     brick: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
 ) -> None:
@@ -85,6 +105,34 @@ def test_the_search_finds_only_the_recent_changes_of_its_own_brick(
     assert {g for page in pages for g in page.gfids} == {ROOT_GFID, gfid_with(1), gfid_with(3)}
 
 
+@pytest.fixture(autouse=True)
+def synced(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Record the syncs, which would wait for the writes of all other tests."""
+    monkeypatch.setattr(examination, "sync_file_system", (paths := []).append)
+    return paths
+
+
+@pytest.fixture
+def by_handle(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Search as on ext4, even if the test's directory is on XFS."""
+    monkeypatch.setattr(changed_files, "XFS_IOC_BULKSTAT", 0)
+
+
+@pytest.mark.usefixtures("by_handle")
+@pytest.mark.parametrize(("limit", "value"), [("PAGE_FILES", 1), ("PAGE_S", -1)])
+def test_a_page_that_is_cut_short_says_where_to_continue(brick, monkeypatch, limit, value) -> None:
+    create(brick, "file", 1)
+    os.setxattr(create(brick, "relabelled", 2), "trusted.gfid", bytes(16))
+    (brick / handle_of(gfid_with(2))).with_name(gfid_with(3)).touch()
+    assert changed_files.page(str(brick), time.time() + 100) == Page()
+    assert changed_files.page(str(brick), 0, "77") == Page([ROOT_GFID, gfid_with(1)])
+    monkeypatch.setattr(changed_files, limit, value)
+    assert changed_files.page(str(brick), 0, "00/00") == Page([gfid_with(1)], "01/00")
+    monkeypatch.setattr(os, "getxattr", Mock(side_effect=OSError(errno.EIO, "unreadable")))
+    with pytest.raises(OSError, match="unreadable"):
+        changed_files.page(str(brick), 0)
+
+
 class Set:
     """The directories of a 4+2 set, whose first brick has crashed. Only the network is replaced."""
 
@@ -92,6 +140,8 @@ class Set:
         self.bricks = [directory / str(at) for at in range(6)]
         self.context: Any = SimpleNamespace(disks=DISKS)
         self.answers: dict[int, Answered] = {}
+        self.marked: set[str] = set()
+        self.before = lambda question: None
 
     def add(
         self, number: int, stale: tuple[int, ...], versions: tuple[int, ...] = (1,) * 6
@@ -104,18 +154,25 @@ class Set:
             )
             os.setxattr(file, marks.EC_VERSION, struct.pack(">QQ", versions[at], 1))
 
-    def outdated(self, *, complete: bool = True) -> list[int]:
+    def survivors(self, patience_s: float = 0) -> Survivors:
         bricks = [SimpleNamespace(id=str(at), peer_id=str(at)) for at in range(6)]
         subvol: Any = SimpleNamespace(bricks=bricks, data_count=4)
-        stamp, path = Stamp(brick="0", seen={"2": Generation(number=7)}), str(self.bricks[0])
-        survivors = Survivors(self._ask, "v", subvol, stamp, 0)
-        work = examination.Examination(self.context, path, survivors)
-        assert asyncio.run(work.after_crash(0)) == complete
+        stamp = Stamp(brick="0", seen={"2": Generation(number=7)})
+        return Survivors(self._ask, "v", subvol, stamp, patience_s)
+
+    def examination(self) -> examination.Examination:
+        return examination.Examination(self.context, str(self.bricks[0]), self.survivors())
+
+    def outdated(self, *, complete: bool = True) -> list[int]:
+        assert asyncio.run(self.examination().after_crash(0)) == complete
+        path = str(self.bricks[0])
         numbers = sorted(int(file.name) for file in self.bricks[0].glob("[0-9]"))
         return [number for number in numbers if not on_disk.states(path, [gfid_with(number)])]
 
     async def _ask(self, peer: str, _volume: str, _name: str, sent: Any, _s: float) -> Answered:
         question = msgspec.convert(sent, testimony.Question)
+        self.before(question)
+        self.marked.update(question.mark)
         found = await testimony.read(self.context, str(self.bricks[int(peer)]), question)
         special = self.answers.get(int(peer), Answered())
         value = msgspec.to_builtins(found) | {"online": True} | special.value
@@ -136,6 +193,197 @@ def test_a_fragment_is_outdated_only_if_enough_others_can_rebuild_it(
         hurried.setattr(examination, "COMPARE_S", 0.0)
         assert files.outdated(complete=False) == []
     assert files.outdated() == files.outdated() == [1, 6]
+
+
+def test_a_fragment_with_the_right_version_and_a_wrong_length_or_size_is_outdated(tmp_path, synced):
+    files = Set(tmp_path)
+    for number in range(1, 5):
+        files.add(number, stale=())
+    assert (files.outdated(), files.marked, synced) == ([], set(), [])
+    own = files.bricks[0]
+    for name, length in (("1", 0), ("2", 512), ("3", 4096)):
+        os.truncate(own / name, length)
+    os.setxattr(own / "4", marks.EC_SIZE, (9).to_bytes(8))
+    asyncio.run(files.examination().after_stop(0))
+    assert files.marked == set(), "only a crash loses writes"
+    assert (files.outdated(), synced) == ([1, 2, 3, 4], [str(own)])
+    assert files.marked == set(heal_index.listed(str(own))) == set(map(gfid_with, range(1, 5)))
+
+
+@pytest.mark.parametrize("at_once", [1, 2, 64])
+def test_every_range_of_a_fragment_is_compared(tmp_path, monkeypatch, at_once):
+    monkeypatch.setattr(on_disk, "RANGE_BYTES", 512)
+    monkeypatch.setattr(examination, "RANGES_AT_ONCE", at_once)
+    monkeypatch.setattr(examination, "FILES_AT_ONCE", at_once)
+    files = Set(tmp_path)
+    for number in (1, 2, 3):
+        files.add(number, stale=())
+        with (files.bricks[0] / str(number)).open("r+b") as file:
+            os.pwrite(file.fileno(), b"lost write", 512 * number - 10)
+    for brick in files.bricks:
+        os.truncate(create(brick, "4", 4), 0)
+    files.answers = {1: Answered(value={"next_data": []})}  # Its daemon runs 1.1.0.
+    assert files.outdated() == [1, 2, 3]
+
+
+@pytest.mark.usefixtures("by_handle")
+def test_a_search_that_runs_out_of_time_is_not_complete(tmp_path, monkeypatch):
+    files, clock = Set(tmp_path), Mock(return_value=0)
+    for number in (1, 2):
+        files.add(number, stale=(0,))
+    monkeypatch.setattr(changed_files, "PAGE_FILES", 1)
+    monkeypatch.setattr(examination, "loop_time", clock)
+    files.before = lambda question: question.states and clock.configure_mock(return_value=601)
+    assert files.outdated(complete=False) == [1]
+    files.before = lambda question: question.states and clock.configure_mock(return_value=1200)
+    assert files.outdated() == [1, 2]
+
+
+def test_the_others_search_too_because_a_crash_can_undo_a_change_time(tmp_path, monkeypatch):
+    (files := Set(tmp_path)).add(1, stale=(0,))
+    real = changed_files.page
+    monkeypatch.setattr(changed_files, "page", lambda *a: real(*a) if a[0][-1] == "5" else Page())
+    assert files.outdated() == [1]
+
+
+def test_nothing_is_outdated_once_its_sources_have_become_too_few(tmp_path):
+    def lose_two(question: testimony.Question) -> None:
+        if question.verify and question.brick in "45":
+            os.unlink(tmp_path / question.brick / handle_of(gfid_with(1)))
+
+    (files := Set(tmp_path)).add(1, stale=(0,))
+    files.before = lose_two
+    assert files.outdated(complete=False) == []
+
+
+def test_after_any_outage_a_fragment_that_is_behind_is_listed_for_self_heal(tmp_path):
+    files = Set(tmp_path)
+    files.add(1, stale=(0,), versions=(1, 2, 2, 2, 2, 2))
+    files.add(2, stale=())
+    asyncio.run((work := files.examination()).after_stop(0))
+    assert (files.marked, work.listed, work.outdated) == ({gfid_with(1)}, 1, 0)
+
+
+def test_versions_decide_what_is_compared_and_what_is_listed() -> None:
+    def judged(own: State, *others: State) -> tuple[Verdict, bool]:
+        arguments = own, dict(enumerate(others, 1)), 2
+        return verdicts.after_crash(*arguments), verdicts.lacks_mark(*arguments)
+
+    old, new, chmod = (State("file", version) for version in ((1, 1), (2, 1), (1, 2)))
+    directory, marked = State("directory", (1, 1)), State("file", (2, 1), dirty=(0, 1))
+    assert judged(old, old, old) == (Verdict.COMPARE, False)
+    assert judged(old, old, chmod) == judged(old, new, old, old) == (Verdict.COMPARE, True)
+    assert judged(State("file", (1, 1), length=512), old, old) == (Verdict.OUTDATE, False)
+    assert judged(old, new, new) == (Verdict.LEAVE, True)
+    for states in ((new, old, old), (old, new), (old, new, marked), [directory] * 3):
+        assert judged(*states) == (Verdict.LEAVE, False), states
+
+
+def test_an_unreadable_range_is_contradicted_but_contradicts_nothing(brick: Path) -> None:
+    (unreadable,) = on_disk.sums(str(brick), [(gfid_with(1), 0)])
+    assert verdicts.is_contradicted(0, {0: unreadable, 1: "1", 2: "1"}, 2)
+    assert not verdicts.is_contradicted(0, {0: unreadable, 1: "1", 2: unreadable}, 2)
+
+
+def test_a_fragment_is_listed_and_marked_before_it_is_outdated(brick, monkeypatch):
+    file, path, gfids = str(create(brick, "file", 1)), str(brick), [gfid_with(1)]
+    os.setxattr(file, marks.EC_VERSION, struct.pack(">QQ", 5, 7))
+    real, seen = os.setxattr, {}
+
+    def setxattr(target: str, name: str, value: bytes, **named: bool) -> None:
+        seen[name] = list(heal_index.listed(path)), marks.fragment_dirty(file)
+        real(target, name, value, **named)
+
+    monkeypatch.setattr(os, "setxattr", setxattr)
+    on_disk.outdate(path, gfids)
+    assert seen[marks.EC_VERSION] == (gfids, (2, 0))
+    assert marks.fragment_version(file) == (5 | marks.BEING_HEALED, 7)
+
+
+def test_a_signature_that_cannot_be_verified_in_time_or_at_all_is_suspect(brick, monkeypatch):
+    sign(create(brick, "signed", 1))
+    create(brick, "unsigned", 2)
+    signed, _, missing = gfids = [gfid_with(number) for number in (1, 2, 3)]
+    monkeypatch.setattr(on_disk, "RANGE_BYTES", 3)
+    assert on_disk.suspect(str(brick), gfids) == [missing]
+    monkeypatch.setattr(on_disk, "VERIFY_S", -1)
+    assert on_disk.suspect(str(brick), gfids) == [signed, missing]
+
+
+def test_only_a_needed_brick_that_can_still_answer_is_waited_for(tmp_path, monkeypatch):
+    files, silent = Set(tmp_path), Answered(error="unreachable")
+    files.answers, waiting = {1: silent, 2: silent}, files.survivors(1e9)
+    monkeypatch.setattr(asyncio, "sleep", AsyncMock(side_effect=lambda _: files.answers.pop(1)))
+    asyncio.run(waiting.find())
+    assert sorted(waiting.bricks) == [1, 3, 4, 5]
+    files.answers[3] = Answered(error="too old", value={"kind": UNSUPPORTED})
+    with pytest.raises(TooFew):
+        asyncio.run(waiting.find())
+
+
+class Witness:
+    """A peer that answers for one brick, whose process is replaced by `link`."""
+
+    disks, held, online, volume = DISKS, False, True, None
+
+    def __init__(self, brick: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.brick, self.state_dir = SimpleNamespace(id="b", path=str(brick)), brick.parent
+        self.stamp, self.link = Stamp(brick="b", unverified=Generation(number=3)), AsyncMock()
+        self.bricks = Mock(return_value=[self.brick], at={str(brick): self}.get)
+        self.processes, self.instance = SimpleNamespace(status=lambda _: self), lambda _: self
+        connected = Mock(return_value=contextlib.nullcontext(self.link))
+        monkeypatch.setattr(testimony.brick_connection, "connected", connected)
+
+    def answer(self, **fields: Any) -> testimony.Testimony:
+        question = testimony.Question(**{"brick": "b", **fields})
+        return asyncio.run(testimony._answer(self, None, question))
+
+
+def test_only_a_current_readable_brick_that_is_online_testifies(brick, monkeypatch):
+    witness = Witness(brick, monkeypatch)
+    for since, age_s in ((0, -1000), (time.time() + 1000, 1000)):  # One clock may be wrong.
+        found = witness.answer(position="", since=since, age_s=age_s)
+        assert (found.online, found.unverified.number, found.changed.gfids) == (
+            True,
+            3,
+            [ROOT_GFID],
+        )
+    for name, value in (("held", True), ("stamp", None), ("online", False)):
+        with monkeypatch.context() as changed:
+            changed.setattr(witness, name, value)
+            assert not witness.answer().online and not witness.answer().crashed
+    assert not witness.answer(brick="other").online
+    shutil.rmtree(brick)
+    assert not witness.answer(position="").online
+
+
+@pytest.mark.parametrize("boot", ["first", "second"])
+def test_a_brick_that_waits_for_its_own_examination_reports_its_crash(brick, monkeypatch, boot):
+    witness, stamp = Witness(brick, monkeypatch), Stamp(brick="b", boot="first").started("run", 0)
+    witness.online = False
+    witness.stamp = stamp.advanced(at=5000, source=False, port=1).returning(boot, 9000)
+    assert witness.answer().crashed == (boot == "second")
+
+
+def test_a_witness_marks_and_locks_through_its_brick_despite_a_dead_client(brick, monkeypatch):
+    create(brick, "file", 1)
+    os.mkfifo(brick / "pipe")
+    register(brick, brick / "pipe", gfid_with(2))
+    witness, gfids = Witness(brick, monkeypatch), [ROOT_GFID, gfid_with(1), gfid_with(2)]
+    link = witness.link
+    link.add_to_counters.side_effect = [FileNotFoundError, None, None]
+    assert list(witness.answer(mark=gfids, states=gfids).states) == gfids
+    assert [(*call.args, call.kwargs) for call in link.add_to_counters.call_args_list] == [
+        (gfid, {marks.EC_DIRTY: (data, 2)}, {"wide": True})
+        for gfid, data in zip(gfids, (2, 2, 0), strict=True)
+    ]
+    assert [(name, a[0].gfid) for name, a, _ in link.method_calls[3:]] == [
+        ("lock", ROOT_GFID),
+        ("unlock", ROOT_GFID),
+    ]
+    monkeypatch.setattr(testimony, "LOCK_S", 0)
+    link.lock = lambda _: asyncio.Event().wait()
+    assert witness.answer(states=gfids).online
 
 
 def sign(file: Path) -> None:
@@ -209,6 +457,10 @@ def test_the_release_of_a_hold_finishes_a_deletion(brick: Path) -> None:
         heal_index.add(path, gfid)
         (brick / HELD / gfid).hardlink_to(brick / handle_of(gfid))
     assert sorted(holds.held(path)) == gfids
+    for version, usable in ((5, 5), (5 | marks.BEING_HEALED, 0)):
+        os.setxattr(kept, marks.EC_VERSION, struct.pack(">QQ", version, 1))
+        found = holds.read(path, map(gfid_with, (1, 3, 4)))
+        assert found == [Fragment(True, usable), Fragment(True), Fragment()]
 
     deleted.unlink()
     assert [each.named for each in holds.read(path, gfids)] == [True, False]
@@ -232,5 +484,5 @@ def test_a_hold_stays_until_every_brick_has_caught_up_or_none_has_a_name() -> No
 
 def test_a_hold_ends_without_the_third_brick_once_its_own_name_is_healed() -> None:
     old, new, silent = Fragment(True, 5, ["d/old"]), Fragment(True, 5, ["d/new"]), Fragment()
-    assert holds.is_needed(old, [new, silent])
+    assert holds.is_needed(old, [new, silent]) and holds.is_needed(old, [old, new, silent])
     assert not holds.is_needed(new, [new, silent])

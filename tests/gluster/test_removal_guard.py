@@ -10,21 +10,22 @@ import struct
 import threading
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 from marked_set_kit import Peer, disperse_set, replica_set
 from msgspec.structs import replace
 
 from gd2raft.brick import heal_index, interrupted_writes, marks
-from gd2raft.commands.step_kinds import BrickRecoverable, BrickRedundant
+from gd2raft.commands.step_kinds import BrickOnline, BrickRecoverable, BrickRedundant
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, UNLISTED_MARKS, handle_of
+from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, UNLISTED_MARKS, handle_of
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.gluster import marks_search
 from gd2raft.gluster.evidence import heal_marks
-from gd2raft.steps import brick_redundant
+from gd2raft.steps import brick_leave, brick_redundant
 from gd2raft.steps.brick_paths import VOLUME_ID
 from gd2raft.steps.step import StepFailed
 
@@ -172,7 +173,7 @@ def test_a_successor_must_have_every_brick_that_the_set_needs(tmp_path):
     assert "mount the disk of <b> on the new machine" in refusal(peer, "ab", successor="new")
     peer.silent = ""
     os.rmdir(tmp_path / "b")
-    assert "accept-loss" in refusal(peer, "ab", successor="new")
+    assert "start accept-loss`, and commit" in refusal(peer, "ab", successor="new")
     assert refusal(peer, "b", successor="new") == ""
 
 
@@ -270,3 +271,28 @@ def test_searches_have_their_own_positions_until_they_are_abandoned(tmp_path, mo
     assert asyncio.run(pages("x", "y", "x")) == [first, first, second]
     monkeypatch.setattr(heal_marks, "ABANDONED_S", 0)
     assert asyncio.run(pages("z", "z")) == [first, first]
+
+
+@pytest.mark.parametrize("make", [replica_set, disperse_set])
+def test_a_set_grows_only_from_bricks_that_are_online_and_list_no_heals(
+    tmp_path, monkeypatch, make
+):
+    def run(*, online: bool = True, healed: bool = True) -> object:
+        peer.brick_online = AsyncMock(return_value=online)
+        step = BrickOnline(volume="v", path=peer.bricks["b"].path, healed=healed)
+        return asyncio.run(brick_leave.online(peer, step))
+
+    peer = make(tmp_path)
+    monkeypatch.setattr(brick_leave, "HEALED_S", -1)
+    assert run() == {}
+    with pytest.raises(StepFailed, match="is down"):
+        run(online=False, healed=False)
+    peer.backlog("b", 1)
+    peer.pending_heals = AsyncMock(return_value=1)
+    assert run(healed=False) == {}
+    with pytest.raises(StepFailed, match="waiting to be healed"):
+        run()
+    shutil.rmtree(index := tmp_path / "b" / INDEX)
+    index.symlink_to(index)
+    with pytest.raises(StepFailed):
+        run()

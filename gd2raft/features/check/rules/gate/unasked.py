@@ -71,13 +71,13 @@ def _follows_witnesses(found: SetEvidence, file: File, action: Verdict) -> bool:
         return False
     if shape.is_dispersed and file.vote.undecided:  # Nothing shows that the witnesses agree.
         return False
-    if action.remedy in ADDING or _only_appends(found, file, action):
+    if action.remedy in ADDING or _only_appends(file, action):
         return True
     return action.remedy in REPLACING and len(witnesses) >= shape.quorum()
 
 
-def _only_appends(found: SetEvidence, file: File, action: Verdict) -> bool:
-    if action.remedy != "data" or found.shape.is_dispersed:
+def _only_appends(file: File, action: Verdict) -> bool:
+    if action.remedy != "data":
         return False
     if file.contents is None or not file.contents.compared.issuperset(action.bad):
         return False
