@@ -22,6 +22,7 @@ from pathlib import Path
 import hypothesis
 import psutil
 import pytest
+import recording
 import structlog
 import tiers
 from _pytest.nodes import coerce_node_id
@@ -47,13 +48,9 @@ def lacking_for_real() -> list[str]:
     return lacks
 
 
-def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
     pluginmanager.register(tiers)
-    parser.addoption(
-        "--every-order",
-        action="store_true",
-        help="upgrade pools of three and five peers in every order (tests/e2e/test_e2e_upgrade.py)",
-    )
+    pluginmanager.register(recording)
 
 
 def pytest_configure(config: pytest.Config) -> None:

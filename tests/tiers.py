@@ -18,11 +18,19 @@ from pathlib import Path
 import pytest
 
 TIERS = ("first", "system", "long")
+MARKS_OF_FILE = re.compile(r"^pytestmark = (\[[^]]*\]|.*)", re.MULTILINE)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=TIERS[:2], help="run only the tests of this tier")
     parser.addoption("--failed-to", type=Path, help="list the failed tests in this file")
+
+
+def plain_name(nodeid: str) -> str:
+    """Return the name by which a test can be run again."""
+    # conftest.py appends "@DIRECTORY.FILE" to the tests that must share a worker. If a test
+    # has parameters, pytest adds a second closing bracket after that.
+    return re.sub(r"@\w+\.\w+\]?$", "", nodeid)
 
 
 def tier_of(item: pytest.Item) -> str:
@@ -41,6 +49,16 @@ def wanted_tiers(config: pytest.Config) -> tuple[str, ...]:
     if os.environ.get("GD2_LONG"):
         return TIERS
     return TIERS[:2] if config.args_source is config.ArgsSource.ARGS else TIERS[:1]
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Spare the first tier from compiling and importing a file that is marked for a later one."""
+    if wanted_tiers(config) != TIERS[:1] or not collection_path.match("test_*.py"):
+        return None
+    marks = MARKS_OF_FILE.search(source := collection_path.read_text())
+    if marks and re.search(r"mark\.(real|system|long)\b", marks[1]) and "mark.first" not in source:
+        return True
+    return None
 
 
 def named_tests(config: pytest.Config, items: list[pytest.Item]) -> set[pytest.Item]:
@@ -82,7 +100,5 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(f"Skipped tests: {listed}.")
     if file := terminalreporter.config.getoption("failed_to"):
         failed = (report.nodeid for kind in ("failed", "error") for report in stats.get(kind, []))
-        # conftest.py appends "@DIRECTORY.FILE" to the tests that must share a worker. If a test
-        # has parameters, pytest adds a second closing bracket after that.
-        names = {re.sub(r"@\w+\.\w+\]?$", "", name) for name in failed}
+        names = set(map(plain_name, failed))
         file.write_text("".join(f"{name}\n" for name in sorted(names)))

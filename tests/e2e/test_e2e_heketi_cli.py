@@ -1,7 +1,7 @@
 """The real heketi-cli against three daemons with loop devices.
 
 docs/design/heketi.md explains how to build it. GD2_HEKETI_CLI names the program, which is otherwise
-looked up in PATH. CI does not run this, because heketi is no longer packaged.
+looked up in PATH. heketi is no longer packaged, so this is a long test, whose skips are recorded.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from kit.pool import MakePool, Pool
 CLI = os.environ.get("GD2_HEKETI_CLI") or shutil.which("heketi-cli")
 pytestmark = [
     pytest.mark.real,
+    pytest.mark.long,
     pytest.mark.timeout(300),
     pytest.mark.skipif(
         not CLI,

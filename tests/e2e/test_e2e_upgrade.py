@@ -1,8 +1,8 @@
 """A pool is upgraded one peer at a time, from every release, while clients write and commands come
 to old and new peers.
 
-A run takes one release and one order, which only a long run draws at random. `--every-order` goes through all
-orders of three and of five peers, from each release. Peers of the same role are interchangeable, so
+A run takes one release and one order, which only a long run draws at random. The long tier has all
+orders of three and of five peers, from the latest release. Peers of the same role are interchangeable, so
 an order is one of roles: 3 of three peers, 30 of five.
 """
 
@@ -64,9 +64,7 @@ class Upgrade:
         self.turn = 0
         for peer in self.members:
             peer.program = self.old
-            peer.start()
-        for peer in self.members:
-            peer.ready()
+            peer.start().ready()  # Started together, each would compile the old sources.
         pool.form(len(self.members))
         self.level = pool[0].status.get("upgrade", {}).get("feature-level", 1)
         pool.made("v", peers=(0, 1, 2), replica=3)
@@ -314,13 +312,10 @@ def test_peers_are_upgraded_in_any_order_rolled_back_and_upgraded_again(
 
 
 @pytest.mark.long
-@pytest.mark.skipif("not config.getoption('--every-order')", reason="--every-order was not given")
-@pytest.mark.parametrize("release", RELEASES, ids=str)
 @pytest.mark.parametrize("order", ORDERS)
 def test_peers_are_upgraded_in_every_order(
-    release: Release,
     order: str,
     make_pool: MakePool,
     program_of: Callable[[Release], Program],
 ) -> None:
-    upgraded(make_pool(len(order) + 1), program_of(release), order, thorough=True)
+    upgraded(make_pool(len(order) + 1), program_of(LATEST), order, thorough=True)

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import os
 import re
-import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
+from pytest_kit import run
+
+from devtools import outcomes
 
 pytestmark = pytest.mark.fast
 
@@ -47,25 +47,12 @@ ONLY_LONG = "import pytest\n@pytest.mark.long\ndef test_alone(): pass\n"
 @pytest.fixture
 def project(tmp_path: Path) -> Path:
     (tmp_path / "conftest.py").write_text((TESTS / "conftest.py").read_text() + LACKING)
-    shutil.copy(TESTS / "tiers.py", tmp_path)
     (tmp_path / "pytest.ini").write_text(
         "[pytest]\nmarkers =\n real\n root\n first\n system\n long\n"
     )
     (tmp_path / "test_mixed.py").write_text(MIXED)
     (tmp_path / "test_only_long.py").write_text(ONLY_LONG)
     return tmp_path
-
-
-def run(project: Path, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
-    plain = {"CI": "", "GD2_LONG": "", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    return subprocess.run(
-        [sys.executable, "-m", "pytest", "-v", "--basetemp=temporary", *arguments],
-        cwd=project,
-        env={**os.environ, **plain, **variables},
-        capture_output=True,
-        text=True,
-        timeout=200,
-    )
 
 
 def passed(done: subprocess.CompletedProcess[str]) -> str:
@@ -87,8 +74,39 @@ def test_a_run_covers_its_tier_or_the_named_tests(
     assert passed(run(project, *arguments.split())) == expected
 
 
+def test_the_first_tier_imports_a_file_of_real_tests_only_if_it_has_one_there(
+    project: Path,
+) -> None:
+    start = "import pytest\npytestmark = [pytest.mark.real]\n"
+    (project / "test_mixed.py").write_text(start + MIXED)
+    (project / "test_later.py").write_text(start + "raise ImportError")
+    assert passed(run(project)) == "listed"
+    assert run(project, "--tier=system").returncode == pytest.ExitCode.INTERRUPTED
+
+
 def test_a_long_run_covers_all_tiers(project: Path) -> None:
     assert passed(run(project, GD2_LONG="1")) == "plain listed real system long alone"
+
+
+def test_a_long_run_stores_every_attempt_and_resumes_without_hiding_a_failure(
+    project: Path,
+) -> None:
+    def attempt(*arguments: str) -> tuple[int, list[str]]:
+        known = len(outcomes.read(file))
+        done = run(project, "test_only_long.py", f"--record-to={file}", *arguments)
+        new = outcomes.read(file)[known:]
+        return done.returncode, [f"{each.outcome} {each.reason}".strip() for each in new]
+
+    (project / "test_only_long.py").write_text(
+        "import pytest\npytestmark = pytest.mark.long\ndef test_good(): pass\n"
+        "def test_untidy(request): request.addfinalizer(lambda: {}[1])\n"
+        "@pytest.mark.skip('no disk')\ndef test_unable(): pass\n"
+    )
+    file, good = project / "record", "test_only_long.py::test_good"
+    outcomes.append(file, outcomes.Attempt(good, "passed", "", "another commit", "", ""))
+    assert attempt() == (1, ["passed", "failed KeyError: 1", "skipped no disk"])
+    assert attempt() == (1, ["skipped no disk"])
+    assert attempt("--again", "-kgood") == (0, ["passed"])
 
 
 def test_a_test_in_two_tiers_fails_the_collection(project: Path) -> None:
