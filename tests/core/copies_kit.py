@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import dataclasses
+import functools
 import hashlib
 import os
 import random
@@ -11,6 +11,7 @@ import stat
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import Entry, Look, SetShape, Summed
@@ -37,8 +38,7 @@ EC42 = SetShape(kind="disperse", clients=tuple(f"c{n}" for n in range(6)), fragm
 FILE, DIRECTORY, LINK_FILE = stat.S_IFREG | 0o644, stat.S_IFDIR | 0o755, stat.S_IFREG | stat.S_ISVTX
 
 
-@dataclasses.dataclass(frozen=True)
-class Copy:
+class Copy(msgspec.Struct, frozen=True):
     """One inode. `linked_as` is the gfid of its link in .glusterfs, and `signed` the signed data."""
 
     data: bytes = DATA
@@ -57,7 +57,7 @@ class Copy:
     free: int | None = None
 
     def but(self, **changes: Any) -> Copy:
-        return dataclasses.replace(self, **changes)
+        return replace(self, **changes)
 
 
 def other_file(content: bytes, gfid: str = "other", **changes: Any) -> Copy:
@@ -65,6 +65,11 @@ def other_file(content: bytes, gfid: str = "other", **changes: Any) -> Copy:
 
 
 def fragments(shape: SetShape, seed: int = 2) -> list[bytes]:
+    return list(_encoded(shape, seed))
+
+
+@functools.cache
+def _encoded(shape: SetShape, seed: int) -> list[bytes]:
     """Encode random data, in which each symbol is spread over the eight planes of a chunk."""
     source, encoded = random.Random(seed), [b""] * len(shape.clients)
     for _ in range(SIZE // 512):

@@ -7,6 +7,7 @@ the function that does it, from the request until FOLLOW_UP_S later on the daemo
 from __future__ import annotations
 
 import asyncio
+import functools
 import http.client
 import json
 import os
@@ -50,6 +51,7 @@ class Meter:
         self.counts = Counter[str]()
         self.skipped_s = 0.0
         self.is_on = False
+        self._line_counter = functools.cache(self._new_line_counter)
         monotonic = time.monotonic
         time.monotonic = lambda: monotonic() + self.skipped_s
         self._wrap(kv.KeyValueState, "get", lambda *_: self._add("records"))
@@ -76,7 +78,7 @@ class Meter:
         self.counts[f"reconcile calls of {loop.task_name}"] += 1
 
     def _audit(self, event: str, arguments: object) -> None:
-        if event == "open" or event.startswith("os."):
+        if event != "object.__getattr__" and (event == "open" or event.startswith("os.")):
             self._add("disk calls")
 
     def _add(self, kind: str, amount: int = 1) -> None:
@@ -90,9 +92,20 @@ class Meter:
 
     def trace(self, frame: FrameType, event: str, argument: object) -> Any:
         """Count executed lines, which reveal a loop over something that is cached."""
-        if event == "line":
-            self.counts[f"lines of {_function(frame.f_code)}"] += 1
-        return self.trace if self.is_on and frame.f_code.co_filename.startswith(SOURCE) else None
+        if not self.is_on:
+            return None
+        code = frame.f_code  # Each access raises an audit event, so it must not happen per line.
+        return self._line_counter(code.co_filename, code.co_qualname)
+
+    def _new_line_counter(self, file: str, function: str) -> Any:
+        key = f"lines of {file.removeprefix(SOURCE)}:{function}"
+
+        def count(frame: FrameType, event: str, argument: object) -> Any:
+            if event == "line":
+                self.counts[key] += 1
+            return count
+
+        return count if file.startswith(SOURCE) else None
 
     async def skip(self, seconds: float) -> None:
         """Move the clock in steps, and let the event loop run out of work after each."""

@@ -223,5 +223,5 @@ def test_every_command_of_the_docs_is_run_here_or_end_to_end() -> None:
         for line in gd2_lines(page)
         if not re.search(r"gd2 (--\S+ )*(health|\S+ help)", line)
     ]
-    missing = [line for line in spelt if not any(literals(line) <= ran for ran in [*here, *quoted])]
+    missing = [line for line in spelt if not any(map(literals(line).issubset, [*here, *quoted]))]
     assert missing == []

@@ -105,6 +105,8 @@ def wrong_packages(name: str, source: str) -> list[str]:
 
 
 def impure_calls(source: str) -> list[str]:
+    if IMPURE_CALLS.isdisjoint(re.findall(r"\b\w+(?=\()", source)):  # Parsing takes much longer.
+        return []
     calls = (node.func for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call))
     names = (
         f.id if isinstance(f, ast.Name) else f.attr if isinstance(f, ast.Attribute) else ""

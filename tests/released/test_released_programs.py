@@ -17,9 +17,14 @@ from gd2raft import __version__
 pytestmark = pytest.mark.fast
 
 
+@pytest.fixture(scope="module")
+def kept() -> set[str]:
+    return promises()
+
+
 @pytest.mark.parametrize("release", RELEASES, ids=str)
-def test_what_a_release_promised_to_programs_is_kept(release: Release) -> None:
-    gone = sorted(release.promises() - promises())
+def test_what_a_release_promised_to_programs_is_kept(release: Release, kept: set[str]) -> None:
+    gone = sorted(release.promises() - kept)
     assert not gone, (
         f"{len(gone)} things that programs written for {release} rely on went, or became something "
         "else. Bring them back beside what is new:\n" + "\n".join(gone)

@@ -67,15 +67,16 @@ def sites_with_advice() -> set[Site]:
         return any(word.arg == "hint" for word in call.keywords)
 
     def of_words(call: ast.Call) -> bool:
-        of_stopped_peer = "follow FILE" in ast.unparse(call)  # tests/recovery runs these
-        return ast.unparse(call.func) == "WordError" and len(call.args) > 1 and not of_stopped_peer
+        advises = getattr(call.func, "id", "") == "WordError" and len(call.args) > 1
+        return advises and "follow FILE" not in ast.unparse(call)  # tests/recovery runs these
 
     return {
         (str(path), node.lineno)
         for module, advises in ((commands, of_command), (main, of_words))
         for path in Path(module.__file__).parent.rglob("*.py")
         if path.name != "apply_commands.py"  # Its advice needs a file. See tests/pool_file.
-        for node in ast.walk(ast.parse(path.read_text()))
+        if re.search("hint=|WordError", source := path.read_text())
+        for node in ast.walk(ast.parse(source))
         if isinstance(node, ast.Call) and advises(node)
     }
 

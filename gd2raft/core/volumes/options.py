@@ -158,9 +158,10 @@ def without_idle_spaces(kind: str, value: str) -> str:
     >>> without_idle_spaces("size", "64 MB"), without_idle_spaces("str", " a, b c ")
     ('64MB', 'a,b c')
     """
-    if kind in TEXTS:
-        return "".join(part.strip() for part in re.split(r"([,|()])", value))
-    return "".join(value.split())
+    words = value.split()
+    if kind in TEXTS and len(words) > 1:
+        return "".join(map(str.strip, re.split(r"([,|()])", value)))
+    return "".join(words)
 
 
 def check_op_version(option: Option, op_version: int) -> None:

@@ -55,9 +55,10 @@ def start_of(schedule: Schedule, period: str, at: float) -> float:
 
 
 def _start_of_month(at: float) -> int:
-    earlier_year = 1969 + int(at // (365.2425 * DAY_S))
-    starts = (calendar.timegm((earlier_year + n // 12, n % 12 + 1, 1, 0, 0, 0)) for n in range(36))
-    return max(start for start in starts if start <= at)
+    estimate = int(at // (365.2425 / 12 * DAY_S))  # The months since 1970, give or take one.
+    months = (estimate + 1, estimate, estimate - 1)
+    starts = (calendar.timegm((1970 + n // 12, n % 12 + 1, 1, 0, 0, 0)) for n in months)
+    return next(start for start in starts if start <= at)
 
 
 def end_of(schedule: Schedule, period: str, at: float) -> float:
