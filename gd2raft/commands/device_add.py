@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+from msgspec.structs import replace
+
 from gd2raft.commands import lookup, refusals
 from gd2raft.commands.device_tags import check_tags
 from gd2raft.commands.layout import shown
@@ -48,6 +50,8 @@ def plan_add(view: View, request: DeviceAdd, ids: Ids) -> Plan:
             code="bad-size",
         )
     mine = devices.of_peer(view, peer.id)
+    swapped = [replace(d, path=d.former_path, lost=True) for d in mine if d.gives_way_to(path)]
+    mine = [device for device in mine if not device.gives_way_to(path)]
     if same := next((device for device in mine if device.path == path), None):
         renamed = "; if another disk has this name now, use its name in /dev/disk/by-id"
         raise Conflict(
@@ -77,7 +81,10 @@ def plan_add(view: View, request: DeviceAdd, ids: Ids) -> Plan:
     return Plan(
         locks=(f"devices/{peer.id}",),
         before=((SET_UP_DEVICE.at(peer.id, set_up),),),
-        changes=(plan.put(view, devices.device_key(device.id), device, facts_from=0),),
+        changes=(
+            plan.put(view, devices.device_key(device.id), device, facts_from=0),
+            *(plan.put(view, devices.device_key(former.id), former) for former in swapped),
+        ),
         result={"device": device.id},
     )
 

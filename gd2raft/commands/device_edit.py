@@ -23,7 +23,8 @@ class DeviceEdit(Request, frozen=True, kw_only=True):
 
 def plan_edit(view: View, request: DeviceEdit, ids: Ids) -> Plan:
     device = lookup.device(view, request.peer, request.device)
-    return change_device(view, device, state=request.state, note="")
+    lost = device.lost and request.state is State.FAILED
+    return change_device(view, device, state=request.state, note="", lost=lost)
 
 
 def change_device(view: View, device: devices.Device, **fields: object) -> Plan:

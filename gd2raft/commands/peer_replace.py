@@ -3,7 +3,8 @@
 The new daemon is a different peer with its own id and vote, so the lost peer never returns under
 the identity that it voted with. The new peer joins within the transaction. Its record is a claim
 that is withdrawn if a brick fails its check. One commit then transfers the bricks and removes the
-lost peer.
+lost peer. A peer that has joined already can be the successor too, if it has no bricks.
+inheritance.py hands over the devices and jobs.
 
 With `force`, missing bricks are recreated empty. As in add-brick, the good copies are first marked
 as heal sources, so that clients do not read from the empty brick and self-heal fills it. They are
@@ -12,18 +13,19 @@ not marked if the brick still exists and is newer than they are.
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Annotated
 
 import msgspec
 
 from gd2raft.commands import (
     brick_change,
+    inheritance,
     lookup,
     old_daemons,
     op_versions,
     peer_remove,
+    refusals,
     stale_copies,
 )
 from gd2raft.commands.peer_add import FoundPeer, check_found
@@ -44,10 +46,10 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
-from gd2raft.core.addresses import canonical, hosts_of
+from gd2raft.core.addresses import canonical, hosts_of, ip_address
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import invitations
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.heketi import STORAGE
 from gd2raft.core.transactions.requests import ADDED, FOUND
 from gd2raft.core.volumes import generations
@@ -78,8 +80,12 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
     )
     old = lookup.peer(view, request.peer)
     check_lost(view, old)
-    check_found(view, view.peers(), found, replaces=old.id)
-    new = found.record(old.zone, {k: v for k, v in old.metadata.items() if k != STORAGE})
+    member = view.peer(found.id)
+    if member is None:
+        check_found(view, view.peers(), found, replaces=old.id)
+    else:
+        _check_member(view, member)
+    new = successor_of(view, old, found)
     volumes = [v for v in view.volumes() if old.id in v.peer_ids() or has_thin_arbiter(v, old.id)]
     for volume in volumes:
         check_volume(view, volume, old, request.force)
@@ -90,22 +96,29 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
     held = old_daemons.locks(view.peers(), [new])
     looks = before[0] if before else ()
     checks = last_copy_checks(view, volumes, old, new) if request.force else ()
-    # Step 0 admits the new peer.
+    admit = ADMIT_PEER.at(view.initiator, InvitePeer(address=found.address, peer_id=new.id))
+    admission = () if member else (admit,)
+    disks = inheritance.inherited_devices(view, old, new)
+    first = (admission, inheritance.searches(view, disks, new, request.force), checks)
     made = {
         s.arguments["path"]: i
-        for i, s in enumerate(looks, 1 + len(checks))
+        for i, s in enumerate(looks, sum(map(len, first)))
         if s.kind == PREPARE_BRICK.name
     }
-    handed = [handed_over(_emptied(v, old) if request.force else v, old, new) for v in volumes]
-    admit = ADMIT_PEER.at(view.initiator, InvitePeer(address=found.address, peer_id=new.id))
+    handed = [handed_over(_emptied(v, old, made), old, new) for v in volumes]
+    ready = {s.arguments["path"] for s in looks if not s.arguments.get("forced")}
     return Plan(
         locks=tuple(
             sorted(
-                {*held, f"peer/{old.id}", f"peer/{new.id}", *(f"volume/{v.name}" for v in volumes)}
+                {
+                    *held,
+                    *(f"{kind}/{peer.id}" for kind in ("peer", "devices") for peer in (old, new)),
+                    *(f"volume/{v.name}" for v in volumes),
+                }
             )
         ),
-        claims=(plan.put(view, model.peer_key(new.id), new),),
-        before=((admit,), *((checks,) if checks else ()), *before),
+        claims=() if member else (plan.put(view, model.peer_key(new.id), new),),
+        before=(*filter(None, first), *before),
         changes=(
             *op_versions.lowered_for(view, [new]),
             *(plan.put(view, model.volume_key(v.name), v) for v in handed),
@@ -114,16 +127,66 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
                 for path, claim in claims.items()
             ),
             *(plan.delete(model.brick_key(old.id, path)) for path in claims),
-            *peer_remove.forgotten(view, old),
+            *inheritance.of_devices(view, disks, new, len(admission)),
+            *inheritance.of_jobs(view, volumes, old, new),
+            *(
+                change
+                for change in peer_remove.forgotten(view, old)
+                if not (disks and change.key.startswith((model.DEVICES, model.SPACES)))
+            ),
             *invitations.used(view, request.invitation, found.hostname, ids.now),
         ),
         after=(
-            *map(follow_on_peers, filter(is_started, handed)),
+            *(_follow(volume, new, ready) for volume in handed if is_started(volume)),
             *after,
             peer_remove.dismissal(view, old),
         ),
         result={"peer": new.id},
     )
+
+
+def successor_of(view: View, old: model.Peer, found: FoundPeer) -> model.Peer:
+    """Return the successor's record. If it is given by the old IP address, it keeps the old name."""
+    if member := view.peer(found.id):
+        return member
+    new = found.record(old.zone, {k: v for k, v in old.metadata.items() if k != STORAGE})
+    if found.address != old.addresses[0] or not ip_address(found.hostname):
+        return new
+    names = {name: getattr(old, name) for name in ("name", "hostname", "other_names")}
+    return msgspec.structs.replace(new, **names)
+
+
+def _check_member(view: View, member: model.Peer) -> None:
+    refusals.check_online(view, member.id, f"peer {member.hostname}")
+    if view.brick_claims(member.id):
+        raise Refused(
+            f"peer {member.hostname} has bricks of its own, so it cannot replace another peer",
+            hint="name a peer without bricks, or move the lost peer's bricks one by one with "
+            "`gd2 volume replace-brick`",
+            code="already-member",
+            http=409,
+        )
+
+
+def _follow(volume: model.Volume, new: model.Peer, ready: Collection[str]) -> plan.Barrier:
+    """Wait only for the successor's bricks whose directories are known to be `ready`."""
+    own = [brick for brick in volume.bricks() if brick.peer_id == new.id and brick.path in ready]
+    others = [peer_id for peer_id in volume.peer_ids() if peer_id != new.id]
+    return follow_on_peers(volume, peers=[new.id], bricks=own) + (
+        follow_on_peers(volume, peers=others, bricks=[]) if others else ()
+    )
+
+
+def _directories(view: View, volume: model.Volume, old: model.Peer) -> list[brick_change.Position]:
+    """Return the lost peer's bricks that the successor must have in place before the commit.
+
+    It mounts the others itself, and `reset-brick commit` brings back a brick that is being reset.
+    """
+    return [
+        position
+        for position in brick_change.positions(volume, old)
+        if not position.brick.reset and not disk_copies.is_mounted_by_daemon(view, position.brick)
+    ]
 
 
 def check_lost(view: View, old: model.Peer) -> None:
@@ -158,19 +221,7 @@ def check_volume(view: View, volume: model.Volume, old: model.Peer, force: bool)
             hint="try again when the change has finished; `gd2 transaction list` shows it",
             code="volume-changes",
         )
-    for position in brick_change.positions(volume, old):
-        if position.brick.device:
-            device = devices.find(view, position.brick.device)
-            name = f"{view.host(old.id)}:{device.path}" if device else position.brick.device
-            raise Refused(
-                f"volume {volume.name} has bricks on devices of peer {old.hostname}, which cannot "
-                "be transferred to a new peer",
-                hint="move the bricks to other peers with "
-                f"`gd2 device set {shlex.quote(name)} failed`, and likewise for the peer's "
-                "other devices (`gd2 device list`). A distribute volume has no other copy, so "
-                "bring the peer back or delete the volume with force",
-                code="has-devices",
-            )
+    for position in _directories(view, volume, old):
         if force and is_refillable(volume):
             check_not_all_lost(volume, position, old)
             brick_change.check_sources(view, volume, position)
@@ -212,7 +263,7 @@ def last_copy_checks(
         return ()
     steps: list[plan.Step] = []
     for volume in filter(is_refillable, volumes):
-        lost = [b for b in volume.bricks() if b.peer_id == old.id and not b.reset]
+        lost = [position.brick for position in _directories(view, volume, old)]
         for barrier in brick_change.nothing_lost(view, volume, lost):
             steps += (
                 BRICK_RECOVERABLE.at(s.peer_id, BrickRecoverable(**s.arguments, successor=new.id))
@@ -232,14 +283,16 @@ def brick_steps(
     compare: list[plan.Step] = []
     checked = all_can_check(view, old, new)
     for volume in volumes:
-        returning = [b for b in volume.bricks() if b.peer_id == old.id and not b.reset]
+        positions = _directories(view, volume, old)
+        returning = [position.brick for position in positions]
         compare += stale_copies.comparisons(view, volume, returning, REMEDY, successor=new.id)
-        for position in brick_change.positions(volume, old):
+        for position in positions:
             brick = position.brick
-            if brick.reset:
-                continue  # Its disk is being serviced. reset-brick commit brings it back.
             if not (force and is_refillable(volume)):
-                check = CheckBrick(volume=volume.name, volume_id=volume.id, path=brick.path)
+                # A missing brick without copies stays offline, because its disk may yet be found.
+                check = CheckBrick(
+                    volume=volume.name, volume_id=volume.id, path=brick.path, forced=force
+                )
                 looks.append(CHECK_BRICK.at(new.id, check))
                 continue
             looks.append(PREPARE_BRICK.at(new.id, made_anew(volume, brick)))
@@ -287,10 +340,10 @@ def good_copies(
             )
 
 
-def _emptied(volume: model.Volume, old: model.Peer) -> model.Volume:
-    """Let the lost peer's bricks start again with empty directories."""
+def _emptied(volume: model.Volume, old: model.Peer, paths: Collection[str]) -> model.Volume:
+    """Let the lost peer's bricks at these paths start again with empty directories."""
     return volume.with_bricks(
-        lambda b: generations.emptied(b) if b.peer_id == old.id and not b.reset else b
+        lambda b: generations.emptied(b) if b.peer_id == old.id and b.path in paths else b
     )
 
 
@@ -322,6 +375,7 @@ COMMAND = Command(
     role="admin",
     plan=plan_replace,
     route=Route("POST", "/v1/peers/{peer}/replace", 200, "peer", internal=("found", "invitation")),
-    summary="Replace a lost peer with a newly installed daemon, which takes over its bricks.",
+    summary="Replace a lost peer with a newly installed daemon, which takes over its "
+    "bricks, devices, snapshot copies and jobs.",
     audited=("addresses", "force"),
 )

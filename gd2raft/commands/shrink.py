@@ -15,6 +15,8 @@ from gd2raft.commands.new_bricks import normalise
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume
+from gd2raft.core.monitoring import ways_on
+from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import Conflict, Refused, View
 from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import counted, some
@@ -184,6 +186,11 @@ def check_nothing_pending(view: View, volume: Volume) -> None:
     check_no_job(view, volume)
 
 
+def pauses_jobs(view: View, brick: Brick) -> bool:
+    """Return whether no file moves until the brick is back, so that its peer can safely renew it."""
+    return brick.reset or bool(lost_bricks(view.glance, [brick]))
+
+
 def check_not_migrating(view: View, volume: Volume, brick: Brick) -> None:
     """Raise Conflict if files are being migrated or the set of `brick` is being removed.
 
@@ -203,7 +210,9 @@ def _pending_bricks(view: View | None, volume: Volume) -> str:
 def still_pending(volume: Volume, view: View | None = None) -> Conflict:
     return Conflict(
         f"a remove-brick of volume {volume.name} is neither committed nor stopped",
-        hint=f"commit or stop it first: gd2 volume remove-brick {volume.name} "
+        hint=wait_or_stop(volume, view)
+        if view and jobs.under_way(view, volume) and lost_bricks(view.glance, volume.bricks())
+        else f"commit or stop it first: gd2 volume remove-brick {volume.name} "
         f"{_pending_bricks(view, volume)} commit|stop",
         code="remove-brick-pending",
     )
@@ -220,6 +229,12 @@ def check_no_job(view: View, volume: Volume, refusal: type[Refused] = Conflict) 
 
 def wait_or_stop(volume: Volume, view: View | None = None) -> str:
     """Return the hint for a command that is blocked by the volume's running job."""
+    if view and any(pauses_jobs(view, brick) for brick in volume.bricks()):
+        job = f"remove-brick {volume.name} {_pending_bricks(view, volume)}"
+        return (
+            "it is paused while a brick is offline, so stop it now and start it again later: "
+            f"gd2 volume {job if pending(volume) else f'rebalance {volume.name}'} stop"
+        )
     if pending(volume):
         return (
             f"wait for it to finish, or stop it: gd2 volume remove-brick {volume.name} "
@@ -261,6 +276,6 @@ def check_online(
         names = ", ".join(f"{peer.hostname} ({p})" if (peer := view.peer(p)) else p for p in down)
         raise Refused(
             f"{what} on peers that are down: {names}",
-            hint=hint,
+            hint=f"{hint}. {ways_on.in_brief(view.glance, down[0])}",
             code="peer-offline",
         )

@@ -242,6 +242,18 @@ class MeasureDevice(Arguments, frozen=True, kw_only=True):
     held: int = 0
 
 
+class FindDevice(Arguments, frozen=True, kw_only=True):
+    """Check that this peer has the disk of another peer's device, and report the fact `mounts`.
+
+    With `may_be_lost`, a missing disk yields the facts of a lost device instead of a failure.
+    """
+
+    provisioner: str
+    device: str
+    path: str
+    may_be_lost: bool = False
+
+
 class DropDevice(Arguments, frozen=True, kw_only=True):
     """Remove everything that gd2raft created on a device that has left the pool."""
 
@@ -480,6 +492,7 @@ SET_UP_DEVICE = StepKind(
 MEASURE_DEVICE = StepKind(
     "device.measure", MeasureDevice, undoable=True, timeout_s=60, traceless=True
 )
+FIND_DEVICE = StepKind("device.find", FindDevice, undoable=True, timeout_s=60, traceless=True)
 DROP_DEVICE = StepKind(
     "device.drop",
     DropDevice,

@@ -35,6 +35,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.placement import Spot
 from gd2raft.core.transactions.requests import ADDED, FOUND
+from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import counted
 
 
@@ -70,7 +71,8 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
     place = resolve(view, place_of(request, spots))
     check_place(view, request, position, place)
     check_volfile_ids(volume, [place])
-    shrink.check_not_migrating(view, volume, position.brick)
+    if place.peer.id != position.brick.peer_id or not shrink.pauses_jobs(view, position.brick):
+        shrink.check_not_migrating(view, volume, position.brick)
     brick_change.check_sources(view, volume, position)
     old = position.brick
     new = msgspec.structs.replace(
@@ -107,6 +109,7 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
             plan.delete(model.brick_key(old.peer_id, old.path)),
             *devices.given_back(view, [old]),
             *brick_change.reset_rebalance(view, volume, "replace-brick"),
+            *_in_removal(view, volume, old, new),
         ),
         after=(
             follow_on_peers(changed, peers=(*changed.peer_ids(), old.peer_id)),
@@ -116,6 +119,16 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
         result={"volume": volume.name},
     )
     return naming_peers(view, made, [new])
+
+
+def _in_removal(
+    view: View, volume: model.Volume, old: model.Brick, new: model.Brick
+) -> tuple[plan.Change, ...]:
+    """Let a remove-brick that was emptying the old brick empty the new one."""
+    if not old.decommissioned or (job := jobs.of_volume(view, volume)) is None:
+        return ()
+    bricks = tuple(new.id if brick == old.id else brick for brick in job.bricks)
+    return (plan.put(view, jobs.job_key(job.id), msgspec.structs.replace(job, bricks=bricks)),)
 
 
 def spots_of(

@@ -50,7 +50,8 @@ def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
             f"`gd2 volume heal {volume.name} info` lists nothing",
             code="not-redundant",
         )
-    shrink.check_not_migrating(view, volume, brick)
+    if not (redundant and shrink.pauses_jobs(view, brick)):
+        shrink.check_not_migrating(view, volume, brick)
     changed = brick_change.with_brick(volume, brick, msgspec.structs.replace(brick, reset=True))
     guarded = redundant and not request.accept_loss
     return Plan(

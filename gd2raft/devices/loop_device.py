@@ -20,6 +20,7 @@ import msgspec
 
 from gd2raft.commands.step_kinds import (
     DropDevice,
+    FindDevice,
     MakeStorage,
     MeasureDevice,
     SetUpDevice,
@@ -73,6 +74,10 @@ class Loop:
 
     async def measure(self, wanted: MeasureDevice) -> int:
         return await DISKS.run(wanted.path, self._measure, wanted)
+
+    async def is_present(self, wanted: FindDevice) -> bool:
+        mark = await DISKS.run(wanted.path, read_mark, wanted.path)
+        return mark is not None and mark.device == wanted.device
 
     async def drop(self, gone: DropDevice) -> None:
         await DISKS.run(gone.path, self._unmark, gone.path, gone.device)

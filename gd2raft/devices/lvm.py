@@ -11,7 +11,13 @@ import contextlib
 import os
 import stat
 
-from gd2raft.commands.step_kinds import DropDevice, MakeStorage, MeasureDevice, SetUpDevice
+from gd2raft.commands.step_kinds import (
+    DropDevice,
+    FindDevice,
+    MakeStorage,
+    MeasureDevice,
+    SetUpDevice,
+)
 from gd2raft.core.storage.placement import shown
 from gd2raft.core.wording import some
 from gd2raft.devices import command_lines, lvm_report, mounts
@@ -53,6 +59,9 @@ class Lvm:
         disks = await _present(wanted.device, wanted.path)
         await run(command_lines.lvm_grow([disk.pv_name for disk in disks]))
         return (await _present(wanted.device, wanted.path))[0].vg_size
+
+    async def is_present(self, wanted: FindDevice) -> bool:
+        return lvm_report.is_complete(await lvm_report.disks([wanted.device]))
 
     async def drop(self, gone: DropDevice) -> None:
         """Remove the volume group. A missing disk is no error, so that it can be given up."""

@@ -21,6 +21,7 @@ import structlog
 from gd2raft.commands.sizing import storage_of_space
 from gd2raft.commands.step_kinds import (
     DropDevice,
+    FindDevice,
     MakeStorage,
     MeasureDevice,
     SetUpDevice,
@@ -71,6 +72,8 @@ class Provisioner(Protocol):
     async def measure(self, wanted: MeasureDevice) -> int:
         """Return the bytes available to bricks on the device, including those already in use."""
         ...
+
+    async def is_present(self, wanted: FindDevice) -> bool: ...
 
     async def drop(self, gone: DropDevice) -> None: ...
 
@@ -177,6 +180,9 @@ class Storage:
         identity = key.removeprefix(model.DEVICES)
         device = None if value is None else model.load(key, value, Device)
         if device is not None and device.peer_id == self._membership.peer_id:
+            if identity not in self._mine:  # An inherited device already has bricks.
+                self._wake.set()
+                self._lvm.check_now()
             self._mine[identity] = device
         else:
             self._mine.pop(identity, None)
@@ -224,6 +230,19 @@ class Storage:
                 "its bricks to other devices",
             )
         return {"size": size}
+
+    async def find(self, wanted: FindDevice) -> dict[str, Any]:
+        """Look for the disk of a lost peer's device, and return its facts (see FindDevice)."""
+        if await self._provisioner(wanted.provisioner).is_present(wanted):
+            return {"mounts": str(self._mounts_directory)}
+        if wanted.may_be_lost:
+            return {"state": devices.State.FAILED.value, "lost": True}
+        raise ProvisionFailed(
+            f"the new machine does not have the disk of device {wanted.path}",
+            hint=f"{'connect' if wanted.provisioner == 'lvm' else 'mount'} that disk and repeat "
+            "the command. If the disk is lost too, add force, and `gd2 health` then shows how to "
+            "give its bricks a new one",
+        )
 
     async def drop(self, gone: DropDevice) -> None:
         await self._provisioner(gone.provisioner).drop(gone)
@@ -332,7 +351,9 @@ class Storage:
                 await self.unmake(storage_of_space(device, space))
         except ProvisionFailed as error:
             hint = f" ({error.hint})" if error.hint else ""
-            problem = f"a former brick of volume {space.volume}: {error}{hint}"
+            problem = (
+                f"a former brick of volume {space.volume} on device {device.path}: {error}{hint}"
+            )
             if self._unfreed.get(key) != problem:
                 log.warning(
                     "cannot free the space of a removed brick yet; fix the cause shown, and the "

@@ -49,6 +49,7 @@ class WatchedBrick(NamedTuple):
     subvolume. `reported` holds the gfids of the volume's files that were reported as being in
     split-brain. `members` names the bricks of its set, as `heal_index.members_of` returns them.
     `running` is true from the moment that it has a process. `hidden` is self-heal's directory.
+    `witness_of` names the other running replicas while the set lacks a brick.
     """
 
     path: str
@@ -60,6 +61,7 @@ class WatchedBrick(NamedTuple):
     reported: frozenset[str] = frozenset()
     running: bool = True
     hidden: str = ""
+    witness_of: frozenset[str] = frozenset()
 
 
 class Disk(NamedTuple):
@@ -71,7 +73,7 @@ class Disk(NamedTuple):
     `inodes` means that `percent` refers to inodes. `nameless` has the first gfids in the index whose
     files have no name, so that self-heal cannot finish. While the brick `searches` for marks that
     its index lacks, it counts as having pending heals. `interrupted` means that it has none, but
-    has files whose copies may differ after a crash.
+    has files whose copies may differ after a crash. `accused` has those of `witness_of` that lack data.
 
     `hidden` has the first outdated names that self-heal has moved into its hidden directory, which only
     this brick's next pass empties. Until then, a lookup of a deleted file's gfid fails, which stops
@@ -89,6 +91,7 @@ class Disk(NamedTuple):
     searches: bool = False
     interrupted: bool = False
     hidden: frozenset[str] = frozenset()
+    accused: frozenset[str] = frozenset()
 
     @property
     def needs_pass(self) -> bool:
@@ -151,6 +154,7 @@ def _look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
         searches=searches,
         interrupted=not pending and any(interrupted),
         hidden=_first_names(brick.hidden),
+        accused=_accused(brick, pending),
     )
 
 
@@ -165,6 +169,15 @@ def percent_if_full(path: str, before: Disk) -> tuple[int, bool]:
     if (share := max(space, inodes)) < (SPACE_SHARE if before.percent else FULL_SHARE):
         return 0, False
     return round(share * 100), inodes > space
+
+
+def _accused(brick: WatchedBrick, pending: list[str]) -> frozenset[str]:
+    """Read the marks of these files, and those of the root, where a refill begins."""
+    found: set[str] = set()
+    for gfid in ("", *pending) if pending and brick.witness_of else ():
+        with contextlib.suppress(OSError):
+            found.update(marks.read(heal_index.file_of(brick.path, gfid) if gfid else brick.path))
+    return brick.witness_of & found
 
 
 def _first_names(directory: str) -> frozenset[str]:

@@ -16,6 +16,7 @@ import msgspec
 from gd2raft.brick import heal_index
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import (
+    COPY_BEHIND,
     LINKS_BROKEN,
     MACHINE,
     WRITES_INTERRUPTED,
@@ -233,6 +234,10 @@ class LocalWatch:
                 )
                 yield full, disk.percent > 0
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), heals
+                for other in volume.bricks() if heals and disk.accused else ():
+                    if volume.pending_name(other) in disk.accused:
+                        about = {"name": other.id, "brick": other.id}
+                        yield msgspec.structs.replace(plain, code=COPY_BEHIND, **about), True
                 if interrupted := disk.interrupted and current:
                     yield msgspec.structs.replace(plain, code=WRITES_INTERRUPTED), True
                 if disk.failure:
@@ -275,6 +280,14 @@ class LocalWatch:
         since = self._missed.setdefault(key, now)
         return was or bool(status.last_error) or now - since >= start_s
 
+    def _witness_of(self, volume: model.Volume, brick: model.Brick) -> frozenset[str]:
+        if volume.kind != "replicate" or not self.disk(brick.path).heals:
+            return frozenset()
+        bricks = next(subvol.bricks for subvol in volume.subvols if brick in subvol.bricks)
+        absent = lost_bricks(self._membership.view(), bricks)
+        running = (b for b in bricks if absent and b.id not in (*absent, brick.id))
+        return frozenset(map(volume.pending_name, running))
+
     def _watched(
         self, volume: model.Volume, brick: model.Brick, reported: frozenset[str]
     ) -> WatchedBrick:
@@ -295,6 +308,7 @@ class LocalWatch:
             members,
             reported,
             running=bool(status.pid),
+            witness_of=self._witness_of(volume, brick),
             hidden=f"{brick.path}/{HEAL_DIRECTORY}{volume.id}"
             if volume.kind == "replicate"
             else "",

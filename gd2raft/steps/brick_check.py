@@ -25,8 +25,7 @@ ON_DEVICE = (
 )
 LOST_WITH_PEER = (
     "If the disk is lost too, add force to recreate and heal the bricks that have other copies. "
-    "A brick of a distribute volume has no copy, so first run `gd2 volume remove-brick VOLUME "
-    "PEER:/path force`, or stop that volume and delete it with force."
+    "A brick of a distribute volume has no copy, and then stays offline."
 )
 
 

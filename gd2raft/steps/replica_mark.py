@@ -24,6 +24,8 @@ from gd2raft.commands.step_kinds import (
     MarkReplaced,
     MarkReplica,
 )
+from gd2raft.core import model
+from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.built_in import HEAL_MARKS, MarksWanted
@@ -73,8 +75,7 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
     nothing wrong with the root and removes it from the index.
     """
     volume = context.view().volume(arguments.volume)
-    if volume is not None and truth(volume.options.get("cluster.self-heal-daemon", "on")) is False:
-        # The heal starts when the administrator enables the self-heal daemon.
+    if volume is not None and _starts_later(context, volume, arguments):
         await in_thread(pending_marks.index_root, arguments.path)
         return {}
     problem = "the self-heal daemon has not started to heal them"
@@ -93,6 +94,14 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
         hint="the pending heals are kept and retried; check `gd2 volume status "
         f"{arguments.volume}` to see whether the self-heal daemon is running",
     )
+
+
+def _starts_later(context: StepContext, volume: model.Volume, arguments: MarkReplica) -> bool:
+    """Return whether the heal waits for self-heal to be enabled, or for another brick of the set."""
+    new = {b for b in volume.bricks() if volume.pending_name(b) in arguments.clients}
+    others = [b for s in volume.subvols if new & set(s.bricks) for b in s.bricks if b not in new]
+    is_off = truth(volume.options.get("cluster.self-heal-daemon", "on")) is False
+    return is_off or bool(lost_bricks(context.view(), others))
 
 
 def _begun(arguments: MarkReplica) -> bool:

@@ -1,6 +1,6 @@
 """The steps that manage this peer's devices and the brick storage on them (see devices/).
 
-They are device.setup, device.measure, device.drop, storage.make and storage.free.
+They are device.setup, device.measure, device.find, device.drop, storage.make and storage.free.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from typing import Any
 
 from gd2raft.commands.step_kinds import (
     DROP_DEVICE,
+    FIND_DEVICE,
     FREE_STORAGE,
     MAKE_STORAGE,
     MEASURE_DEVICE,
@@ -31,6 +32,7 @@ async def set_up(context: StepContext, arguments: SetUpDevice) -> Facts:
         for device in devices.of_peer(view, context.peer_id)
         # A disk's recorded name may now be another disk's. LVM itself refuses a disk that is in use.
         if device.id != arguments.device and device.provisioner != "lvm"
+        if not device.gives_way_to(arguments.path)
     ]
     await in_thread(check_place, arguments.path, others, list(view.brick_claims(context.peer_id)))
     return await context.storage.set_up(arguments)
@@ -67,6 +69,7 @@ def by_storage(method: Callable[[Storage, Any], Awaitable[Facts | None]]) -> Cod
 STEPS = (
     StepCode(SET_UP_DEVICE, set_up, by_storage(Storage.undo_set_up)),
     StepCode(MEASURE_DEVICE, by_storage(Storage.measure), nothing_to_undo),
+    StepCode(FIND_DEVICE, by_storage(Storage.find), nothing_to_undo),
     StepCode(DROP_DEVICE, by_storage(Storage.drop)),
     StepCode(MAKE_STORAGE, by_storage(Storage.make), by_storage(Storage.undo_make)),
     StepCode(FREE_STORAGE, free),

@@ -206,9 +206,9 @@ def test_a_volume_is_deleted_only_after_its_snapshots_and_takes_its_schedule_alo
     assert pool.list(records.PREFIX) == []
 
 
-@pytest.mark.parametrize(("lost", "force"), [(1, False), (2, True)])
+@pytest.mark.parametrize(("lost", "force"), [(1, False), (2, False), (2, True)])
 def test_a_snapshot_is_activated_without_its_lost_copies(lost: int, force: bool) -> None:
-    pool = started(**REPLICA_3)
+    pool = started() if force else started(**REPLICA_3)
     snapshot = take(pool)
     ids = list(snapshot.copies)
     if force:

@@ -215,7 +215,7 @@ async def test_a_busy_brick_stays_in_the_records_until_it_is_free(world: World) 
     with pytest.raises(ProvisionFailed, match="target is busy"):
         await world.storage.free([devices.space_key("d1", "a")])
     assert world.held() == {"a"}
-    busy = ("SPACE_NOT_FREED", "a former brick of volume v: target is busy")
+    busy = ("SPACE_NOT_FREED", "a former brick of volume v on device /d: target is busy")
     assert world.storage.problems() == [busy]
     world.disk.busy = set()
     await until(lambda: world.held() == set())

@@ -42,7 +42,10 @@ def test_a_finding_has_a_subject_a_severity_and_a_remedy(rest: Rest):
         "code": "PEER_OFFLINE",
         "severity": "warning",
         "what": f"peer node2 ({OTHER}) is offline",
-        "do": BY_NAME["PEER_OFFLINE"].do,
+        "do": BY_NAME["PEER_OFFLINE"].do.removesuffix(".")
+        + " with the command below. If node2 is lost for good, install a new machine with the disks "
+        "that still work, and run `gd2 peer replace node2 NEWHOST`. To continue without it, run "
+        "`gd2 peer detach node2 force`.",
         "about": {"kind": "peer", "name": "node2", "peer-id": OTHER, "volume": ""},
         "since": health(rest)["findings"][0]["since"],
         "since-exact": False,

@@ -82,8 +82,8 @@ def _recovered_text(found: dict[str, Any]) -> str:
         return f"No recovery is needed. Peer {name} already accepts changes.\n{explanation}"
     return (
         f"Peer {name} is now the only voter, and the pool accepts changes again.\n{explanation}\n"
-        "The other peers rejoin on their own when they return. To remove one that is lost, remove "
-        "or replace its bricks and run `gd2 peer detach PEER force`."
+        "The other peers rejoin on their own when they return. If one is lost for good, "
+        "`gd2 health` shows how to replace it or continue without it."
     )
 
 

@@ -349,8 +349,9 @@ COMMANDS = {
             ),
         ),
         "Replace the lost peer OLD with the newly installed daemon at HOST, which takes over its "
-        "bricks.\n\n"
-        "With force, missing bricks are recreated and healed from the other copies.",
+        "bricks, devices, snapshot copies and jobs.\n\n"
+        "HOST may also be a peer without bricks. With force, missing bricks are recreated and "
+        "healed from the other copies, and the bricks of a missing device move to another device.",
         replace,
         examples=("gd2 peer replace node3 node5 force",),
     ),

@@ -32,7 +32,7 @@ UNFINISHED = ("waiting", "in progress", "unknown")
 EXACT_BELOW = 1000
 """With fewer entries than this, the exact but much slower heal info is used."""
 TRIGGER_EVERY_S = 30.0
-LASTING = ("stale-copy", "broken-links")
+LASTING = ("stale-copy", "broken-links", "stopped")
 """The blockers of self-heal that leave a copy wrong even if no entries are pending."""
 STALLED_S = 10.0
 """After this long without progress, a heal is examined for a cause that waiting cannot remove."""
@@ -215,13 +215,17 @@ def refills_of(session: Session, volume: str = "") -> list[dict[str, Any]]:
         return []
 
 
+def blockers_of(session: Session, volume: str) -> list[dict[str, str]]:
+    """Return what keeps self-heal from finishing."""
+    try:
+        return list(session.client.get("volumes", volume, "heal-blockers").data)
+    except Problem:  # An older daemon does not know the route.
+        return []
+
+
 def _require_no_blocker(session: Session, volume: str, causes: tuple[str, ...] = ()) -> None:
     """Raise Problem if the heal is blocked, by one of `causes` if they are given."""
-    try:
-        blockers = session.client.get("volumes", volume, "heal-blockers").data
-    except Problem:  # An older daemon does not know the route.
-        return
-    blockers = [each for each in blockers if not causes or each["cause"] in causes]
+    blockers = [b for b in blockers_of(session, volume) if not causes or b["cause"] in causes]
     # One large file can take long to heal while others are in split-brain.
     if blockers := [each for each in blockers if each["cause"] != "split-brain"]:
         raise Problem(
@@ -259,5 +263,5 @@ def _trigger(session: Session, volume: str) -> bool:
 def _unreachable(where: str) -> Problem:
     return Problem(
         f"the heal cannot finish while a brick is unreachable ({where})",
-        hint="`gd2 health` explains how to bring the brick back",
+        hint="`gd2 health` explains how to bring the brick back, replace it or continue without it",
     )

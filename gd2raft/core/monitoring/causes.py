@@ -58,7 +58,7 @@ def _explains(cause: Finding) -> Iterator[_Place]:
     elif cause.about is About.PEER and cause.volumes:
         yield from (("bricks on", cause.peer_id, name) for name in cause.volumes)
         yield "peer", cause.peer_id
-    elif cause.about is About.PEER:
+    elif cause.about in (About.PEER, About.DEVICE):
         yield from (("bricks on", cause.peer_id), ("peer", cause.peer_id))
 
 

@@ -31,6 +31,8 @@ MACHINE = "machine"
 LINKS_BROKEN = "BRICK_LINKS_BROKEN"
 WRITES_INTERRUPTED = "WRITES_INTERRUPTED"
 """A condition without a finding of its own: it degrades a volume, but names no brick as the source."""
+COPY_BEHIND = "COPY_BEHIND"
+"""Another such condition: a replica has marks against the running `brick` while a third is absent."""
 
 
 class Reason(enum.StrEnum):

@@ -75,6 +75,11 @@ class Facts(NamedTuple):
     down: Mapping[str, str]
     started: Sequence[model.Volume]
 
+    def absent(self, volume: model.Volume) -> set[str]:
+        """Return the ids of the volume's bricks that are offline or on offline peers."""
+        online = self.seen.online
+        return {b.id for b in volume.bricks() if b.id in self.down or b.peer_id not in online}
+
     def with_code(self, code: str) -> Iterator[Condition]:
         return (condition for condition in self.conditions.values() if condition.code == code)
 

@@ -18,6 +18,7 @@ from gd2raft.core.findings import (
     Severity,
     brick_name,
 )
+from gd2raft.core.monitoring import ways_on
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes import availability, generations, rating, suspect_copies
@@ -52,6 +53,7 @@ VOLUME_DEGRADED = Code(
     "gd2 volume heal {volume} info summary",
     state=Serving.DEGRADED,
     caused_by=(
+        "HEAL_STOPPED",
         "BRICK_STALE",
         "BRICK_OFFLINE",
         "PEER_OFFLINE",
@@ -96,7 +98,7 @@ def evidence_of(
             found[brick] = replace(
                 known.get(brick, NO_EVIDENCE),
                 seen=Fault(copy, _STATES[copy], passing=False) if copy else None,
-                accused=brick in accused,
+                accused=brick in accused or known.get(brick, NO_EVIDENCE).accused,
                 interrupted=brick in interrupted,
             )
     return found
@@ -226,6 +228,8 @@ def replace_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> 
     if device := next(
         (each for each in devices.all_devices(view) if each.id == brick.device), None
     ):
+        if device.state is devices.State.FAILED:
+            return ways_on.for_failed_device(view, device)
         return (
             "Mark the brick's device as failed, so that its bricks move to other devices: "
             + shlex.join(

@@ -53,6 +53,7 @@ class Device(Record, frozen=True, kw_only=True, omit_defaults=True):
         files fill it. A small shortfall is stored as 0 (devices/manager.py).
     mounts: The directory under which the peer mounts bricks.
     note: The reason why the bricks of a failed device have not been moved yet.
+    lost: The disk of this failed device is gone, so the record is deleted once its bricks have moved.
     """
 
     id: str
@@ -67,6 +68,16 @@ class Device(Record, frozen=True, kw_only=True, omit_defaults=True):
     state: State = State.ONLINE
     tags: dict[str, str] = {}
     note: str = ""
+    lost: bool = False
+
+    def gives_way_to(self, path: str) -> bool:
+        """Return whether a new disk may take this device's name. The peer refuses the old disk."""
+        return self.path == path and self.state is State.FAILED
+
+    @property
+    def former_path(self) -> str:
+        """The name of the device after another disk has taken its path."""
+        return f"{self.path}.former-{self.id[:8]}"
 
 
 class Space(Record, frozen=True, kw_only=True, omit_defaults=True):

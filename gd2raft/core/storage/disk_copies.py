@@ -53,6 +53,7 @@ class DiskCopy(Record, frozen=True, kw_only=True, omit_defaults=True):
     is_brick: The copy is a brick of the volume `owner`, and is deleted together with that brick.
     keep_data: Deleting the record only unmounts the copy, because gd2raft did not create it.
     leaving: The peer is to delete the copy and then this record.
+    lost: The peer's latest check did not find the copy or its disk.
     location, pause_ms: Where the copy is, and how long the brick was paused for it.
     """
 
@@ -71,6 +72,7 @@ class DiskCopy(Record, frozen=True, kw_only=True, omit_defaults=True):
     leaving: bool = False
     location: Location | None = None
     pause_ms: float = 0.0
+    lost: bool = False
 
     @property
     def key(self) -> str:
@@ -98,6 +100,11 @@ def under(view: model.View, brick: model.Brick) -> DiskCopy | None:
     """Return the copy that holds the brick of a clone. It has the id of the brick."""
     copy = find(view, brick.peer_id, brick.id.replace("-", ""))
     return copy if copy is not None and copy.is_brick else None
+
+
+def is_mounted_by_daemon(view: model.View, brick: model.Brick) -> bool:
+    """Return whether the brick is on a device or in a copy, rather than in a user's directory."""
+    return bool(brick.device) or under(view, brick) is not None
 
 
 def changed(view: model.View, copy: DiskCopy, **fields: object) -> plan.Change:

@@ -87,8 +87,18 @@ class PeerLookup:
         return await self._with_found(request, tokens_possible=True)
 
     async def _prepare_replace(self, context: FeatureContext, request: PeerReplace) -> Request:
+        if member := await self._member_at(context, request):
+            return msgspec.structs.replace(request, found=self._for_any_leader(member))
         possible = enabled(context.view(), "replace-tokens")
         return await self._with_found(request, tokens_possible=possible)
+
+    async def _member_at(self, context: FeatureContext, request: PeerReplace) -> FoundPeer | None:
+        """Return the successor if it has joined the pool already, and so needs no token."""
+        named = filter(None, map(context.view().find_peer, request.addresses))
+        if (peer := next((each for each in named if each.id in context.online()), None)) is None:
+            return None
+        found = await self._prober.find(request.addresses)
+        return found if (found.id, found.pool) == (peer.id, self._pool.pool_id) else None
 
     async def _with_found(
         self, request: PeerAdd | PeerReplace, *, tokens_possible: bool
@@ -131,7 +141,9 @@ class PeerLookup:
         return msgspec.structs.replace(request, found=found)
 
     async def _preview_replace(self, context: FeatureContext, request: PeerReplace) -> Request:
-        if enabled(context.view(), "replace-tokens"):
+        if enabled(context.view(), "replace-tokens") and not await self._member_at(
+            context, request
+        ):
             self._check_probing()
         found = await self._inspect(context, request.addresses)
         return msgspec.structs.replace(request, found=found)

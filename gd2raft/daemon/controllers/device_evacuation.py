@@ -3,7 +3,8 @@
 All progress is in the state, so a new leader continues the work. A device is `failed`, and a new
 brick is `filling` until self-heal has finished. A brick is moved only while enough other bricks of
 its subvolume are intact (commands/volume_replace_brick.py). If a brick cannot be moved yet, the
-reason is stored in the device's note and the move is retried.
+reason is stored in the device's note and the move is retried. A lost device is removed once it has no
+bricks, because nothing can be cleaned up on its disk.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from collections.abc import Mapping
 import msgspec
 import structlog
 
+from gd2raft.commands.device_remove import DeviceRemove
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.kv import Event, Expect
@@ -106,6 +108,18 @@ async def _evacuate(context: FeatureContext, device_id: str) -> None:
         if not space.leaving and (problem := await _move(context, device, space)):
             problems.append(problem)
     await _set_note(context, devices.device_key(device_id), "; ".join(problems[:NOTED_MAX]))
+    if not problems:
+        await _remove_if_lost(context, device_id)
+
+
+async def _remove_if_lost(context: FeatureContext, device_id: str) -> None:
+    if (device := devices.find(context.view(), device_id)) is None or not device.lost:
+        return
+    request = DeviceRemove(peer=device.peer_id, device=device.id, force=True)
+    try:
+        await context.run_command("device-remove", request, MOVE_S)
+    except CommandError as error:
+        log.info("cannot remove a lost device yet", why=error.message, device=device.id)
 
 
 async def _move(context: FeatureContext, device: Device, space: Space) -> str:

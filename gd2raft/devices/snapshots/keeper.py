@@ -69,12 +69,12 @@ class Keeper:
         failed = [
             ("BRICK_NOT_MOUNTED" if copy.mounted else "SPACE_NOT_FREED", text)
             for copy, text in self._failures.values()
-            if self._record(copy.id) == copy
+            if self._record(copy.id) == copy and (copy.leaving or not copy.lost)
         ]
         watched = [
             (code, text)
             for code, text, copy in self.watch.problems
-            if copy is None or self._record(copy.id) == copy
+            if copy is None or ((record := self._record(copy.id)) and not record.leaving)
         ]
         return [*failed, *watched]
 

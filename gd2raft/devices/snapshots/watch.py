@@ -11,7 +11,7 @@ import os
 from typing import NamedTuple
 
 from gd2raft import mount_table
-from gd2raft.core import model
+from gd2raft.core import model, plan
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.devices import Space
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
@@ -20,16 +20,18 @@ from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.devices.snapshots import backends, thin
 from gd2raft.devices.snapshots.backend import id_in
 from gd2raft.membership import Membership
+from gd2raft.store.interface import StoreError
 from gd2raft.tasks import Worker, wait_event
 
 LOOK_S = 60.0
+COMMIT_S = 10.0
 SETTLE_S = 5.0
 """The delay of a check, so that it does not compete with the commands that caused it."""
 REMOVAL = {"btrfs": "btrfs subvolume delete", "loop": "rm", "lvm": "lvremove"}
 
 
 class Problem(NamedTuple):
-    """A health code and its text. A problem with a `copy` ends when that record changes."""
+    """A health code and its text. A problem with a `copy` ends when that copy is deleted."""
 
     code: str
     text: str
@@ -45,6 +47,7 @@ class CopyWatch(Worker):
         self._membership = membership
         self._disks: dict[tuple[str, str], Location] = {}  # Every disk that has had a copy.
         self._wake = asyncio.Event()
+        self._revised: list[DiskCopy] = []  # The records whose `lost` the check has disproved.
         self.problems: list[Problem] = []
 
     def check_soon(self) -> None:
@@ -61,7 +64,7 @@ class CopyWatch(Worker):
                 await asyncio.sleep(SETTLE_S)
 
     async def check(self) -> None:
-        copies, found = self._copies(), []
+        copies, found, self._revised = self._copies(), [], []
         for copy in copies:
             if copy.location is not None and copy.location.backend in REMOVAL:
                 self._learn(copy.location)
@@ -77,6 +80,20 @@ class CopyWatch(Worker):
             except (ProvisionFailed, OSError):
                 continue
         self.problems = found
+        await self._store_losses()
+
+    async def _store_losses(self) -> None:
+        """Tell the pool which copies are lost or back, because no peer can judge a snapshot alone."""
+        view = plan.View(self._membership.store)
+        changes = tuple(
+            disk_copies.changed(view, copy, lost=not copy.lost)
+            for copy in self._revised
+            if disk_copies.find(view, copy.peer_id, copy.id) == copy
+        )
+        if changes and self._membership.current:
+            commit = plan.make_commit(view.reader, view.expectations, changes)
+            with contextlib.suppress(StoreError):  # The next check tries again.
+                await self._membership.store.commit(commit, timeout_s=COMMIT_S)
 
     async def _check_lvm(self, groups: list[Location], copies: list[DiskCopy]) -> list[Problem]:
         """Check all volume groups with one listing, because every LVM command reads all disks."""
@@ -99,13 +116,17 @@ class CopyWatch(Worker):
     ) -> list[Problem]:
         """Compare the listing of a disk with the records. `before` has those from before it.
 
-        The keeper reports the copies that it cannot mount or delete.
+        The keeper reports the bricks of clones, and the copies that it cannot delete.
         """
         found = [Problem("SPACE_NOT_FREED", _describe(stray)) for stray in self._strays(present)]
         names = {each.name for each in present}
         for copy in before:
-            location = None if copy.mounted or copy.leaving else copy.location
-            if location and _key(location) == _key(disk) and location.name not in names:
+            location = None if copy.is_brick or copy.leaving else copy.location
+            if location is None or _key(location) != _key(disk):
+                continue
+            if copy.lost == (location.name in names):
+                self._revised.append(copy)
+            if location.name not in names:
                 cause = why or f"{_where(location)} no longer exists"
                 text = f"{copy.owner} has lost its copy of brick {copy.source} ({cause})"
                 found.append(Problem("DISK_COPY_LOST", text, copy))

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
+from gd2raft.core.monitoring import conditions, ways_on
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.wording import some
@@ -28,7 +29,13 @@ def _find(view: model.View) -> Iterator[Finding]:
             if volumes:
                 what += f", which leaves these volumes degraded: {some([v.name for v in volumes])}"
             since = peer.maintenance.since
-            yield Finding(CODE.name, what, About.PEER, peer.name, peer.id, since=since)
+            found = Finding(CODE.name, what, About.PEER, peer.name, peer.id, since=since)
+            offline = {each.name for each in conditions.stored(view, conditions.POOL).found}
+            if peer.id in offline:  # Its PEER_OFFLINE is muted.
+                ways = ways_on.for_peer(view, peer.id, {p.id for p in view.peers()} - offline)
+                do = f"{CODE.do.removesuffix('.')} with the command below. {ways}"
+                found = found._replace(do=do, run=found.command)
+            yield found
 
 
 CHECK = HealthCheck(CODE, _find)

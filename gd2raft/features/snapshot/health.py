@@ -9,8 +9,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.wording import counted, some
-from gd2raft.features.snapshot import records
-from gd2raft.features.snapshot.commands.create import is_complete
+from gd2raft.features.snapshot import records, remains
 
 MISSED = Code(
     "SNAPSHOT_MISSED",
@@ -30,8 +29,10 @@ LIMIT = Code(
 LOST = Code(
     "SNAPSHOT_LOST",
     Severity.WARNING,
-    "A snapshot is missing files, because peers that held its bricks were detached by force.",
-    "Take a new snapshot, and delete the damaged one.",
+    "A snapshot is missing files, because disks or peers that held its copies are gone.",
+    "If a disk is only disconnected, reconnect and mount it. Otherwise activate the snapshot with "
+    "`force` to copy the remaining files that you need. Then take a new snapshot, and delete the "
+    "damaged one.",
     "gd2 snapshot list {volume}",
 )
 UNSAFE = Code(
@@ -65,9 +66,7 @@ def _near_limit(view: model.View) -> Iterator[Finding]:
 def _lost(view: model.View) -> Iterator[Finding]:
     damaged: dict[str, list[str]] = {}
     for snapshot in records.all_snapshots(view):
-        bricks = snapshot.source.bricks()
-        gone = {b.id for b in bricks if b.id not in snapshot.copies or not view.peer(b.peer_id)}
-        if gone and not is_complete(snapshot.source, gone, set(snapshot.stale)):
+        if not remains.has_all_files(snapshot, remains.missing(view, snapshot)):
             damaged.setdefault(snapshot.volume, []).append(snapshot.name)
     for name, snapshots in damaged.items():
         what = f"these snapshots of volume {name} have lost too many bricks: {some(snapshots, 5)}"

@@ -14,6 +14,7 @@ from gd2raft.features.snapshot import (
     rest,
     scheduler,
     snapd,
+    succession,
     volfiles,
 )
 from gd2raft.features.snapshot.commands import (
@@ -37,6 +38,7 @@ FEATURE = Feature(
     amend={
         "volume-delete": amendments.delete_volume,
         "peer-remove": amendments.detach_peer,
+        "peer-replace": succession.replace_peer,
         "takeover-back": amendments.return_to_glusterd,
     },
     health=health.CHECKS,
@@ -49,5 +51,5 @@ FEATURE = Feature(
     queries=(admission.BRICKS_ONLINE, admission.UNSUITABLE_BRICKS, bricks.REPORT, reserve.QUERY),
     services=(bricks.SERVICE, snapd.SERVICE),
     volfiles=(volfiles.VOLFILES, snapd.VOLFILES),
-    controllers=(bricks.CONTROLLER, scheduler.CONTROLLER, snapd.CONTROLLER),
+    controllers=(bricks.CONTROLLER, scheduler.CONTROLLER, snapd.CONTROLLER, succession.CONTROLLER),
 )

@@ -5,6 +5,7 @@ Keys, below features/snapshot/:
     settings               Settings
     limits/VOLUME          Limit
     schedules/VOLUME       Schedule
+    successions/PEER-ID    Succession
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ SNAPSHOTS = model.SNAPSHOTS
 SETTINGS = previous_versions.SNAPSHOT_SETTINGS
 LIMITS = f"{PREFIX}limits/"
 SCHEDULES = f"{PREFIX}schedules/"
+SUCCESSIONS = f"{PREFIX}successions/"
 
 HARD_LIMIT_MAX = 256
 
@@ -111,7 +113,15 @@ class Schedule(schedules.Schedule, frozen=True, kw_only=True, omit_defaults=True
         return self.keep
 
 
+class Succession(Record, frozen=True, kw_only=True):
+    """The peer with the id `new` has yet to inherit some snapshots of the lost peer `old`."""
+
+    old: model.Peer
+    new: str
+
+
 KEY_SPACES = (
+    KeySpace(SUCCESSIONS, Succession),
     KeySpace(SNAPSHOTS, Snapshot),
     KeySpace(SETTINGS, Settings),
     KeySpace(LIMITS, Limit),

@@ -21,7 +21,7 @@ from gd2raft.core import model
 from gd2raft.core.security import peer_access, volume_tls
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.snapshot import records
+from gd2raft.features.snapshot import records, remains
 from gd2raft.features.snapshot.commands.common import options_of
 from gd2raft.features.snapshot.records import Snapshot
 from gd2raft.gluster.services import Volfiles
@@ -66,7 +66,7 @@ def served(view: model.View, snapshot: Snapshot) -> Served:
         else disk_copies.brick_path(snapshot.volume_id, number, brick)
         for number, brick in enumerate(source.bricks(), 1)
     }
-    options = options_of(snapshot, current)
+    options = options_of(snapshot, current) | remains.options(view, snapshot)
     volume = replace(
         source.with_bricks(lambda brick: replace(brick, path=paths[brick.id], tls="", alias="")),
         id=snapshot.volume_id,

@@ -17,13 +17,13 @@ from gd2raft.core.findings import (
     Severity,
     brick_name,
 )
-from gd2raft.core.monitoring import redundancy
+from gd2raft.core.monitoring import redundancy, ways_on
 from gd2raft.core.monitoring.checks.operations import advice_for_running
-from gd2raft.core.monitoring.conditions import LINKS_BROKEN, Condition, Reason
+from gd2raft.core.monitoring.conditions import COPY_BEHIND, LINKS_BROKEN, Condition, Reason
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.monitoring.reachability import find_brick
 from gd2raft.core.pool import older_messages
-from gd2raft.core.storage import disk_copies
+from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.transactions import walks
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.volumes.heal_blockers import NO_ROOM_PERCENT
@@ -52,7 +52,7 @@ BRICK_OFFLINE = Code(
     events=Events("BRICK_DISCONNECTED", "BRICK_CONNECTED"),
     followed=True,
     state=Serving.DEGRADED,
-    caused_by=("BRICK_STALE", "DISK_FAILED", "SERVER_QUORUM_LOST", "BRICK_NOT_MOUNTED"),
+    caused_by=("BRICK_STALE", "DISK_FAILED", "SERVER_QUORUM_LOST"),
 )
 BRICK_HANGS = Code(
     "BRICK_HANGS",
@@ -164,8 +164,11 @@ def _behind(view: model.View, facts: Facts, source: Condition) -> str:
     sources = {condition.brick for condition in facts.with_code(HEAL_PENDING.name)}
     others = [brick for brick in bricks.values() if brick.id not in sources]
     absent = [b for b in others if b.id in facts.down or b.peer_id not in facts.seen.online]
-    if len(behind := absent or others) != 1:
+    accused = [bricks[c.brick] for c in facts.with_code(COPY_BEHIND) if c.brick in bricks]
+    if len(behind := list(dict.fromkeys(accused)) or absent or others) != 1:
         return ""
+    if behind[0].id == source.brick:
+        return f"{brick_name(view, behind[0])} needs healing"
     return (
         f"{brick_name(view, behind[0])} needs healing from {view.brick_host(bricks[source.brick])}"
     )
@@ -182,13 +185,18 @@ def _of_offline_brick(
     place = (name, brick.peer_id, volume.name)
     why = "it is being reset" if brick.reset else facts.down[brick.id]
     advice = _advice(view, facts, volume, brick)
+    device = devices.find(view, brick.device) if brick.device else None
+    failed = ("DEVICE_FAILED",) if device and device.state is devices.State.FAILED else ()
     disk = facts.conditions.get((DISK_FAILED.name, brick.peer_id, brick.path))
     if disk is not None and not brick.reset:
         advice = Advice(redundancy.replace_disk(view, volume, brick))
         what = f"volume {volume.name}: the disk of brick {name} has failed: {disk.why}"
-        yield Finding(DISK_FAILED.name, what, About.BRICK, *place, disk.since, *advice)
+        yield Finding(
+            DISK_FAILED.name, what, About.BRICK, *place, disk.since, *advice, caused_by=failed
+        )
     what = f"volume {volume.name}: brick {name} is offline{_because(why)}"
-    yield Finding(BRICK_OFFLINE.name, what, About.BRICK, *place, 0.0, *advice)
+    causes = failed or (("BRICK_NOT_MOUNTED",) if device else ())
+    yield Finding(BRICK_OFFLINE.name, what, About.BRICK, *place, 0.0, *advice, caused_by=causes)
 
 
 def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.Brick) -> Advice:
@@ -213,7 +221,7 @@ def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.B
             "Check `dmesg` on its peer. The brick restarts when its disk responds again. If the "
             "disk is lost, move the brick with `gd2 volume replace-brick`."
         )
-    return _advice_without_disk(volume, name) if reason == Reason.NO_DISK else Advice()
+    return _advice_without_disk(view, volume, brick) if reason == Reason.NO_DISK else Advice()
 
 
 def _running_commit(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
@@ -224,11 +232,15 @@ def _running_commit(view: model.View, volume: model.Volume, brick: model.Brick) 
     return lock.transaction if lock and lock.command == "volume-reset-brick-commit" else ""
 
 
-def _advice_without_disk(volume: model.Volume, name: str) -> Advice:
+def _advice_without_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> Advice:
+    name = brick_name(view, brick)
     mount = "Mount the brick's disk, and the brick starts automatically."
     if volume.kind == "distribute":
-        remove = shlex.join(("gd2", "volume", "remove-brick", volume.name, name, "force"))
-        return Advice(f"{mount} If the disk and its files are lost for good, run `{remove}`.")
+        give_up = ways_on.giving_up(view, volume, [brick])
+        return Advice(f"{mount} If the disk and its files are lost for good, {give_up}.")
+    if disk_copies.is_mounted_by_daemon(view, brick):
+        renew = redundancy.replace_disk(view, volume, brick)
+        return Advice(f"{mount} If the disk is lost, {renew[0].lower()}{renew[1:]}")
     reset = shlex.join(("gd2", "volume", "reset-brick", volume.name, name))
     return Advice(
         f"{mount} If the disk was replaced with an empty one, run `{reset} start` and then "

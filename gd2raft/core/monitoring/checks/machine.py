@@ -135,7 +135,14 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             continue
         volumes = tuple(volume.name for volume in _affected(view, code, peer_id))
         name, names = peer_name(view, peer_id), _names(view, peer_id, what)
-        yield Finding(code, what, About.PEER, name, peer_id, volumes=volumes, names=names)
+        found = Finding(code, what, About.PEER, name, peer_id, volumes=volumes, names=names)
+        given_up = dict(names).get("DEVICE") in _failed_devices(view, peer_id)
+        yield found._replace(caused_by=("DEVICE_FAILED",)) if given_up else found
+
+
+def _failed_devices(view: model.View, peer_id: str) -> set[str]:
+    failed = (d for d in devices.of_peer(view, peer_id) if d.state is devices.State.FAILED)
+    return {f"{view.host(peer_id)}:{device.path}" for device in failed}
 
 
 def _names(view: model.View, peer_id: str, what: str) -> tuple[tuple[str, str], ...]:

@@ -17,8 +17,11 @@ from gd2raft.core.findings import (
     Severity,
 )
 from gd2raft.core.glusterd import takeover
+from gd2raft.core.monitoring import ways_on
 from gd2raft.core.monitoring.observations import Facts, PoolObservation, peer_name
 
+ADVISED_MAX = 2
+"""If more peers are offline, only the first one's finding says how to give it up."""
 HISTORY_DIVERGED = Code(
     "HISTORY_DIVERGED",
     Severity.ERROR,
@@ -77,7 +80,8 @@ NO_LEADER = Code(
 PEER_OFFLINE = Code(
     "PEER_OFFLINE",
     Severity.WARNING,
-    "A peer's daemon is offline. Its bricks may still be running, but their status is unknown.",
+    "A peer's daemon is offline. Its bricks may still be running, but their status is unknown. "
+    "The finding also shows how to [replace the peer or continue without it](../operate/replace.md).",
     "The peer does not answer. Check that the machine has power and a network connection. If it "
     "is running, restart its daemon.",
     "ssh {peer} systemctl restart gd2raft",
@@ -179,9 +183,8 @@ def _of_peers(view: model.View, seen: PoolObservation) -> Iterator[Finding]:
         else " is not visible; it may still be running, but that cannot be checked without a quorum"
     )
     going = takeover.of(view.reader) or takeover.Takeover()
-    for peer in view.peers():
-        if peer.id in seen.online:
-            continue
+    offline = [peer for peer in view.peers() if peer.id not in seen.online]
+    for peer in offline:
         volumes = tuple(view.bricks_of(peer.id).volumes)
         if peer.id in going.glusterds:
             what = f"peer {peer.name} runs glusterd: a takeover is under way"
@@ -196,4 +199,11 @@ def _of_peers(view: model.View, seen: PoolObservation) -> Iterator[Finding]:
             )
         else:
             what = f"peer {peer.name} ({peer.id}){perhaps}"
-            yield Finding(PEER_OFFLINE.name, what, About.PEER, peer.name, peer.id, volumes=volumes)
+            found = Finding(
+                PEER_OFFLINE.name, what, About.PEER, peer.name, peer.id, volumes=volumes
+            )
+            if seen.quorum and (len(offline) <= ADVISED_MAX or peer is offline[0]):
+                restart = f"{PEER_OFFLINE.do.removesuffix('.')} with the command below."
+                do = f"{restart} {ways_on.for_peer(view, peer.id, seen.online)}"
+                found = found._replace(do=do, run=found.command)
+            yield found

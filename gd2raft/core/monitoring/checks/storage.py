@@ -11,6 +11,7 @@ from gd2raft.core.findings import (
     Finding,
     Severity,
 )
+from gd2raft.core.monitoring import ways_on
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.placement import shown
@@ -59,19 +60,18 @@ BRICK_NOT_MOUNTED = Code(
     "The file system of a brick on a device, of a clone or of an activated snapshot cannot be "
     "mounted, or its mount hangs. The peer's other bricks do not wait for it.",
     "Check the disk with `dmesg`. The daemon keeps trying, and starts the brick when it is "
-    "mounted. If the disk of a device is lost, run `gd2 device set DEVICE failed`. If a "
-    "snapshot's copy is lost, deactivate the snapshot and activate it again, or delete it.",
+    "mounted. If the disk of a device is lost, run `gd2 device set DEVICE failed`.",
     "ssh {peer} dmesg",
     caused_by=("DEVICE_MISSING",),
 )
 DISK_COPY_LOST = Code(
     "DISK_COPY_LOST",
-    Severity.WARNING,
+    Severity.INFO,
     "A snapshot's copy of a brick is no longer on its disk, or that disk is missing. The "
-    "snapshot has less redundancy, and it lacks files if no other brick has them. The copy's "
-    "peer checks once a minute.",
-    "If the disk is only disconnected, reconnect and mount it. Otherwise take a new snapshot, "
-    "and delete the damaged one with `gd2 snapshot delete SNAPSHOT`.",
+    "snapshot has less redundancy. If it also lacks files, health reports `SNAPSHOT_LOST`. The "
+    "copy's peer checks once a minute.",
+    "If the disk is only disconnected, reconnect and mount it. Otherwise the snapshot uses its "
+    "other copies, and a new snapshot has full redundancy again.",
     "gd2 snapshot status",
 )
 THIN_POOL_FULL = Code(
@@ -121,4 +121,11 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             what = f"device {name} still has {counted(len(staying), 'brick')} (volumes: {volumes})"
             code = DEVICE_FAILED if device.state is devices.State.FAILED else DEVICE_OFFLINE
             note = f": {device.note}" if device.note else ""
-            yield Finding(code.name, what + note, About.DEVICE, name, device.peer_id)
+            found = Finding(code.name, what + note, About.DEVICE, name, device.peer_id)
+            if code is DEVICE_FAILED and device.peer_id not in facts.seen.online:
+                found = found._replace(caused_by=("PEER_OFFLINE",))
+            elif code is DEVICE_FAILED:
+                found = found._replace(
+                    do=ways_on.for_failed_device(view, device), run=found.command
+                )
+            yield found

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from msgspec.structs import replace
+
 from gd2raft.core import model
 from gd2raft.core.findings import (
     About,
@@ -12,10 +14,10 @@ from gd2raft.core.findings import (
     Serving,
     Severity,
 )
-from gd2raft.core.monitoring import redundancy
+from gd2raft.core.monitoring import redundancy, ways_on
 from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED
 from gd2raft.core.monitoring.observations import Facts
-from gd2raft.core.volumes import heal_blockers, rating, stored_evidence, tcp_timeouts
+from gd2raft.core.volumes import heal_blockers, rating, stopped_heals, stored_evidence, tcp_timeouts
 from gd2raft.core.volumes.availability import usable
 from gd2raft.core.volumes.option_conflicts import ORDERED, has_unordered_shards
 from gd2raft.core.wording import counted
@@ -30,13 +32,24 @@ VOLUME_OFFLINE = Code(
     state=Serving.UNAVAILABLE,
     caused_by=("BRICK_OFFLINE",),
 )
+HEAL_STOPPED = Code(
+    "HEAL_STOPPED",
+    Severity.ERROR,
+    "A running brick is incomplete, and self-heal cannot fill it because another brick of its set "
+    "is absent. GlusterFS heals replicas only while all of them are online. Clients usually cannot "
+    "read the files that the brick lacks, although another brick has them.",
+    "Bring the absent brick back, replace its peer, or continue without it. The finding shows the "
+    "commands. Do not stop the bricks that are complete.",
+    "gd2 volume status {volume}",
+    always_counts=True,
+    state=Serving.UNAVAILABLE,
+)
 VOLUME_UNKNOWN = Code(
     "VOLUME_UNKNOWN",
-    Severity.WARNING,
-    "A volume depends on bricks whose peers are offline. If only the daemons are down, clients "
-    "keep working. If the machines are down, files are inaccessible.",
-    "Bring those peers back online first. To see whether clients are affected, try to mount "
-    "the volume.",
+    Severity.ERROR,
+    "A volume depends on bricks whose peers are offline, so a new mount cannot read all files. "
+    "Existing mounts keep working if only the daemons are down.",
+    "Bring those peers back online, or replace them. The findings about the peers show the commands.",
     "gd2 volume status {volume}",
     always_counts=True,
     state=Serving.UNKNOWN,
@@ -102,6 +115,11 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         else:
             yield from _of_unknown_bricks(volume, facts)
         known = stored_evidence.of_volume(view, volume, codes)
+        absent = facts.absent(volume)
+        stopped = list(stopped_heals.of_volume(view, volume, absent))
+        if stopped and usable(volume, absent):
+            yield _of_stopped_heal(view, volume, facts, stopped[0])
+        known |= {b.id: replace(known[b.id], accused=True) for s in stopped for b in s.behind}
         evidence = redundancy.evidence_of(
             volume, facts.down.keys(), facts.seen.online, sources, interrupted, known
         )
@@ -121,6 +139,22 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         yield from _of_timeouts(volume)
     for volume in view.volumes():
         yield from redundancy.stale_bricks(view, volume)
+
+
+def _of_stopped_heal(
+    view: model.View, volume: model.Volume, facts: Facts, heal: stopped_heals.StoppedHeal
+) -> Finding:
+    name, online = volume.name, facts.seen.online
+    what = f"self-heal of volume {name} has stopped, and files may be unreadable: "
+    found = Finding(HEAL_STOPPED.name, what + heal.describe(view), About.VOLUME, name, volume=name)
+    lost = next((brick.peer_id for brick in heal.absent if brick.peer_id not in online), "")
+    if not lost or not facts.seen.quorum:
+        return found._replace(caused_by=("NO_QUORUM", "BRICK_OFFLINE"))
+    do = f"Bring {view.host(lost)} back if you can. {ways_on.replacing(view, lost)} "
+    if heal.complete < heal.subvol.data_count:
+        return found._replace(do=f"{do}Without its disk, the data that was not healed is lost.")
+    without = ways_on.without_peer(view, volume, lost, online)
+    return found._replace(do=f"{do}To heal without a new machine, {without}.")
 
 
 def _of_timeouts(volume: model.Volume) -> Iterator[Finding]:

@@ -138,6 +138,8 @@ def _replace_server(view: View, request: PeerReplace, planned: Plan) -> Plan:
     )
     if setup is None or old not in setup.peers:
         return planned
+    if new in setup.peers:
+        raise _still_serves(view, old)
     peers = tuple(new if each == old else each for each in setup.peers)
     changes = (
         plan.put(view, records.SETUP, replace(setup, peers=peers)),
@@ -152,15 +154,24 @@ def _replace_server(view: View, request: PeerReplace, planned: Plan) -> Plan:
     )
 
 
+def _still_serves(view: View, peer_id: str) -> Conflict:
+    setup = records.setup(view)
+    others = ",".join(view.host(each) for each in serving_peers(view) if each != peer_id)
+    addresses = ",".join(setup.addresses) if setup else "ADDRESSES"
+    interface = f" interface {setup.interface}" if setup and setup.interface else ""
+    return Conflict(
+        f"peer {view.host(peer_id)} serves SMB shares",
+        hint="first repeat the setup with a list of peers that leaves it out: "
+        f"gd2 share setup {addresses} peers {others or 'PEERS'}{interface}",
+        code="shared",
+    )
+
+
 def _refuse_detach(view: View, request: PeerRemove, planned: Plan) -> Plan:
     removed = {change.key for change in planned.changes if change.record is None}
     for peer_id in serving_peers(view):
         if model.peer_key(peer_id) in removed:
-            raise Conflict(
-                f"peer {view.host(peer_id)} serves SMB shares",
-                hint="first repeat `gd2 share setup` with a list of peers that leaves it out",
-                code="shared",
-            )
+            raise _still_serves(view, peer_id)
     return planned
 
 

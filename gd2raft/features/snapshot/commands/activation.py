@@ -12,9 +12,8 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.transactions.requests import FOUND
 from gd2raft.core.wording import some
-from gd2raft.features.snapshot import records
+from gd2raft.features.snapshot import records, remains
 from gd2raft.features.snapshot.commands import common
-from gd2raft.features.snapshot.commands.create import is_complete
 from gd2raft.features.snapshot.records import Snapshot
 
 
@@ -38,23 +37,17 @@ def plan_activate(view: View, request: SnapshotActivate, ids: Ids) -> Plan:
     if snapshot.active and not request.force:
         raise refusals.already_so(f"snapshot {snapshot.name} is already activated")
     copies = [c for b, c in records.copies_of(view, snapshot).items() if b not in request.lost]
-    if request.lost and not (copies and (request.force or is_whole(view, snapshot, request.lost))):
+    gone = remains.missing(view, snapshot, request.lost)
+    if not (copies and (request.force or remains.has_all_files(snapshot, gone))):
         raise Refused(
-            f"snapshot {snapshot.name} would lack files or quorum, because its copies of these "
-            f"bricks are no longer on their disks: {lost_names(view, snapshot, request.lost)}",
+            f"snapshot {snapshot.name} would lack files, because its copies of these bricks are "
+            f"no longer on their disks: {lost_names(view, snapshot, tuple(gone))}",
             hint="reconnect the disks and try again"
             + (", or add `force` to serve the remaining copies" if copies else ""),
             code="snapshot-incomplete",
         )
     mounted = disk_copies.mount(view, _switched(view, snapshot, active=True), copies)
     return common.followed(mounted, snapshot, copies)
-
-
-def is_whole(view: model.View, snapshot: Snapshot, lost: tuple[str, ...]) -> bool:
-    """Return whether every file of the snapshot can be read without the lost copies."""
-    present = records.copies_of(view, snapshot).keys() - set(lost)
-    missing = {brick.id for brick in snapshot.source.bricks()} - present
-    return is_complete(snapshot.source, missing, set(snapshot.stale))
 
 
 def lost_names(view: model.View, snapshot: Snapshot, lost: tuple[str, ...]) -> str:

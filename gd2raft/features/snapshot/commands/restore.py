@@ -21,7 +21,7 @@ from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.transactions.requests import FOUND
 from gd2raft.core.volumes.generations import left_behind, rewritten
 from gd2raft.core.wording import some
-from gd2raft.features.snapshot import records
+from gd2raft.features.snapshot import records, remains
 from gd2raft.features.snapshot.commands import common
 from gd2raft.features.snapshot.commands.create import is_complete
 from gd2raft.features.snapshot.records import Snapshot
@@ -72,10 +72,11 @@ def without(snapshot: Snapshot, lost: Collection[str]) -> Snapshot:
 def _check(view: View, snapshot: Snapshot, volume: model.Volume, force: bool) -> None:
     # Check this first, so that nobody stops a volume for a restore that cannot succeed.
     if why := obstacle(view, snapshot, volume):
+        clone = f"create a volume from it with `gd2 snapshot clone NAME {snapshot.name}`, or "
         raise Refused(
             f"snapshot {snapshot.name} cannot be restored in place, because {why}",
-            hint=f"create a volume from it with `gd2 snapshot clone NAME {snapshot.name}`, or "
-            "activate and mount it and copy its files",
+            hint=("" if remains.missing(view, snapshot) else clone)
+            + "activate and mount it and copy its files",
             code="layout-changed",
         )
     if (missing := uncopied(view, snapshot, volume)) and not force:
