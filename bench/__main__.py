@@ -107,6 +107,10 @@ BENCHMARKS = {
         "bench.integrity.run",
         "Check that no operation loses or corrupts data, on every volume type.",
     ),
+    "advice": (
+        "bench.advice.run",
+        "Check that the printed advice leads out of each permanent loss of a server or disk.",
+    ),
     "moves": (
         "bench.moves.run",
         "Count the files that a rebalance of an idle volume harms, compared with glusterd.",

@@ -53,6 +53,11 @@ def test_snapshots_are_taken_over_from_glusterd_and_handed_back(tmp_path: Path) 
 
 
 @pytest.mark.long
+def test_the_pool_of_the_install_page_outlives_its_hardware(tmp_path: Path) -> None:
+    run_cases(tmp_path, CASES.with_name("replace_in_guest.py"), disks=4)
+
+
+@pytest.mark.long
 def test_a_guest_keeps_its_files_and_disks_over_a_reboot_and_changes_nothing_outside(
     tmp_path: Path,
 ) -> None:

@@ -1,0 +1,1 @@
+"""Judges whether the printed advice leads out of each permanent loss of hardware."""

@@ -1,0 +1,123 @@
+"""Lists the cells, and judges one of them on a pool of its own."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from bench.advice.faults import FAULTS, NONE, PROBED, RENAMED, SAME, SINGLE
+from bench.advice.follower import DeadEnd, Follower, Harmful, is_well
+from bench.advice.lab import Lab
+from bench.advice.scenes import CROSSED, SCENES, SETTLE_S, Plain
+from bench.georep.sites import PROGRAMS
+from bench.rig.namespaces import Rig, RigError
+from bench.rig.ours import Json
+from bench.rig.sides import NotDone, wait_for
+
+PASSED, DEAD_END, HARMFUL, NOT_JUDGED = "passed", "dead end", "harmful", "not judged"
+_DELETES_SNAPSHOT = re.compile(r"snapshot delete|delete the damaged")
+
+
+class Cell(NamedTuple):
+    scene: str
+    fault: str
+    servers: int
+    spare: str
+
+    def __str__(self) -> str:
+        return "/".join(map(str, self))
+
+    @property
+    def replaces_all(self) -> bool:
+        """Whether there is new hardware for all that is lost."""
+        return self.fault != "two-servers" and (self.spare != NONE or "server" not in self.fault)
+
+
+class Outcome(NamedTuple):
+    verdict: str
+    why: str
+    commands: list[str]
+
+
+def _crossed() -> Iterator[Cell]:
+    """Cover each pair of a scene, a fault, a pool size and the presence of a spare."""
+    for row, scene in enumerate(CROSSED):
+        for column, fault in enumerate(SINGLE):
+            servers = 3 if (row + column) % 2 or scene == "dispersed" else 2
+            spare = (NONE, SAME, PROBED if servers == 3 else RENAMED)[(row + 2 * column) % 3]
+            yield Cell(scene, fault, servers, spare)
+
+
+CELLS = (
+    *_crossed(),
+    Cell("sized", "server", 3, NONE),
+    Cell("sized-distribute", "system-disk", 2, NONE),
+    Cell("snapshots", "data-disk", 2, NONE),
+    Cell("migration", "server", 3, RENAMED),
+    Cell("dispersed", "server", 3, NONE),
+    Cell("arbiter", "server", 3, NONE),
+    Cell("plain", "server-and-disk", 3, NONE),
+    Cell("plain", "server-and-disk", 3, RENAMED),
+    Cell("plain", "two-servers", 3, SAME),
+    Cell("snapshots", "servers-in-turn", 3, SAME),
+    Cell("snapshots", "system-disks-in-turn", 2, NONE),
+)
+
+
+def judge(cell: Cell, directory: Path, programs: Path = PROGRAMS) -> Outcome:
+    """Run a cell. Its logs stay below `directory`."""
+    # The further machines are the spare, the second site and the client.
+    with Rig(cell.servers + 3, directory=directory, keep=True) as rig:
+        scene = SCENES[cell.scene](Lab(rig, rig.hosts[:-2], cell.servers, programs))
+        follower = Follower(scene.lab, lambda health: _check_honesty(scene, health))
+        try:
+            _play(cell, scene, follower)
+        except (DeadEnd, Harmful, NotDone, RigError, OSError) as error:
+            scene.lab.gd2("health", check=False)
+            verdict = {DeadEnd: DEAD_END, Harmful: HARMFUL}.get(type(error), NOT_JUDGED)
+            return Outcome(verdict, str(error), follower.accepted)
+        return Outcome(PASSED, "", follower.accepted)
+
+
+def _play(cell: Cell, scene: Plain, follower: Follower) -> None:
+    lab = scene.lab
+    scene.build()
+    wait_for("the pool is healthy", lambda: (h := lab.health()) and is_well(h), every=1.0)
+    before = _redundancy(lab)
+    scene.before_fault()
+    for _ in FAULTS[cell.fault](lab, cell.spare):
+        scene.after_fault()
+        wait_for("the fault shows", lambda: (h := lab.health()) and not is_well(h), SETTLE_S, 1.0)
+        follower.follow()
+    if cell.replaces_all and _redundancy(lab) != before:
+        raise DeadEnd("the volume has fewer servers or devices, although there was new hardware")
+    try:
+        scene.finish()
+    except (NotDone, RigError, OSError) as error:
+        raise DeadEnd(f"the pool is healthy, but: {error}") from error
+    for name in scene.wanted:
+        scene.require(name, "in the healthy pool")
+    if cell.replaces_all and scene.redundant:
+        lab.power_off(lab.survivor)
+        for name in scene.wanted if "system-disk" in cell.fault else ["v"]:
+            scene.require(name, "once it depends on the new hardware")
+
+
+def _redundancy(lab: Lab) -> tuple[int, int]:
+    """Return the number of servers in the first set, and the number of its bricks on devices."""
+    bricks = lab.get("/v1/volumes/v")["subvols"][0]["bricks"]
+    return len({b["host"] for b in bricks}), sum("/mounts/" in b["path"] for b in bricks)
+
+
+def _check_honesty(scene: Plain, health: Json) -> None:
+    """Raise Harmful if health hides an outage or gives up a snapshot. All snapshots survive."""
+    problems = [each for each in health["findings"] if each["severity"] != "info"]
+    for each in problems:
+        scene.lab.note(f"{each['code']}: {each['what']}\n  {each['cause'] or each['do']}")
+        if not each["cause"] and _DELETES_SNAPSHOT.search(each["do"]):
+            raise Harmful(f"{each['code']} advises deleting a snapshot that has survived")
+    is_error = any(each["severity"] == "error" for each in problems)
+    if not is_error and scene.read("v") != scene.wanted["v"]:
+        raise Harmful("a new mount cannot read the files, and health reports no error")

@@ -1,0 +1,222 @@
+"""What the pool is doing when its hardware fails, and what must work afterwards."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import random
+from collections.abc import Iterator
+from pathlib import Path
+
+from bench.advice.follower import DeadEnd, Harmful
+from bench.advice.lab import Lab
+from bench.integrity.disks import BRICKS, BTRFS, XFS
+from bench.integrity.pool import Mounter
+from bench.rig.namespaces import RigError
+from bench.rig.sides import NotDone, wait_for
+
+FILES, SETTLE_S = 20, 180.0
+Files = dict[str, bytes]
+
+
+class Plain:
+    """The replicated volume `v` in directories. `wanted` has the files of each mountable name."""
+
+    file_system, redundant, snapshots = XFS, True, False
+
+    def __init__(self, lab: Lab) -> None:
+        self.lab = lab
+        self.wanted: dict[str, Files] = {"v": {}}
+        self._client = Mounter(lab.client)
+
+    def build(self) -> None:
+        self.lab.form(self.file_system)
+        self.create()
+        self.lab.gd2("volume", "start", "v")
+        self.write("first")
+        for name in ("active", "idle") if self.snapshots else ():
+            self.lab.gd2("snapshot", "create", name, "v", "no-timestamp")
+            self.wanted[f"/snaps/{name}/v"] = dict(self.wanted["v"])
+        if self.snapshots:
+            self.lab.gd2("snapshot", "activate", "active")
+            self.write("second")
+
+    def bricks(self, name: str = "v") -> list[str]:
+        return [self.lab.brick(f"{name}{at}", at) for at in range(self.lab.size)]
+
+    def create(self) -> None:
+        self.lab.gd2("volume", "create", "v", "replica", str(self.lab.size), *self.bricks())
+
+    def before_fault(self) -> None:
+        """Begin the operation that the fault interrupts."""
+
+    def after_fault(self) -> None:
+        """Release what was held to make the fault hit that operation."""
+
+    def finish(self) -> None:
+        """Use the feature once the pool is healthy. Raises DeadEnd, NotDone or RigError."""
+        self.write("last")
+        if self.snapshots:
+            self.lab.gd2("snapshot", "activate", "idle")
+
+    @contextlib.contextmanager
+    def mounted(self, name: str, lab: Lab) -> Iterator[Path]:
+        servers = [host for host in reversed(lab.hosts) if lab.daemon_pids(host)]
+        servers.sort(key=lambda host: host is not lab.hosts[lab.survivor])
+        path = self._client.mount(servers[:1], name)
+        try:
+            yield lab.client.path(path)
+        finally:
+            self._client.unmount(path)
+
+    def write(self, directory: str) -> None:
+        draw = random.Random(directory)
+        with self.mounted("v", self.lab) as root:
+            (root / directory).mkdir()
+            for name in (f"{directory}/{number}" for number in range(FILES)):
+                self.wanted["v"][name] = draw.randbytes(draw.randrange(1, 50_000))
+                (root / name).write_bytes(self.wanted["v"][name])
+
+    def read(self, name: str, lab: Lab | None = None) -> Files | None:
+        """Return the files that a new mount shows, or None if it gets an error."""
+        with contextlib.suppress(OSError, RigError), self.mounted(name, lab or self.lab) as root:
+            files = (file for directory in root.iterdir() for file in directory.iterdir())
+            return {str(file.relative_to(root)): file.read_bytes() for file in files}
+        return None
+
+    def require(self, name: str, when: str) -> None:
+        if (found := self.read(name)) is None:
+            raise DeadEnd(f"{name} cannot be read {when}")
+        if found != self.wanted[name]:
+            raise Harmful(f"{name} has missing or wrong files {when}")
+
+
+class Snapshots(Plain):
+    file_system, snapshots = BTRFS, True
+
+
+class Sized(Plain):
+    """The pool of the install page, with loop devices in place of LVM."""
+
+    snapshots = True
+
+    def create(self) -> None:
+        for host in self.lab.peers if self.redundant else self.lab.peers[:1]:
+            self.lab.gd2("device", "add", host.name, BRICKS, "provisioner", "loop")
+        shape = ("replica", str(self.lab.size)) if self.redundant else ()
+        self.lab.gd2("volume", "create", "v", "size", "1GiB", *shape)
+
+
+class SizedDistribute(Sized):
+    redundant = False
+
+
+class Dispersed(Plain):
+    def create(self) -> None:
+        self.lab.gd2("volume", "create", "v", "disperse", "3", "redundancy", "1", *self.bricks())
+
+
+class Arbiter(Plain):
+    def create(self) -> None:
+        first, second, survivor = self.bricks()
+        shape = ("replica", "2", "arbiter", "1")
+        self.lab.gd2("volume", "create", "v", *shape, first, survivor, second)
+
+
+class SharedStorage(Plain):
+    """The volume that holds the lock of SMB shares. Its bricks are on the system disks."""
+
+    def build(self) -> None:
+        super().build()
+        self.lab.gd2("cluster", "set", "cluster.enable-shared-storage", "enable")
+        wait_for("shared storage runs", lambda: self.lab.health()["started"] == 2, every=1.0)
+
+
+class SecondSite(Plain):
+    def build(self) -> None:
+        super().build()
+        self._second = Lab(self.lab.rig, self.lab.rig.hosts[-2:-1], 1, self.lab.programs)
+        self._second.form()
+        self._second.volume("v")
+        token = json.loads(self._second.gd2("--json", "georep", "invite", "v").stdout)["token"]
+        self.lab.gd2("georep", "create", "v", token)
+        self._catch_up()
+
+    def finish(self) -> None:
+        super().finish()
+        self._catch_up()
+
+    def _catch_up(self) -> None:
+        def is_equal() -> bool:
+            return self.read("v", self._second) == self.wanted["v"]
+
+        wait_for("the second site has all files", is_equal, SETTLE_S, every=5.0)
+
+
+class Migration(Plain):
+    """A remove-brick of the second set."""
+
+    def create(self) -> None:
+        bricks = (*self.bricks(), *self.bricks("w"))
+        self.lab.gd2("volume", "create", "v", "replica", str(self.lab.size), *bricks)
+
+    def before_fault(self) -> None:
+        self.lab.gd2("volume", "remove-brick", "v", *self.bricks("w"), "start")
+        if self._status() != "in progress":
+            raise NotDone("the migration ended before the fault")
+
+    def finish(self) -> None:
+        wait_for("the job ends", lambda: self._status() != "in progress", SETTLE_S, every=2.0)
+        if (status := self._status()) == "completed":
+            bricks = self.lab.get("/v1/volumes/v")["subvols"][1]["bricks"]
+            names = (f"{brick['host']}:{brick['path']}" for brick in bricks)
+            self.lab.gd2("volume", "remove-brick", "v", *names, "commit")
+        elif status != "stopped":  # Only the follower can have stopped it.
+            raise DeadEnd(f"the pool is healthy, but the migration has the status {status}")
+        super().finish()
+
+    def _status(self) -> str:
+        return str(self.lab.get("/v1/jobs")[0]["status"])
+
+
+class Refill(Plain):
+    """An empty brick is being filled. Among two servers, it is on the one that fails."""
+
+    def before_fault(self) -> None:
+        at = self.lab.size - 2
+        brick, path = self.bricks()[at], f"{BRICKS}/v{at}"
+        self.lab.gd2("volume", "reset-brick", "v", brick, "start")
+        self.lab.run("rm", "-r", path, at=at)
+        self._signal_self_heal("-STOP")
+        self.lab.gd2("volume", "reset-brick", "v", brick, "commit")
+        if len(list(self.lab.hosts[at].path(path).glob("first/*"))) == FILES:
+            raise NotDone("the refill ended before the fault")
+
+    def after_fault(self) -> None:
+        self._signal_self_heal("-CONT")
+
+    def _signal_self_heal(self, signal: str) -> None:
+        for host in self.lab.peers:
+            for pid, argv in host.processes().items():
+                if any("glustershd" in word for word in argv):
+                    host.run(["kill", signal, str(pid)])
+
+
+class Maintenance(Plain):
+    def before_fault(self) -> None:
+        self.lab.gd2("peer", "maintenance", self.lab.hosts[0].name, "enter", "--wait")
+        self.write("meanwhile")
+
+
+CROSSED: dict[str, type[Plain]] = {
+    "plain": Plain,
+    "sized": Sized,
+    "dispersed": Dispersed,
+    "snapshots": Snapshots,
+    "shared-storage": SharedStorage,
+    "second-site": SecondSite,
+    "migration": Migration,
+    "refill": Refill,
+    "maintenance": Maintenance,
+}
+SCENES = CROSSED | {"sized-distribute": SizedDistribute, "arbiter": Arbiter}
