@@ -36,7 +36,7 @@ from bench.share.office import (
 )
 from gd2raft.features.share.files import LOCK_FILE, UNCACHED
 
-pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(1200)]
 
 MOUNT = "/run/gluster/shares/data"
 LOCK_MOUNT = "share-mount-gluster_shared_storage"
@@ -143,6 +143,7 @@ def check_against_plain_samba(site: Office) -> None:
     }
 
 
+@pytest.mark.long
 class TestDebian12:
     """This comes first, so that its pool is gone before the other one starts."""
 
@@ -166,6 +167,7 @@ class TestDebian12:
         assert (contenders.lost(), contenders.double_opens()) == ([], 0)
 
 
+@pytest.mark.long
 class TestUpgrade:
     @pytest.fixture(scope="class")
     @classmethod
@@ -211,10 +213,13 @@ class TestUpgrade:
         assert put(site, "a", b"a", "rules") and put(site, "mine/pay:Zone.Identifier", b"a")
 
 
-class TestUse:
-    def test_three_users_get_the_answers_of_a_plain_samba(self, site: Office) -> None:
-        check_against_plain_samba(site)
+def test_three_users_get_the_answers_of_a_plain_samba(site: Office) -> None:
+    """This is the one test of the system tier. It includes the privacy of Previous Versions."""
+    check_against_plain_samba(site)
 
+
+@pytest.mark.long
+class TestUse:
     def test_glusterfs_own_directories_cannot_be_read_through_a_share(self, site: Office) -> None:
         site.run("gd2 share add root data && gd2 -y volume set data features.uss on")
         site.client.run("mount --mkdir -t glusterfs peer1:/data /mnt/data")
@@ -386,6 +391,7 @@ def await_move(site: Office, source: Machine) -> None:
     until("only one server has the address", lambda: len(site.holders()) == 1)
 
 
+@pytest.mark.long
 class TestFailures:
     @pytest.fixture(autouse=True)
     def nothing_is_lost_or_opened_twice(self, site: Office, load: Load) -> Iterator[None]:
@@ -512,6 +518,7 @@ def connected_peers(site: Office) -> set[str]:
     return {each["peer"] for each in site.json("share status")["clients"]}
 
 
+@pytest.mark.long
 class TestPeersAgree:
     def test_smbtorture_passes_through_two_peers_as_on_one_plain_samba(self, site: Office) -> None:
         """Our servers turn multichannel off, and smbtorture chooses two of its tests by that setting.
@@ -567,6 +574,7 @@ class TestPeersAgree:
         site.run("gd2 -y volume stop two && gd2 -y volume delete two")
 
 
+@pytest.mark.long
 class TestNeighbours:
     def test_the_dashboard_shows_shares_holder_and_clients(self, site: Office) -> None:
         markup, secret = "<b>Letters & 'plans'</b>", site.run("cat /var/lib/gd2raft/auth")
@@ -664,6 +672,7 @@ def about_the_lock(site: Office) -> set[str]:
     return codes & {"PASSWORD_IN_CLEAR", "OPEN_FILES_AT_RISK"}
 
 
+@pytest.mark.long
 class TestChangesOfThePool:
     def test_the_cluster_lock_is_held_again_after_its_bricks_restart(self, site: Office) -> None:
         assert about_the_lock(site) == set() and not lock_is_free(site)
@@ -693,6 +702,7 @@ class TestChangesOfThePool:
         site.run(f"gd2 -y snapshot delete {name}")
 
 
+@pytest.mark.long
 class TestAdministration:
     def test_health_reports_unhealthy_peers_and_an_address_that_nobody_has(
         self, site: Office
@@ -748,6 +758,7 @@ class TestAdministration:
         assert got(site, "kept") == data
 
 
+@pytest.mark.long
 class TestReplacement:
     """This comes last, because its tests do not undo their changes."""
 
