@@ -60,11 +60,11 @@ class Volume:
     `before` is called with each request, and may answer it. `changes` has those that write.
     """
 
-    def __init__(self, root: Path, sets: int = 1) -> None:
+    def __init__(self, root: Path, sets: int = 1, **layout: int) -> None:
         pool = Pool(3)
         pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
         places = (f"node{number % 3 + 1}:/{number}" for number in range(3 * sets))
-        self.record, self.view = pool.volume("v", *places, replica=3), pool.view
+        self.record, self.view = pool.volume("v", *places, replica=3, **layout), pool.view
         self.root, self.workers, self.changes = root, {}, []
         self.before: Callable[[Any], Reply | None] = lambda request: None
         self.findings: list[Finding] = []
@@ -129,6 +129,13 @@ class Volume:
             return await self.repairer.carry_out(step)
 
         return self._with_examiner(carry_out)
+
+    def recount(self, *steps: Step) -> None:
+        async def recount(examiner: Examiner) -> None:
+            examiner.bricks.has_quota, self.ledger = True, Ledger(self.run, [], [])
+            await Repairer(examiner, Healer(examiner, ()), self.ledger).recount(steps)
+
+        self._with_examiner(recount)
 
     def _with_examiner(self, work: Callable[[Examiner], Any]) -> Any:
         return asyncio.run(work(Examiner(Bricks(self, self.record, self.run), print)))

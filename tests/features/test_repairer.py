@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import itertools
 import json
@@ -14,17 +15,27 @@ import pytest
 from msgspec.structs import replace
 from repair_kit import Volume
 
-from gd2raft.brick import marks
+from gd2raft.brick import bitrot, marks
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import KEPT, handle_of
 from gd2raft.features.check import examiner, healer, lookups, repairer
 from gd2raft.features.check.repairer import SKIPPED
+from gd2raft.features.check.rules.plan import Step
+from gd2raft.features.check.rules.sites import Site
+from gd2raft.features.check.rules.verdicts import Verdict
 from gd2raft.features.check.scan import changes, worker
-from gd2raft.features.check.scan.requests import Acquire, Change, Mark, Reply
+from gd2raft.features.check.scan.requests import (
+    Acquire,
+    Change,
+    Count,
+    Mark,
+    Release,
+    Reply,
+)
 
 pytestmark = pytest.mark.root
 GOOD, BAD = b"data", b"dat?"
-two_sets = pytest.mark.parametrize("volume", [2], indirect=True)
+two_sets = pytest.mark.parametrize("volume", [{"sets": 2}], indirect=True)
 
 
 @pytest.fixture
@@ -36,7 +47,7 @@ def volume(request, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator
     monkeypatch.setattr(healer, "time", SimpleNamespace(monotonic=itertools.count(0, 25).__next__))
     monkeypatch.setattr(examiner, "SETTLE_S", (0,))
     monkeypatch.setattr(repairer, "BUSY_PAUSE_S", 0)
-    yield (volume := Volume(tmp_path, getattr(request, "param", 1)))
+    yield (volume := Volume(tmp_path, **getattr(request, "param", {})))
     volume.close()
 
 
@@ -225,8 +236,12 @@ def test_filling_a_directory_replaces_nothing_that_the_plan_did_not_show(volume)
     volume.put("1", "d/f")
     volume.put("2", "d/f", BAD, "another file")
     volume.put("2", "d/only")
+    volume.put("12", "d/sub", None)
+    volume.put("12", "d/sub/private")
+    os.chmod(private := volume.root / "2/d/sub/private", 0o600)
     step = volume.plan("/d")
     volume.repair(replace(step, choice=replace(step.choice, bricks=frozenset({1}))))
+    assert (private.stat().st_mode & 0o777, marks.read(bytes(private.parent))) == (0o600, {})
     assert (volume.copies("d/f"), volume.copies("d/only")) == (
         [None, GOOD, BAD],
         [None, None, GOOD],
@@ -244,7 +259,13 @@ def test_a_misnamed_directory_is_moved_with_its_files(volume):
     for bricks, name in (("12", "new"), ("0", "old")):
         volume.put(bricks, name, None, "d")
         volume.put(bricks, f"{name}/f", GOOD, "f")
-    assert (volume.repair(volume.plan("/new")), volume.copies("new/f")) == ("", [GOOD] * 3)
+    step, asked = volume.plan("/new"), []
+    volume.before = asked.append
+    assert (volume.repair(step), volume.copies("new/f")) == ("", [GOOD] * 3)
+    earlier = reversed(asked[: asked.index(volume.changes[0])])
+    held = itertools.takewhile(lambda each: not isinstance(each, Release), earlier)
+    assert b"new" in {each.lock.name for each in held if isinstance(each, Acquire)}
+    assert volume.ledger.run.changed == 1
     assert volume.changes[0].locked and volume.changes[-1].action == "refresh"
 
 
@@ -277,3 +298,72 @@ def test_a_file_in_two_sets_is_removed_from_the_other_one_and_then_looked_up(vol
     assert volume.repair(volume.plan("/f", 0)) == ""
     assert (volume.copies("f"), volume.kept("5")) == ([GOOD] * 3 + [None] * 3, {BAD})
     assert "node3:/5" in volume.ledger.run.changes[0] and volume.looked_up == ["/f"]
+
+
+@two_sets
+def test_a_directory_that_a_set_lacks_is_left_to_a_lookup(volume):
+    volume.put("012", "d", None)
+    volume.repair(volume.plan("/d"))
+    assert (set(volume.looked_up), volume.changes) == ({"/d"}, [])
+
+
+def test_a_file_that_is_written_just_before_the_last_lock_is_not_given_up(volume):
+    volume.put("0", "f")
+    step = volume.plan("/f", 1)
+    once_before(volume, Release, lambda: (volume.root / "0/f").write_bytes(b"news"))
+    assert (volume.repair(step), volume.changes) == (SKIPPED, [])
+
+
+def test_a_source_that_is_found_rotten_just_before_the_lock_is_not_copied(volume):
+    volume.put("12", "f")
+    step = volume.plan("/f")
+    once_before(volume, Acquire, lambda: os.setxattr(volume.root / "1/f", bitrot.BAD_FILE, b"1"))
+    assert (volume.repair(step), volume.changes) == (SKIPPED, [])
+
+
+def test_self_heal_does_not_fill_a_directory_that_could_not_be_read(volume, monkeypatch):
+    def walk(*arguments, unreadable, **named):
+        unreadable("/d/sub cannot be listed")
+        return real(*arguments, unreadable=unreadable, **named)
+
+    volume.put("12", "d", None)
+    volume.put("12", "d/f")
+    real = repairer.Walk
+    monkeypatch.setattr(repairer, "Walk", walk)
+    assert (volume.repair(volume.plan("/d")), marks.read(bytes(volume.root / "1/d"))) == ("", {})
+
+
+def test_self_heal_does_not_fill_a_directory_that_has_replaced_a_file(volume):
+    volume.put("12", "d", None)
+    volume.put("12", "d/f")
+    volume.put("0", "d", BAD, "a file")
+    assert (volume.repair(volume.plan("/d", 1)), marks.read(bytes(volume.root / "1/d"))) == ("", {})
+    assert (volume.copies("d/f"), volume.kept("0")) == ([GOOD] * 3, {BAD})
+
+
+@pytest.mark.parametrize("volume", [{"arbiter": 1}], indirect=True)
+def test_an_import_is_synced_before_its_original_goes_and_resumes(
+    volume, tmp_path_factory, monkeypatch
+):
+    data, mount, events = b"a" * RANGE_BYTES + GOOD, tmp_path_factory.mktemp("mount"), []
+    volume.mounts = SimpleNamespace(mounted=lambda *_, **__: contextlib.nullcontext(mount))
+    (volume.root / "2/f").write_bytes(data)
+    step = volume.plan("/f")
+    monkeypatch.setattr(os, "fsync", lambda file: events.append(os.fstat(file).st_size))
+    once_before(volume, Change, lambda: events.extend(mount.iterdir()))
+    assert (volume.repair(step), volume.kept("2"), events[0]) == ("", {data}, len(data))
+    os.rename(mount / "f", events[1])  # The daemon was killed before the last rename.
+    assert (volume.repair(step), (mount / "f").read_bytes()) == ("", data)
+
+
+def test_quota_is_recounted_from_the_bottom_up_despite_a_failure(volume):
+    def step(place: str, remedy: str, brick: int, *, directory: bool = False) -> Step:
+        action = Verdict("usage", "", (brick,), remedy, directory=directory)
+        return Step(Site(place=place, path=place), (action,))
+
+    asked: list[Count] = []
+    volume.before = lambda request: asked.append(request) or Reply(error="busy", busy=True)
+    steps = step("/a/f", "create", 0), step("/a/b/c", "create", 1, directory=True)
+    volume.recount(*steps, step("/z", "recount", 2))
+    assert [each.path for each in asked if each.correct] == ["/z", "/a/b/c", "/a/b", "/a"]
+    assert volume.ledger.run.changed == 1

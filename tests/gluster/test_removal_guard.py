@@ -20,7 +20,9 @@ from gd2raft.brick import heal_index, interrupted_writes, marks
 from gd2raft.commands.step_kinds import BrickOnline, BrickRecoverable, BrickRedundant
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, UNLISTED_MARKS, handle_of
+from gd2raft.core.volumes.generations import Generation, Rollback
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.gluster import marks_search
@@ -296,3 +298,23 @@ def test_a_set_grows_only_from_bricks_that_are_online_and_list_no_heals(
     index.symlink_to(index)
     with pytest.raises(StepFailed):
         run()
+
+
+def test_the_marks_of_a_brick_that_the_pool_knows_as_rolled_back_do_not_count(pair):
+    pair.accuse("b", *pair.backlog("b", 1), "a")
+    suspect = suspect_copies.Suspect(volume="v", rollback=Rollback(lacks=Generation(), held=True))
+    pair.store(suspect_copies.key_of("peer"), suspect_copies.Suspects(bricks={"b": suspect}))
+    assert "<b> holds a stale copy" in refusal(pair) and refusal(pair, "b") == ""
+
+
+def test_a_write_gets_time_to_reach_all_fragments_before_the_last_word(tmp_path, monkeypatch):
+    async def sleep(seconds: float, result: object = None) -> object:
+        if seconds:
+            version(peer, "c", gfid, 2)
+        return result
+
+    (gfid,) = (peer := disperse_set(tmp_path)).backlog("abc", 1)
+    version(peer, "ab", gfid, 2)
+    monkeypatch.setattr(marks_search, "IN_FLIGHT_S", 1)
+    monkeypatch.setattr(asyncio, "sleep", sleep)
+    assert refusal(peer) == ""

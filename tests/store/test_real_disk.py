@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import itertools
 import os
 import threading
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -132,12 +134,22 @@ def test_records_are_synced_before_their_seal_and_their_answer(
     assert (kernel.thread is threading.current_thread()) == fast
 
 
-def test_only_repeated_stalls_move_the_appends_off_the_event_loop():
-    pace = Pace()
-    for took_s, count, fast in ((9.0, 1, True), (9.0, 5, False), (0.001, 40, True)):
+def test_only_repeated_stalls_move_the_appends_off_the_event_loop(log, kernel, monkeypatch):
+    for took_s, count, fast in ((0.4, 2, True), (0.4, 5, False), (0.001, 25, True)):
+        clock = itertools.count(100, took_s).__next__
+        monkeypatch.setattr(module, "time", SimpleNamespace(perf_counter=clock))
         for _ in range(count):
-            pace.note(took_s)
-        assert pace.fast == fast
+            append(log, b"1")
+        assert (kernel.thread is threading.current_thread()) == fast
+
+
+def test_the_directory_stays_locked_until_its_threads_have_ended(tmp_path, monkeypatch):
+    earlier, real, running = set(threading.enumerate()), os.close, []
+    asyncio.run((disk := RealDisk(tmp_path)).remove("log"))
+    own = [each for each in set(threading.enumerate()) - earlier if each.name.startswith("store-")]
+    monkeypatch.setattr(os, "close", lambda n: running.extend(t.is_alive() for t in own) or real(n))
+    disk.close()
+    assert running == [False, False]
 
 
 def test_a_stalled_sync_is_logged(log, monkeypatch, caplog):
