@@ -14,6 +14,7 @@ from bench import __main__ as entry
 from bench import publish
 from bench.common import arguments, records, report
 from bench.integrity import limits, results, run
+from bench.integrity.versus import records as versus
 from bench.repair import results as repairs
 from bench.rig import theirs
 from bench.rig.sides import NotDone
@@ -76,6 +77,18 @@ def test_a_repeated_cell_hides_neither_its_failure_nor_the_rest_of_its_row() -> 
     assert "| grow | abc, def | ok 1/1 | ok 1/1 |" in text and "| not run | 1/2 |" in text
     assert "Earlier commits ran 1 cells in 2 attempts, of which 1 failed" in text
     assert "Under glusterd" in text and "'f' is missing" not in text
+
+
+def test_a_comparison_shows_the_latest_run_of_each_cell_and_counts_the_others() -> None:
+    def pair(commit: str, fault: str, harm: dict[str, int]) -> list[versus.Attempt]:
+        same: Any = {"commit": commit, "seed": 1, "fault": fault, "volume_type": "t", "harm": harm}
+        return [versus.Attempt(**same, daemon=name) for name in (versus.GD2RAFT, versus.GLUSTERD)]
+
+    bad = {versus.SPOILED: 1}
+    runs = [("abc", "cut", bad), ("abc", "heal", bad), ("def", "cut", {}), ("1.0.0", "cut", bad)]
+    text = versus.section([attempt for each in runs for attempt in pair(*each)])
+    assert "| cut | same |" in text and "| heal | FAILED |" in text and "| cut | FAIL" not in text
+    assert "2 cells in 4 attempts. Worse or failed: 2 (cut/t)." in text
 
 
 def test_a_result_names_its_limits_and_options() -> None:

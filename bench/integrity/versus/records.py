@@ -148,6 +148,27 @@ def comparisons(attempts: Sequence[Attempt]) -> list[Comparison]:
     return [Comparison.of(attempts, commit, seed) for commit, seed in runs]
 
 
+def _latest(attempts: Sequence[Attempt]) -> tuple[list[Comparison], list[Cell]]:
+    """Separate each cell's latest run from the others. A release, such as 1.0.0, counts as older."""
+    latest, earlier, seen = [], list[Cell](), set[str]()
+    for run in sorted(comparisons(attempts), key=lambda run: "." in run.commit):
+        earlier += [cell for cell in run.cells if cell.name in seen]
+        if cells := [cell for cell in run.cells if cell.name not in seen]:
+            latest.append(run._replace(cells=cells))
+        seen.update(cell.name for cell in cells)
+    return latest, earlier
+
+
+def _count_earlier(cells: Sequence[Cell]) -> str:
+    bad = [cell.name for cell in cells if cell.verdict() in (WORSE, FAILED)]
+    return (
+        f"Earlier commits and releases ran {len(cells)} cells in "
+        f"{sum(len(cell.attempts) for cell in cells)} attempts. Worse or failed: {len(bad)}"
+        + (f" ({', '.join(sorted(set(bad)))})" if bad else "")
+        + f". Undecided: {sum(cell.verdict() == UNDECIDED for cell in cells)}."
+    )
+
+
 def section(attempts: Sequence[Attempt]) -> str:
     facts = [
         *records.origin("versus", attempts),
@@ -158,8 +179,11 @@ def section(attempts: Sequence[Attempt]) -> str:
     ]
     parts = []
     for version, own in records.grouped(attempts, lambda each: each.glusterfs).items():
-        for each in comparisons(own):
+        latest, earlier = _latest(own)
+        for each in latest:
             parts += [f"**GlusterFS {version}, {each.totals()}**", report.markdown(each.table())]
             if details := each.details():
                 parts.append(report.markdown([["every attempt of", GD2RAFT, GLUSTERD], *details]))
+        if earlier:
+            parts.append(_count_earlier(earlier))
     return report.section("Faults under both daemons", facts, *parts)
