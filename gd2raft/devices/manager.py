@@ -115,7 +115,7 @@ class Storage:
         self._forbidden = tuple(forbidden)
         self._mine: dict[str, Device] = {}
         self._mounter = Mounter(self._mount, on_mounted)
-        self._lvm = LvmWatch(lambda: self._mine.values(), self._in_use)
+        self._lvm = LvmWatch(lambda: [d for d in self._mine.values() if not d.lost], self._in_use)
         self._unfreed: dict[str, str] = {}  # Why each leaving space, by key, is still there.
         self._busy: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()  # By brick id.
         self._turns: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
@@ -145,7 +145,8 @@ class Storage:
 
     def problems(self) -> list[tuple[str, str]]:
         """Return the health code and the text of each known problem. This touches no disk."""
-        leaving = self._leaving() if self._unfreed else {}
+        held = self._leaving() if self._unfreed else {}
+        leaving = {key for key, (device, _) in held.items() if not device.lost}
         return [
             *(("BRICK_NOT_MOUNTED", text) for text in self._mounter.problems()),
             *(("SPACE_NOT_FREED", text) for key, text in self._unfreed.items() if key in leaving),
@@ -182,7 +183,6 @@ class Storage:
         if device is not None and device.peer_id == self._membership.peer_id:
             if identity not in self._mine:  # An inherited device already has bricks.
                 self._wake.set()
-                self._lvm.check_now()
             self._mine[identity] = device
         else:
             self._mine.pop(identity, None)

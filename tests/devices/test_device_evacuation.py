@@ -25,6 +25,7 @@ from gd2raft.core.model import Brick, Subvolume, SubvolumeType, Volume, VolumeSt
 from gd2raft.core.plan import Refused, delete, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space, State
+from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_survey import BrickReport
 from gd2raft.core.volumes.heal_sources import Marks
@@ -57,6 +58,10 @@ class World:
         self.runner = ControllerRunner(self.known, [evacuation.controller()])  # type: ignore[arg-type]
 
     async def run(self, command: str, request: Any, timeout_s: float) -> None:
+        if command == "device-remove":
+            key = devices.device_key(request.device)
+            await self.commit(make_commit(self.store, (), (delete(key),)))
+            return
         assert command == "volume-replace-brick" and isinstance(request, VolumeReplaceBrick)
         if self.refuse:
             raise Refused(self.refuse)
@@ -134,6 +139,22 @@ async def test_only_the_bricks_of_a_failed_device_are_moved(
     await world.device(State.FAILED)
     await until(lambda: len(world.moved) == 2)
     assert sorted(world.moved) == ["/a", "/b"]
+
+
+@with_world
+async def test_a_lost_device_is_removed_unless_a_snapshot_is_found_on_it(world: World) -> None:
+    space = devices.space_key(DEVICE, "a")
+    copy = DiskCopy(id="c", peer_id="p1", owner="s", volume="v", source="/a", space=space)
+    await world.store_record(copy.key, copy)
+    for name in (DEVICE, OTHER):  # Each round visits them in this order.
+        lost = Device(
+            id=name, peer_id="p1", path="/d", provisioner="loop", state=State.FAILED, lost=True
+        )
+        await world.store_record(devices.device_key(name), lost)
+    await until(lambda: not world.store.get(devices.device_key(OTHER)))
+    assert world.store.get(devices.device_key(DEVICE))
+    await world.store_record(copy.key, msgspec.structs.replace(copy, lost=True))
+    await until(lambda: not world.store.get(devices.device_key(DEVICE)))
 
 
 @with_world

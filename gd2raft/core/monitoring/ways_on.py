@@ -118,7 +118,7 @@ def for_failed_device(view: model.View, device: devices.Device) -> str:
     movable = [volume for volume in volumes if volume.kind != "distribute"]
     loop = ("provisioner", "loop") if device.provisioner == "loop" else ()
     add = _quoted("device", "add", _name(view, device.peer_id), "NEWDISK", *loop)
-    parts = []
+    parts = ["If the disk turns up, reconnect it and set the device to `online`."] * device.lost
     if movable:
         parts.append(
             "The bricks move automatically when another device has room. If none has, add an "

@@ -20,7 +20,7 @@ from gd2raft.core import model
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import CommandError, make_commit, put
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import Device, Space, State
 from gd2raft.core.volumes.availability import Copy, shortages
 from gd2raft.core.volumes.rating import Fault, without_damage
@@ -115,6 +115,10 @@ async def _evacuate(context: FeatureContext, device_id: str) -> None:
 async def _remove_if_lost(context: FeatureContext, device_id: str) -> None:
     if (device := devices.find(context.view(), device_id)) is None or not device.lost:
         return
+    copies = disk_copies.of_peer(context.view(), device.peer_id)
+    held = (copy for copy in copies if copy.space.startswith(devices.space_prefix(device.id)))
+    if any(not (copy.lost or copy.leaving) for copy in held):
+        return  # The disk may have come back, and then snapshots still need the device.
     request = DeviceRemove(peer=device.peer_id, device=device.id, force=True)
     try:
         await context.run_command("device-remove", request, MOVE_S)
