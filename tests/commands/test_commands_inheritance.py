@@ -94,12 +94,13 @@ def test_the_successor_has_the_part_of_a_job(ended: bool) -> None:
     assert jobs.results(pool.view(), job) == ({new: result} if ended else {})
 
 
-def test_only_the_brick_that_a_job_waits_for_is_renewed_during_it() -> None:
+@pytest.mark.parametrize("code", ["BRICK_OFFLINE", "DISK_FAILED"])
+def test_only_the_brick_that_a_job_waits_for_is_renewed_during_it(code: str) -> None:
     pool = started(4, replica=2)
     do(pool, "remove-brick-start", volume="v", bricks=["node1:/b", "node2:/b"])
     move = {"volume": "v", "src_peerid": "node2", "src_brickpath": "/b", "dst_brickpath": "/c"}
     refused(pool, "volume-replace-brick", dst_peerid="node2", **move)
-    down = Condition(code="BRICK_OFFLINE", name="/b", brick=volume(pool).subvols[0].bricks[1].id)
+    down = Condition(code=code, name="/b", brick=volume(pool).subvols[0].bricks[1].id)
     pool.store(key_of(LOST), Conditions(found=(down,)))
     hint = refused(pool, "volume-replace-brick", dst_peerid="node5", **move).hint
     assert hint.endswith("gd2 volume remove-brick v node1:/b node2:/b stop")

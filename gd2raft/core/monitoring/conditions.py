@@ -87,14 +87,17 @@ def of_peers(view: model.View) -> dict[str, Conditions]:
 
 
 def lost_bricks(view: model.View, bricks: Iterable[model.Brick]) -> set[str]:
-    """Return the ids of the bricks that are recorded as offline or whose peer is offline."""
+    """Return the ids of the bricks that are recorded as offline or whose peer is offline.
+
+    A brick with a failed disk counts too, because its process can keep running without serving.
+    """
     offline = {found.name for found in stored(view, POOL).found}
     return {
         brick.id
         for brick in bricks
         if brick.peer_id in offline
         or any(
-            found.code == "BRICK_OFFLINE" and found.brick == brick.id
+            found.code in ("BRICK_OFFLINE", "DISK_FAILED") and found.brick == brick.id
             for found in stored(view, brick.peer_id).found
         )
     }
