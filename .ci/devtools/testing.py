@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from devtools import outcomes
 from devtools.base import (
     PYTHON,
     ROOT,
@@ -58,13 +59,15 @@ def memory_available() -> int:
 
 
 def ensure_debian_13() -> None:
-    """Build the Debian 13 root file system before the tests start.
+    """Build the Debian 13 root file system, and its copy with Samba, before the tests start.
 
     Otherwise the first test that needs it builds it with a tenth of the machine while other tests
     wait. If the build fails here, those tests report the reason.
     """
     if os.geteuid() == 0 and shutil.which("debootstrap", path=environment()["PATH"]):
         run(PYTHON, "-m", "bench.debian", "13", "true", env=environment())
+        with_samba = "from bench.share import machines; machines.why_not() or machines.system(13)"
+        run(PYTHON, "-c", with_samba, env=environment())
 
 
 def names_later_tiers(words: list[str]) -> bool:
@@ -77,9 +80,11 @@ def names_later_tiers(words: list[str]) -> bool:
 
 def run_system_tier(words: list[str]) -> int:
     """Run the system tier, and then run the tests that failed once more in a new process."""
-    with tempfile.NamedTemporaryFile() as listing:
+    with tempfile.NamedTemporaryFile() as listing, tempfile.NamedTemporaryFile() as record:
         options = ("--tier=system", f"--failed-to={listing.name}")
-        code = run_to_its_end(*pytest_words(SYSTEM_WORKERS), *options, *words)
+        recorded = (*options, f"--record-to={record.name}")
+        code = run_to_its_end(*pytest_words(SYSTEM_WORKERS), *recorded, *words)
+        failures = {each.test: each for each in outcomes.read(Path(record.name))}
         failed = Path(listing.name).read_text().splitlines()
         if code == 0 and not words:
             RERUN_RECORD.unlink(missing_ok=True)
@@ -93,6 +98,8 @@ def run_system_tier(words: list[str]) -> int:
     for name in failed:
         second = "FAILED AGAIN" if name in again or code not in (0, 1) else "passed"
         say(f"FAILED, then {second}: {name}")
+        if second == "passed" and name in failures:
+            outcomes.note_second_attempt(failures[name])
     return code
 
 
