@@ -316,6 +316,8 @@ def test_only_a_needed_brick_that_can_still_answer_is_waited_for(tmp_path, monke
     monkeypatch.setattr(asyncio, "sleep", AsyncMock(side_effect=lambda _: files.answers.pop(1)))
     asyncio.run(waiting.find())
     assert sorted(waiting.bricks) == [1, 3, 4, 5]
+    files.answers[1] = silent
+    asyncio.run(waiting.find())
     files.answers[3] = Answered(error="too old", value={"kind": UNSUPPORTED})
     with pytest.raises(TooFew):
         asyncio.run(waiting.find())
@@ -468,6 +470,12 @@ def test_the_release_of_a_hold_finishes_a_deletion(brick: Path) -> None:
     assert kept.stat().st_nlink == 2 and not (brick / handle_of(gfids[1])).exists()
     assert os.listdir(brick / INDEX) == gfids[:1]
 
+    holds.release(path, gfids)  # An interrupted release is repeated.
+    (brick / HELD / gfids[0]).touch()  # Self-heal has replaced the fragment that this one held.
+    assert holds.read(path, gfids)[0].named
+    kept.unlink()
+    assert not holds.read(path, gfids)[0].named
+
     shutil.rmtree(brick / ".glusterfs")
     with pytest.raises(FileNotFoundError):
         holds.read(path, gfids)
@@ -477,7 +485,8 @@ def test_a_hold_stays_until_every_brick_has_caught_up_or_none_has_a_name() -> No
     own, nameless, missing = Fragment(True, 5), Fragment(False, 5), Fragment()
     assert holds.is_needed(own, [own, Fragment(True, 0)])
     assert holds.is_needed(own, [own, missing])
-    assert holds.is_needed(nameless, [own, missing])
+    assert holds.is_needed(nameless, [own, missing]) and holds.is_needed(nameless, [own, own])
+    assert holds.is_needed(own, [own, nameless])
     assert not holds.is_needed(own, [own, Fragment(True, 6)])
     assert not holds.is_needed(nameless, [nameless, missing])
 

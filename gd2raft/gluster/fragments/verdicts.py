@@ -37,9 +37,12 @@ class Verdict(enum.Enum):
 
 
 def sources(own: State, others: Mapping[int, State], needed: int) -> list[int]:
-    """Return the bricks that can rebuild this version or a newer one, or none if they are too few."""
+    """Return the bricks that can rebuild this version, or none if they are too few.
+
+    Those with a newer version do not matter, because clients then ignore the fragment anyway.
+    """
     for data, count in Counter(state.data for state in others.values()).items():
-        if count >= needed and data[0] >= own.version[0]:
+        if count >= needed and data[0] == own.version[0]:
             return [at for at, state in others.items() if state.data == data]
     return []
 
@@ -47,8 +50,6 @@ def sources(own: State, others: Mapping[int, State], needed: int) -> list[int]:
 def after_crash(own: State, others: Mapping[int, State], needed: int) -> Verdict:
     if own.kind != "file" or not (good := sources(own, others, needed)):
         return Verdict.LEAVE
-    if others[good[0]].version[0] > own.version[0]:
-        return Verdict.LEAVE  # Clients already ignore it.
     return Verdict.COMPARE if others[good[0]].data == own.data else Verdict.OUTDATE
 
 
