@@ -40,6 +40,7 @@ FOR_SYSTEM_TIER = {
     "jq": "jq",
     "xxhsum": "xxhash",  # the baseline of bench check
     "fio": "fio",  # the large and the synced writes of bench files
+    "qemu-io": "qemu-utils",  # holds a locked image, as a virtual machine does
     "rsync": "rsync",  # geo-replication copies files with it
     "sshd": "openssh-server",
 }

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated
 
 from gd2raft.core.plan import Request
-from gd2raft.core.transactions.requests import ADDED
+from gd2raft.core.transactions.requests import ADDED, FOUND
 
 
 class BrickRequest(Request, frozen=True, kw_only=True):
@@ -80,3 +80,4 @@ class VolumeCreate(Request, frozen=True, kw_only=True):
     gid: int = 0
     glusterd_defaults: Annotated[bool, ADDED] = False
     group: Annotated[str, ADDED] = ""
+    has_shards: Annotated[bool, ADDED, FOUND] = False  # Reused bricks hold sharded files.

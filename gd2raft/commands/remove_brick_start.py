@@ -25,13 +25,15 @@ from gd2raft.core.volumes import jobs, known_damage
 class RemoveBrickStart(Request, frozen=True, kw_only=True):
     """`bricks` holds PEER:/path entries, in complete sets for a replicate or disperse volume.
 
-    `accept_loss` proceeds even if a check has found damaged files on these bricks.
+    `accept_loss` proceeds even if a check has found damaged files on these bricks. `force`
+    proceeds even if their files do not fit on the other bricks.
     """
 
     volume: str
     bricks: list[VolumeText]
     replica: int = 0
     accept_loss: Annotated[bool, ADDED] = False
+    force: Annotated[bool, ADDED] = False
 
 
 def plan_start(view: View, request: RemoveBrickStart, ids: Ids) -> Plan:

@@ -38,6 +38,7 @@ from gd2raft.core.kv import VALUE_BYTES_MAX
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Route, View
 from gd2raft.core.storage.placement import Spot
 from gd2raft.core.volumes import options
+from gd2raft.core.volumes.option_effects import SHARD
 
 NAME_MAX = 255
 RESERVED = frozenset(
@@ -233,6 +234,8 @@ def options_of(
     if any(only_ipv6(b.peer, b.host or b.peer.hostname, view.resolved) for b in bricks):
         stored[options.ADDRESS_FAMILY] = "inet6"  # The bricks then also listen on IPv4.
     wanted = {**group_options(view, request.group), **request.options}
+    if request.has_shards:
+        wanted[SHARD] = "on"
     found = option_checks.with_options(
         view, stored, wanted, shape.type.value, replicas=shape.set_size
     )
@@ -246,6 +249,6 @@ COMMAND = Command(
     request=VolumeCreate,
     role="operator",
     plan=plan_create,
-    route=Route("POST", "/v1/volumes", 201, "volume", internal=("identity", "gid")),
+    route=Route("POST", "/v1/volumes", 201, "volume", internal=("identity", "gid", "has_shards")),
     summary="Create a volume from bricks.",
 )

@@ -9,13 +9,14 @@ from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import VolumeText
-from gd2raft.core.volumes import options
+from gd2raft.core.volumes import options, stored_format
 
 
 class VolumeReset(Request, frozen=True, kw_only=True):
     """`options` names the options to reset. Alternatively, `all` resets every unprotected option.
 
     `force` includes protected options. Options that are marked never-reset are always kept.
+    `all` also keeps those that stored files can depend on, such as features.shard.
 
     Naming a valid option that is not set is refused, as in GlusterD2. With `if_set` it is ignored,
     as in glusterd.
@@ -34,7 +35,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
     chosen = [named(view, volume, name, request) for name in request.options]
     if request.all:
         chosen = [key for key in volume.options if resettable(view, key, request.force)]
-        kept = volume_tls.fixed_options(volume)
+        kept = {*volume_tls.fixed_options(volume), *stored_format.kept_by_reset(volume.options)}
         chosen = [key for key in chosen if key not in kept]
     updated = volume_tls.with_options(view, volume, without(volume, set(chosen)))
     option_checks.check_usable(view, volume.options, updated.options)

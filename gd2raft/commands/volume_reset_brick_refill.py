@@ -6,6 +6,8 @@ an administrator deletes them.
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec.structs import replace
 
 from gd2raft.commands import brick_change, lookup, refusals, shrink, volume_reset_brick_commit
@@ -23,19 +25,22 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security.inputs import VolumeText
+from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.volumes import generations
 
 
 class VolumeResetBrickRefill(Request, frozen=True, kw_only=True):
     """`peerid` is the id, name or address of the brick's peer.
 
-    `accept_loss` proceeds even if the brick may have data that the other bricks lack.
+    `accept_loss` proceeds even if the brick may have data that the other bricks lack. `force`
+    proceeds even if the disk has no room for both the old files and the new ones.
     """
 
     volume: str
     peerid: VolumeText
     path: VolumeText
     accept_loss: bool = False
+    force: Annotated[bool, ADDED] = False
 
 
 def plan_refill(view: View, request: VolumeResetBrickRefill, ids: Ids) -> Plan:

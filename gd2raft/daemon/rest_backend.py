@@ -250,9 +250,12 @@ class DaemonApi:
         await self._follow_earlier_attempt(context)
 
         async def execute(prepared: Request, resolved: Resolved) -> Done:
-            warnings = await self._graph_check.admit(
-                command, prepared, resolved, context.open_files, context.timeout_s
+            always = self._admission.reviews(prepared)
+            plan = self._graph_check.expected_plan(command, prepared, resolved, always=always)
+            prepared, warnings = await self._admission.review(
+                self._admission.context, prepared, plan, context.user
             )
+            warnings += await self._graph_check.admit(plan, context.open_files, context.timeout_s)
             left_s = context.timeout_s - (loop_time() - context.received)
             done = await self._pool.member.initiator.run(
                 command,

@@ -62,12 +62,13 @@ class DaemonSimulation:
         with broken_plans(command, "dry run"):
             plan = checked_plan(view, command, request, ids, self._registry.step_kinds)
         facts = await self._check_on_peers(plan)
+        _, warnings = await self._admission.review(self._context, request, plan)
         preview = effects.preview(view, name, plan)
         created = (change.key for change in preview.changes if change.action == "create")
         view.online |= {k.removeprefix(model.PEERS) for k in created if k.startswith(model.PEERS)}
         found = switches(self._context.view(), plan)
         consent = Consent.ACCEPT if consent is Consent.ASK else consent  # A person could confirm.
-        warnings = await check_open_files(self._admission.context, found, consent)
+        warnings += await check_open_files(self._admission.context, found, consent)
         self.state.carry_out(plan, facts)
         warnings += await self._admission.cautions(view, request)
         cautions = [f"warning: {text}" for text in warnings]

@@ -22,7 +22,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import client_statedump, volfile_delivery
 from gd2raft.gluster.brick_status import brick_facts
 from gd2raft.gluster.diagnostics.query import AnyQuery, DiskQuery, PeerQuery, Query, QueryFailed
-from gd2raft.gluster.evidence import brick_listing
+from gd2raft.gluster.evidence import brick_disks, brick_listing
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.healing.marking import REPLICA_ROOT
 from gd2raft.peers.membership.pool_membership import PoolMembership
@@ -54,7 +54,14 @@ class VolumeQueries:
         self._processes = context.processes
         self._queries: dict[str, AnyQuery | DiskQuery[Any, Any]] = {
             q.name: q
-            for q in (brick_listing.LIST, REPLICA_ROOT, previews.QUERY, undurable_bricks.QUERY)
+            for q in (
+                brick_listing.LIST,
+                REPLICA_ROOT,
+                previews.QUERY,
+                undurable_bricks.QUERY,
+                brick_disks.USAGE,
+                brick_disks.TRACES,
+            )
         }
         self.add(
             Query.of(

@@ -12,6 +12,19 @@ from gd2raft.core.plan import Failed, Request
 from gd2raft.feature_context import FeatureContext
 
 
+class Review(msgspec.Struct):
+    """A volume as a command is expected to leave it, and as it is now unless it is new.
+
+    A hook adds to `warnings`, and can replace `request` with a copy that has further facts.
+    """
+
+    request: Request
+    user: str
+    before: model.Volume | None
+    after: model.Volume
+    warnings: list[str]
+
+
 class Admission(msgspec.Struct, frozen=True, kw_only=True):
     """Attaches checks, look-ups and warnings to the commands with these request types.
 
@@ -30,7 +43,7 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True):
     the facts that it looked up, or None to leave the request unchanged.
     """
     preview: Callable[[FeatureContext, Any], Awaitable[Request | None]] | None = None
-    """Replaces `prepare` in a dry run, in which no other hook but `host_names` and
+    """Replaces `prepare` in a dry run, in which no other hook but `host_names`, `review` and
     `cautions` runs. Set it if `prepare` changes anything. In a plan of `gd2 apply`,
     `context.view()` includes the simulated results of earlier actions, which `context.store` and
     the other peers do not have.
@@ -43,6 +56,8 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True):
     """Returns the host names to resolve for the plan, or None for the default: the hosts in the
     request that do not identify exactly one peer.
     """
+    review: Callable[[FeatureContext, Any, Review], Awaitable[None]] | None = None
+    """Compares each volume that the plan stores with its disks, and raises CommandError to refuse."""
     explain: Callable[[FeatureContext, Any, Failed], Awaitable[None]] | None = None
     """Runs after the command has failed, and may improve the hint of the error."""
     finish: Callable[[FeatureContext, Any], Awaitable[Iterable[str] | None]] | None = None

@@ -6,7 +6,6 @@ Blocking calls run in a thread.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -14,13 +13,13 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes import option_values
+from gd2raft.core.volumes import room
 from gd2raft.process import ProcessManager
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.rest.backend import BrickFacts, SizeInfo
 
 DISK_TIMEOUT_S = 2.0
-RESERVE, DEFAULT_RESERVE = "storage.reserve", "1"
+RESERVE, DEFAULT_RESERVE = room.RESERVE
 
 
 async def brick_facts(
@@ -109,12 +108,7 @@ def for_clients(size: SizeInfo, reserve: str) -> SizeInfo:
     >>> [for_clients(disk, reserve).free for reserve in ("0", "1", "20%", "300", "1KB")]
     [850, 850, 700, 600, 0]
     """
-    amount = 0.0
-    with contextlib.suppress(option_values.ValueRefused):
-        amount = option_values.size_bytes(reserve.strip().removesuffix("%"))
-        amount = option_values.percentage(reserve)
-    reserved = round(size.capacity * amount / 100 if amount < 100 else amount)
-    used = min(size.capacity, size.used + reserved)
+    used = min(size.capacity, size.used + room.reserved(size.capacity, reserve))
     return SizeInfo(capacity=size.capacity, used=used, free=min(size.free, size.capacity - used))
 
 

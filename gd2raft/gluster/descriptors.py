@@ -27,13 +27,13 @@ Descriptors = dict[str, frozenset[str]]
 
 
 def of_brick(pid: int, brick: str, files_max: int | None = None) -> Descriptors:
-    """Return the descriptors that a client's page cache can affect, of at most `files_max` files."""
+    """Return the descriptors that a client's new graph can affect, of at most `files_max` files."""
     root, found = os.path.realpath(brick), dict[str, set[str]]()
     for number, target in procfs.open_files(pid).items():
         if len(found) == files_max:
             break
         with contextlib.suppress(OSError, ValueError):  # It was closed, or is the brick's own.
-            if target.startswith(f"{root}/") and _can_be_cached_twice(pid, number):
+            if target.startswith(f"{root}/") and _is_named_file(pid, number):
                 gfid = os.getxattr(link(pid, number), "trusted.gfid")
                 found.setdefault(str(uuid.UUID(bytes=gfid)), set()).add(number)
     return {gfid: frozenset(numbers) for gfid, numbers in found.items()}
@@ -43,17 +43,14 @@ def link(pid: int, number: str) -> str:
     return f"/proc/{pid}/fd/{number}"
 
 
-def _can_be_cached_twice(pid: int, number: str) -> bool:
-    """Exclude O_DIRECT, which bypasses the cache, and deleted files, which nobody can reopen.
+def _is_named_file(pid: int, number: str) -> bool:
+    """Exclude deleted files, which nobody can reopen.
 
     A file that a rebalance has moved away is deleted too, but it keeps the sticky bit.
     """
     status = os.stat(link(pid, number))
     deleted = status.st_nlink < 2  # One link is the file's handle.
-    if not stat.S_ISREG(status.st_mode) or (deleted and not status.st_mode & stat.S_ISVTX):
-        return False
-    words = Path(f"/proc/{pid}/fdinfo/{number}").read_text().split()
-    return not int(words[words.index("flags:") + 1], 8) & os.O_DIRECT
+    return stat.S_ISREG(status.st_mode) and (not deleted or bool(status.st_mode & stat.S_ISVTX))
 
 
 def paths_of(brick: str, links: Mapping[str, str]) -> dict[str, str]:

@@ -14,8 +14,9 @@ import time
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from gd2raft.brick import heal_index, interrupted_writes, marks, unlisted_marks
+from gd2raft.brick import format_traces, heal_index, interrupted_writes, marks, unlisted_marks
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
+from gd2raft.core.volumes.stored_format import Format, misfit
 from gd2raft.process.disk_errors import FAILURES, failure_of
 
 FULL_SHARE = 0.90
@@ -61,6 +62,7 @@ class WatchedBrick(NamedTuple):
     reported: frozenset[str] = frozenset()
     running: bool = True
     hidden: str = ""
+    format: Format | None = None
     witness_of: frozenset[str] = frozenset()
 
 
@@ -91,6 +93,8 @@ class Disk(NamedTuple):
     searches: bool = False
     interrupted: bool = False
     hidden: frozenset[str] = frozenset()
+    format: Format | None = None
+    misfit: tuple[str, str] = ("", "")  # The setting of `format` that does not fit, and why.
     accused: frozenset[str] = frozenset()
 
     @property
@@ -154,8 +158,20 @@ def _look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
         searches=searches,
         interrupted=not pending and any(interrupted),
         hidden=_first_names(brick.hidden),
+        format=brick.format if brick.online else before.format,
+        misfit=_misfit(brick, before) if brick.online else before.misfit,
         accused=_accused(brick, pending),
     )
+
+
+def _misfit(brick: WatchedBrick, before: Disk) -> tuple[str, str]:
+    """Compare the files with the settings when those have changed, or if there is a suspicion."""
+    if (served := brick.format) is not None:
+        with contextlib.suppress(OSError):
+            has_strays = not served.sharded and format_traces.has_shards(brick.path)
+            if has_strays or served != before.format or any(before.misfit):
+                return misfit(format_traces.read(brick.path), served)
+    return before.misfit
 
 
 def percent_if_full(path: str, before: Disk) -> tuple[int, bool]:

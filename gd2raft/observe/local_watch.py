@@ -28,6 +28,7 @@ from gd2raft.core.pool import older_messages
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.brick_layout import HEAL_DIRECTORY
 from gd2raft.core.volumes.heal_blockers import STALLED
+from gd2raft.core.volumes.stored_format import MISFIT, format_of
 from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
@@ -240,6 +241,9 @@ class LocalWatch:
                         yield msgspec.structs.replace(plain, code=COPY_BEHIND, **about), True
                 if interrupted := disk.interrupted and current:
                     yield msgspec.structs.replace(plain, code=WRITES_INTERRUPTED), True
+                if any(disk.misfit):
+                    setting, why = disk.misfit
+                    yield msgspec.structs.replace(plain, code=MISFIT, reason=setting, why=why), True
                 if disk.failure:
                     yield msgspec.structs.replace(plain, code="DISK_FAILED", why=disk.failure), True
                 stalled = self._stalled.get(key, "")
@@ -312,4 +316,5 @@ class LocalWatch:
             hidden=f"{brick.path}/{HEAL_DIRECTORY}{volume.id}"
             if volume.kind == "replicate"
             else "",
+            format=format_of(volume),
         )

@@ -85,8 +85,7 @@ def test_programs_that_follow_the_warning_after_add_brick_lose_nothing(
 ) -> None:
     pool, mount = mounted(make_pool, **shape)
     grow = ("volume", "add-brick", "v", *(peer.brick("more") for peer in pool.peers), "force")
-    direct = os.open(mount.path / "image", os.O_CREAT | os.O_RDWR | os.O_DIRECT)
-    with contextlib.closing(Judges(mount.path)) as judges, os.fdopen(direct):
+    with contextlib.closing(Judges(mount.path)) as judges:
         assert BOTH in pool[1].gd2_done("--dry-run", *grow).prose
         warning = pool[1].gd2_done(*grow).err
         assert BOTH in warning and f"{Path('/proc/self/comm').read_text().strip()} on " in warning

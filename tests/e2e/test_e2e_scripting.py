@@ -140,7 +140,6 @@ def test_status_and_metrics_agree_with_df(make_pool: MakePool) -> None:
     peer.gd2_done("volume", "quota", "small", "limit-usage", "/", "1GiB")
     peer.gd2_done("volume", "set", "small", "features.quota-deem-statfs", "off")
     peer.gd2_done("volume", "set", "small", "storage.reserve", "10")
-    assert "cut off" in peer.gd2_done("volume", "set", "small", "features.shard", "off").err
     mount = pool.mount("small")
     (mount.path / "file").write_bytes(bytes(50 << 20))
     seen = os.statvfs(mount.path)

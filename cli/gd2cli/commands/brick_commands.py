@@ -37,7 +37,8 @@ REMOVE_ACTIONS = {
     "stop": "Cancel the removal.",
     "status": "Show the progress of the migration.",
     "commit": "Remove the bricks after the migration has completed.",
-    "force": "Remove the bricks immediately, without migrating their files.",
+    "force": "Remove the bricks immediately, without migrating their files. With start, "
+    "migrate the files even if they do not fit.",
 }
 REBALANCE_ACTIONS = {
     "start": "Begin to move files.",
@@ -97,7 +98,8 @@ def add_size(session: Session, name: str, words: Parsed) -> None:
 def remove_brick(session: Session, words: Parsed) -> None:
     if not words.rest:
         raise WordError("no bricks were specified", "specify each brick to remove as PEER:/path")
-    action = action_of(words, REMOVE_ACTIONS, REMOVE_USAGE)
+    actions = [each for each in REMOVE_ACTIONS if each != "force" or not words.flag("start")]
+    action = action_of(words, actions, REMOVE_USAGE)
     name, bricks = words.name(0), list(words.rest)
     check_waitable(words, action in ("start", "status"), "start or status")
     if action == "status":
@@ -115,7 +117,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
             confirm_outage(session, name, bricks, words.count("replica"))
         body |= {"force": True, **words.given("accept-loss")}
     elif action == "start":
-        body |= words.given("accept-loss")
+        body |= words.given("accept-loss") | words.given("force")
     elif action == "commit":
         session.confirm(f"The bricks will be removed from volume {name}.")
     answer = session.write(
@@ -286,7 +288,7 @@ COMMANDS = {
                 ),
                 Word(
                     "force",
-                    help="Skip the checks of the bricks' locations, such as the root partition.",
+                    help="Skip the checks of the bricks' free space and locations, such as the root partition.",
                 ),
                 *flags(FLAGS, flag_only=True),
             ),
@@ -325,7 +327,7 @@ COMMANDS = {
         "Use start to migrate their files to the other bricks, status to follow the migration, "
         "and commit to remove the bricks once it has finished. Use stop to cancel the "
         "removal.\n\n"
-        "With force, the bricks are removed immediately, and files that exist only on them "
+        "With force alone, the bricks are removed immediately, and files that exist only on them "
         "disappear from the volume. Reducing the replica count requires force and migrates no "
         "data.\n\n" + ACCEPT_LOSS,
         remove_brick,

@@ -20,6 +20,7 @@ SET_GRAMMAR = Grammar(
     names=("VOLUME",),
     rest="KEY VALUE",
 )
+SHARD = "features.shard"
 LOCKING = "multi-client-locking"
 
 
@@ -180,6 +181,9 @@ def reset_group(session: Session, volume: str, name: str) -> None:
             hint=f"if no programs share files there, run `gd2 volume reset {volume} group {LOCKING}`",
         )
     rest = f", except those that group {LOCKING} needs" if kept else ""
+    if SHARD in options and len(options) > 1:
+        options.remove(SHARD)
+        rest += f", but not {SHARD}, because stored files can depend on it"
     session.confirm(
         f"The options of group {name} will be reset to their defaults on volume {volume}{rest}."
     )

@@ -18,7 +18,7 @@ ACCEPT_LOSS = (
 )
 RESET = (
     "VOLUME BRICK start [accept-loss] | VOLUME BRICK BRICK commit [force] | "
-    "VOLUME BRICK refill [accept-loss] | VOLUME BRICK trust"
+    "VOLUME BRICK refill [force] [accept-loss] | VOLUME BRICK trust"
 )
 
 
@@ -75,7 +75,7 @@ def reset_brick(session: Session, words: Parsed) -> None:
         return
     confirm_outage(session, name, [words.name(1)])
     if words.flag("refill"):
-        body = {"peerid": peer, "path": path, **words.given("accept-loss")}
+        body = {"peerid": peer, "path": path, **words.given("accept-loss"), **words.given("force")}
         session.show(
             session.write("POST", "volumes", name, "resetbrick", "refill", body=body),
             lambda _: (
@@ -157,7 +157,7 @@ COMMANDS = {
             names=("VOLUME", "SOURCE-BRICK", "NEW-BRICK"),
             words=(
                 Word("commit", help="Required, as in gluster."),
-                Word("force", help="Skip the checks of the new brick's location."),
+                Word("force", help="Skip the checks of the new brick's location and free space."),
                 Word(
                     "accept-loss",
                     help="Proceed even if the brick may have the only good copy of some data.",
@@ -179,7 +179,11 @@ COMMANDS = {
                 Word("commit", help="Bring the brick back."),
                 Word("refill", help="Set the brick's files aside, and fill it from the others."),
                 Word("trust", help="Continue with a brick that was rolled back."),
-                Word("force", help="With commit, accept a brick that still has its data."),
+                Word(
+                    "force",
+                    help="With commit, accept a brick that still has its data. With refill, skip the "
+                    "check of its free space.",
+                ),
                 Word(
                     "accept-loss",
                     help="Proceed even if the brick may have the only good copy of some data.",

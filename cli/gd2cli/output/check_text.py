@@ -30,6 +30,7 @@ def report_text(subject: str, report: Report, paint: Paint) -> str:
         head + paint(STYLES.get(result, ""), result) + (f" (ended {ended} ago)" if ended else ""),
         clean(progress_text(report)),
         *(clean(f"Incomplete: {reason}") for reason in report["incomplete"]),
+        *(clean(f"Warning: {text}") for text in report.get("warnings", ())),
     ]
     return "\n\n".join(filter(None, ["\n".join(lines), problems_text(report, paint)]))
 

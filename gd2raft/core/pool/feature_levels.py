@@ -98,6 +98,7 @@ Feature = Literal[
     "paused-shares",
     "held-fragments",
     "recent-contents",
+    "kept-formats",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -200,6 +201,8 @@ FEATURES: Mapping[Feature, int] = {
     "held-fragments": 8,
     # An older daemon would not compare the contents of the files that changed before a crash.
     "recent-contents": 8,
+    # An older leader would turn sharding off when it resets all options.
+    "kept-formats": 9,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 
@@ -230,8 +233,8 @@ def require(view: model.View, feature: Feature, refusal: str) -> None:
 def marks(version: str) -> tuple[str, str]:
     """Return the entries that this daemon adds to its step names to report its level and version.
 
-    >>> marks("1.1.0")
-    ('feature-level=8', 'version=1.1.0')
+    >>> marks("1.2.0")
+    ('feature-level=9', 'version=1.2.0')
     """
     return f"{_LEVEL}{FEATURE_LEVEL}", f"{_VERSION}{version}"
 

@@ -13,6 +13,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions, redundancy
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.room import HOLES
 
 SELF_HEAL_OPTIONS = {
     "replicate": "cluster.self-heal-daemon",
@@ -116,7 +117,10 @@ def _of_set(
             lacking = full.reason or "space"
             do = "Delete files or enlarge the brick's file system, or move the brick with "
             do += "`gd2 volume replace-brick`."
-            yield HealBlocker("brick-full", f"brick {name} has no free {lacking} ({full.why})", do)
+            what = f"brick {name} has no free {lacking} ({full.why})"
+            if volume.kind == "disperse" and not full.reason:
+                what += f", and can need more than the other bricks, because {HOLES}"
+            yield HealBlocker("brick-full", what, do)
         if (files := reported.get(("HEAL_STUCK", brick.id))) and files.reason == STALLED:
             what = f"self-heal keeps failing on {files.why}"
             behind = [other for other in subvol.bricks if other.id not in sources]

@@ -165,5 +165,6 @@ def _risk(volume: model.Volume, found: OpenFiles | Incomplete[OpenFiles]) -> str
         return ""
     return (
         f"this command gives the mounts of volume {volume.name} a new graph, after which open files "
-        f"can lose changes: {which}"
+        f"can lose changes, and locked ones such as the images of virtual machines can become "
+        f"unusable: {which}"
     )

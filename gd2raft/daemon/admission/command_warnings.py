@@ -8,6 +8,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection
 
+from msgspec.structs import replace
+
 from gd2raft.commands.cluster_rekey import ClusterRekey
 from gd2raft.commands.cluster_set import ClusterSet
 from gd2raft.commands.health_mute import HealthMute
@@ -24,22 +26,20 @@ from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.webhook_add import URL, WebhookAdd
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
-from gd2raft.core.findings import catalog
+from gd2raft.core.findings import brick_name, catalog
 from gd2raft.core.security import exposure, removed_acls, volume_tls
 from gd2raft.core.unknown import at_least
-from gd2raft.core.volumes import read_mostly, tcp_timeouts
+from gd2raft.core.volumes import availability, read_mostly, tcp_timeouts
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.volumes.open_files import PROTECT
 from gd2raft.core.volumes.option_effects import (
-    SHARD,
-    UNSHARDED,
     awaiting_restart,
     moving_bricks,
     without_effect,
 )
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.own_bricks import rejected_peers
-from gd2raft.core.wording import misspellings
+from gd2raft.core.wording import listed, misspellings
 from gd2raft.daemon.admission.volume_options import has_option, option_names
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
@@ -175,29 +175,31 @@ async def _after_option_change(
         *(awaiting_restart(option_table(), request.options) if _is_started(volume) else ()),
         tcp_timeouts.awaiting_remount(names) if _is_started(volume) else "",
         volume_tls.pending(volume),
-        _without_sharding(volume) if has_option(request, SHARD) and not _shards(volume) else "",
     ]
 
 
-async def _before_reset(context: FeatureContext, request: VolumeReset, _: float) -> list[str]:
-    """Warn if resetting all options turns off sharding, which is no longer visible afterwards."""
-    volume = context.view().volume(request.volume)
-    if not request.all or volume is None or not _shards(volume):
+def _without_failover(view: model.View, name: str) -> list[str]:
+    """Warn about a replica that the volume's quorum cannot spare."""
+    volume = view.volume(name)
+    if volume is None or volume.kind != "replicate" or volume.subvols[0].thin_arbiter:
         return []
-    return list(filter(None, [_without_sharding(volume)]))
+    alone = (replace(volume, subvols=(subvol,)) for subvol in volume.subvols)
+    needed = [b for one in alone for b in one.bricks() if not availability.usable(one, {b.id})]
+    if not needed:
+        return []
+    advice = f"run `gd2 volume reset {name} {availability.TYPE}`"
+    if volume.replicas == 2:
+        advice = f"add an arbiter, or accept the risk of a split-brain and {advice}"
+    return [
+        f"volume {name} has no failover: with {availability.TYPE} "
+        f"{volume.options.get(availability.TYPE)}, clients get errors whenever "
+        f"{listed([brick_name(view, b) for b in needed], 3, ' or ')} is offline; {advice}"
+    ]
 
 
-def _shards(volume: model.Volume) -> bool:
-    return bool(truth(volume.options.get(SHARD, "off")))
-
-
-def _without_sharding(volume: model.Volume) -> str:
-    if volume.state is model.VolumeState.CREATED:
-        return ""
-    return (
-        f"without {SHARD}, {UNSHARDED}; if files were written with sharding on, run "
-        f"`gd2 volume set {volume.name} {SHARD} on` now"
-    )
+def _quorum_set(view: model.View, request: VolumeSet) -> list[str]:
+    named = any(has_option(request, each) for each in (availability.TYPE, availability.COUNT))
+    return _without_failover(view, request.volume) if named or request.group else []
 
 
 def _misspelled_guard(view: model.View, request: VolumeSet) -> list[str]:
@@ -251,5 +253,10 @@ ENTRIES = (
         cautions=lambda v, r: _short_timeouts(v, r.volume),
     ),
     Admission(requests=(RemoveBrickStart,), wait=_before_removal),
-    Admission(requests=(VolumeReset,), wait=_before_reset),
+    Admission(requests=(VolumeCreate,), cautions=lambda v, r: _without_failover(v, r.name)),
+    Admission(requests=(VolumeSet,), cautions=_quorum_set),
+    Admission(
+        requests=(VolumeExpand, RemoveBrickCommit),
+        cautions=lambda v, r: _without_failover(v, r.volume),
+    ),
 )

@@ -54,18 +54,16 @@ class GraphCheck:
         self._registry = registry
         self._peers = peers
 
-    async def admit(
-        self, command: str, request: Request, resolved: Resolved, consent: Consent, timeout_s: float
-    ) -> list[str]:
+    async def admit(self, plan: Plan | None, consent: Consent, timeout_s: float) -> list[str]:
         """Return the warnings for a user's command, or raise Conflict."""
-        found, began, warnings = self._switches(command, request, resolved), loop_time(), []
+        found, began, warnings = self._switches(plan), loop_time(), []
         for switch in found:
             warnings += await self._await_daemons(switch, began, timeout_s)
         return warnings + await check_open_files(self._context, found, consent)
 
     async def admit_own(self, command: str, request: Request) -> None:
         """Raise Conflict if the daemon would endanger open files without a need to do so."""
-        for switch in self._switches(command, request, {}):
+        for switch in self._switches(self.expected_plan(command, request, {})):
             consent = _own_consent(self._context.view(), switch)
             if consent is not Consent.ACCEPT:
                 await check_open_files(self._context, [switch], consent)
@@ -74,15 +72,21 @@ class GraphCheck:
         """Judge the files that are open after a command has waited for the walk of a brick."""
         return await check_open_files(self._context, switches(self._context.view(), plan), consent)
 
-    def _switches(self, command: str, request: Request, resolved: Resolved) -> list[Switch]:
+    def _switches(self, plan: Plan | None) -> list[Switch]:
+        return switches(self._context.view(), plan) if plan else []
+
+    def expected_plan(
+        self, command: str, request: Request, resolved: Resolved, *, always: bool = False
+    ) -> Plan | None:
+        """Return the plan that the leader is likely to make. By default, a volume must exist."""
         view = self._context.view()
-        if view.reader.get(model.VOLUMES_GUARD) is None:
-            return []
+        if view.reader.get(model.VOLUMES_GUARD) is None and not always:
+            return None
         plan = self._plan(command, request, resolved, self._context.online())
         if plan is None:  # The leader may accept it, once an offline peer has returned.
             everyone = frozenset(peer.id for peer in view.peers())
             plan = self._plan(command, request, resolved, everyone)
-        return switches(view, plan) if plan else []
+        return plan
 
     def _plan(
         self, command: str, request: Request, resolved: Resolved, online: frozenset[str]

@@ -9,8 +9,8 @@ import structlog
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.plan import Failed, Request
-from gd2raft.extension.admission import Admission
+from gd2raft.core.plan import Failed, Plan, Request
+from gd2raft.extension.admission import Admission, Review
 from gd2raft.feature_context import FeatureContext
 from gd2raft.transaction.messages import Done
 
@@ -67,6 +67,26 @@ class AdmissionRunner:
             warnings += await _after_command(warn(context, request))
         warnings += await _after_command(self.cautions(context.view(), request))
         return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
+
+    def reviews(self, request: Request) -> bool:
+        return any(entry.review and entry.applies_to(request) for entry in self._entries)
+
+    async def review(
+        self, context: FeatureContext, request: Request, plan: Plan | None, user: str = ""
+    ) -> tuple[Request, list[str]]:
+        """Return the request with what the disks showed and the warnings. Raises CommandError."""
+        warnings: list[str] = []
+        changes = (*plan.changes, *plan.last) if plan else ()
+        stored = {c.key: c.record for c in changes if c.key.startswith(model.VOLUMES) and c.record}
+        for hook in [e.review for e in self._entries if e.review and e.applies_to(request)]:
+            for key, record in stored.items():
+                after = msgspec.convert(record, model.Volume)
+                # A volume that exists only in a simulation has no bricks yet.
+                before = context.view().volume(after.name) if context.store.get(key) else None
+                review = Review(request, user, before, after, warnings)
+                await hook(context, request, review)
+                request = review.request
+        return request, warnings
 
     async def cautions(self, view: model.View, request: Request) -> list[str]:
         """Return the warnings that follow from `view`, which shows the state after the command."""

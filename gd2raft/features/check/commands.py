@@ -233,6 +233,7 @@ def _new_run(
         earlier=earlier,
         checked=old.checked if old else 0.0,
         deep_checked=old.deep_checked if old else 0.0,
+        unfillable=old.unfillable if old else "",
     )
 
 

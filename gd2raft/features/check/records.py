@@ -75,6 +75,8 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     healing, healing_path: The number of files that were left to self-heal, and the first of them.
     healing_places: The first of those files, as paths on the bricks.
     changed, changes: The number of actions that a repair has carried out, and the first of them.
+    lengths: The bytes of the fragments that the walk has seen in each set, including their holes.
+    unfillable: Why a brick could not be refilled, as of the last walk of the whole volume.
     checked, deep_checked: When the last complete check and the last complete deep check ended.
     """
 
@@ -110,6 +112,8 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     earlier: Earlier | None = None
     checked: float = 0.0
     deep_checked: float = 0.0
+    lengths: tuple[int, ...] = ()
+    unfillable: str = ""
     damage: DamageSummary | None = None
 
     @property

@@ -58,7 +58,8 @@ class VolumeCheckReport(CheckReport, frozen=True, kw_only=True):
     the reasons why something was not compared. `paths` is empty unless the run was limited to them.
     `checked` and `deep-checked` are the ends of the last complete checks of the whole volume. A
     repair keeps what it replaces for `kept-days`. `cause` is crash, outage or rebalance if the run
-    is automatic, and `due` is the cause of an automatic check that has yet to finish.
+    is automatic, and `due` is the cause of an automatic check that has yet to finish. `warnings`
+    names dangers that are not damage.
     """
 
     volume: str
@@ -69,6 +70,7 @@ class VolumeCheckReport(CheckReport, frozen=True, kw_only=True):
     schedule: CheckScheduleInfo | None
     cause: str
     due: str
+    warnings: list[str] = []
 
 
 class RepairPlanRequest(Request, frozen=True, kw_only=True):
@@ -89,6 +91,7 @@ def report(
         paths=list(run.paths) if run else [],
         checked=moment(run.checked if run else 0),
         deep_checked=moment(run.deep_checked if run else 0),
+        warnings=[run.unfillable] if run and run.unfillable else [],
         kept_days=KEPT_DAYS,
         schedule=schedule_info(schedule) if schedule else None,
         cause=run.cause if run else "",

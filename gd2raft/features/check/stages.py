@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from itertools import zip_longest
 
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import exchanged, unescaped
-from gd2raft.features.check import damaged_bricks
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.volumes.stored_format import MISFIT
+from gd2raft.features.check import damaged_bricks, refill_room
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
@@ -42,12 +45,22 @@ class Stages(Ledger):
         if self.run.stage == "files":
             is_limited = self.run.cause and self.run.paths
             await (self._pending if is_limited else self._files)(examiner, walk)
+            if self.run.lengths and not self.run.paths:
+                self.run = await refill_room.judged(bricks, self.run)
             self.run = replace(self.run, stage="nameless", item=0, after="")
         if self.run.stage == "nameless":
             if not self.run.paths:
                 await self._nameless(examiner, walk)
             self.run = replace(self.run, stage="earlier", item=0, after="")
         await self._earlier_problems(examiner)
+        self._note_misfit(bricks)
+
+    def _note_misfit(self, bricks: Bricks) -> None:
+        """Do not call a volume consistent whose copies are equal, but are read in the wrong way."""
+        for peer_id in bricks.volume.peer_ids():
+            for found in conditions.stored(bricks.context.view(), peer_id).found:
+                if (found.code, found.volume) == (MISFIT, self.run.volume):
+                    self.note_gap(f"clients do not read what was compared, because {found.why}")
 
     async def _files(self, examiner: Examiner, walk: Walk) -> None:
         tops = self.run.paths or ("/",)
@@ -108,6 +121,8 @@ class Stages(Ledger):
     async def _record(self, examiner: Examiner, stretch: Stretch) -> None:
         await self.record(examiner, stretch.cases, after=stretch.end or self.run.after)
         self.offsets.clear()
+        lengths = zip_longest(self.run.lengths, stretch.lengths, fillvalue=0)
+        self.run = replace(self.run, lengths=tuple(map(sum, lengths)))
         progress = self.run.progress
         self.update(files=progress.files + stretch.files, size=progress.size + stretch.size)
 

@@ -24,6 +24,7 @@ from gd2raft.features.check.bricks import BrickSet
 from gd2raft.features.check.cases import Case
 from gd2raft.features.check.examiner import Examiner, Probe
 from gd2raft.features.check.file_exam import FileExam, Options, is_small
+from gd2raft.features.check.refill_room import FragmentLengths
 from gd2raft.features.check.rules import distribution
 from gd2raft.features.check.rules.evidence import look_alike
 from gd2raft.features.check.scan import requests
@@ -44,6 +45,7 @@ class Stretch(msgspec.Struct, frozen=True):
     files: int = 0
     size: int = 0
     fraction: float = 1.0
+    lengths: tuple[int, ...] = ()
 
 
 class Triage(msgspec.Struct):
@@ -71,6 +73,7 @@ class Walk:
     ) -> None:
         self._examiner, self._bricks, self._deep = examiner, examiner.bricks, deep
         self._offsets, self._unreadable = offsets, unreadable
+        self._lengths = FragmentLengths(self._bricks.sets)
         self._moves: set[tuple[tuple[int, ...], str]] = set()
         self._recent: set[str] = set()  # Even a quick check compares these files' contents.
 
@@ -83,11 +86,11 @@ class Walk:
             deadline = deadline if found else time.monotonic() + SUSPECT_S
             found += await self._suspects(triage)
             files, size = files + triage.files, size + triage.size
+            self._lengths.add(window.entries)
             can_wait = 0 < len(found) < SUSPECTS_MAX and all(case.is_small for _, case in found)
             if not (can_wait and window.end and time.monotonic() < deadline):
-                yield Stretch(
-                    await self._confirmed(found), window.end, files, size, window.fraction
-                )
+                cases, lengths = await self._confirmed(found), self._lengths.take()
+                yield Stretch(cases, window.end, files, size, window.fraction, lengths)
                 found, files, size = [], 0, 0
 
     async def only(self, paths: Collection[str]) -> Stretch:

@@ -20,6 +20,7 @@ CODE = Code(
     Severity.WARNING,
     "Files were open when the volume's mounts got a new graph, and have not been closed since. "
     "Programs that open them again can overwrite each other's changes, which corrupts a database. "
+    "A virtual machine can lose its disk until it is restarted. "
     "See [databases](../operate/guarantees.md#databases).",
     "Stop the programs that use these files, and start them again when this finding has gone. On a "
     "client, `lsof MOUNTPOINT` lists them. Then run each database's own integrity check.",

@@ -28,8 +28,9 @@ HELP = {
 
 
 class RefillInfo(Shape, frozen=True, kw_only=True):
-    """A new brick that self-heal is filling. The sizes are in bytes, without holes.
+    """A new brick that self-heal is filling. The sizes are in bytes.
 
+    They include the holes of files only on a dispersed volume.
     `estimated` means that the figures come from a sample of the files. `fraction` never decreases.
     `waiting` means that self-heal cannot work now. `time-left-s` is null while it is unknown.
     """

@@ -8,16 +8,13 @@ the used space of a file system, which can hold other bricks, or the files that 
 from __future__ import annotations
 
 import contextlib
-import itertools
 import os
-import re
-import stat
-import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import TypeVar
 
 import msgspec
 
+from gd2raft.brick.sample import first_files
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
 from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.feature_context import FeatureContext
@@ -27,8 +24,6 @@ from gd2raft.process.disk_calls import Budget
 FILES_MAX = 1000
 DISK_S = 30.0
 READS = Budget("progress of refills", 2)
-_BRANCH = re.compile(r"[0-9a-f]{2}")
-_HANDLE = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 T = TypeVar("T")
 
@@ -68,10 +63,12 @@ class Wanted(msgspec.Struct, frozen=True):
 
 
 def sample(brick: str) -> Sample:
-    files = list(itertools.islice(_files(brick), FILES_MAX + 1))
-    if len(files) <= FILES_MAX:
-        return Sample(files)
-    return Sample(files[:-1], 2**128 / uuid.UUID(files[-1].gfid).int)
+    found = first_files(brick, FILES_MAX)
+    files = [
+        File(gfid, status.st_size, _used(status), os.path.lexists(f"{brick}/{INDEX}/{gfid}"))
+        for gfid, status in found.files.items()
+    ]
+    return Sample(files, found.scale)
 
 
 def tally(brick: str, files: list[File]) -> Tally:
@@ -87,21 +84,6 @@ def tally(brick: str, files: list[File]) -> Tally:
             found.size_done += used if is_done else min(used, _used(status))
             found.size_outdated += used if not is_done and _used(status) >= used else 0
     return found
-
-
-def _files(brick: str) -> Iterator[File]:
-    """Yield the regular files that have a name, in the order of their gfids."""
-    branches = (b for top in _listed(f"{brick}/.glusterfs", _BRANCH) for b in _listed(top, _BRANCH))
-    for handle in (handle for branch in branches for handle in _listed(branch, _HANDLE)):
-        with contextlib.suppress(FileNotFoundError):
-            status, gfid = os.lstat(handle), os.path.basename(handle)
-            if stat.S_ISREG(status.st_mode) and status.st_nlink > 1:
-                pending = os.path.lexists(f"{brick}/{INDEX}/{gfid}")
-                yield File(gfid, status.st_size, _used(status), pending)
-
-
-def _listed(directory: str, pattern: re.Pattern[str]) -> list[str]:
-    return sorted(f"{directory}/{n}" for n in os.listdir(directory) if pattern.fullmatch(n))
 
 
 def _used(status: os.stat_result) -> int:

@@ -9,6 +9,8 @@ from __future__ import annotations
 import asyncio
 import time
 
+from msgspec.structs import replace
+
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring import conditions
@@ -57,6 +59,8 @@ async def _measure(
     wanted = Wanted(brick.path, sample.files)
     if brick.type is model.BrickType.ARBITER:
         wanted = Wanted(brick.path, [File(file.gfid, 0, 0, file.pending) for file in sample.files])
+    elif volume.kind == "disperse":  # Self-heal writes out the holes.
+        wanted = Wanted(brick.path, [replace(file, used=file.length) for file in sample.files])
     tallies = await TALLY.send(context, None, wanted, peers=[brick.peer_id], timeout_s=DISK_S)
     if (tally := tallies.values.get(brick.peer_id)) is None:
         return known

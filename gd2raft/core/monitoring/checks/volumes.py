@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.findings import (
     About,
+    Advice,
     Code,
     Finding,
     Serving,
@@ -20,6 +21,8 @@ from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.volumes import heal_blockers, rating, stopped_heals, stored_evidence, tcp_timeouts
 from gd2raft.core.volumes.availability import usable
 from gd2raft.core.volumes.option_conflicts import ORDERED, has_unordered_shards
+from gd2raft.core.volumes.option_effects import SHARD
+from gd2raft.core.volumes.stored_format import MISFIT
 from gd2raft.core.wording import counted
 
 VOLUME_OFFLINE = Code(
@@ -54,6 +57,17 @@ VOLUME_UNKNOWN = Code(
     always_counts=True,
     state=Serving.UNKNOWN,
     caused_by=("PEER_OFFLINE",),
+)
+FORMAT_MISMATCH = Code(
+    MISFIT,
+    Severity.ERROR,
+    "A volume's settings do not fit the files on its bricks, so clients read wrong data. It has "
+    "shards but no sharding, or its bricks come from a volume of another type "
+    "([settings that files depend on](../operate/stored-format.md)).",
+    "Stop all writers. Then stop and delete the volume, and create it again with `--reuse-bricks`, "
+    "the former type and the bricks in their former order.",
+    state=Serving.DAMAGED,
+    followed=True,
 )
 SPLIT_BRAIN = Code(
     "SPLIT_BRAIN",
@@ -105,6 +119,7 @@ FAILOVER_SLOW = Code(
 
 def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     yield from _of_split_brains(facts)
+    yield from _of_formats(facts)
     sources = {condition.brick for condition in facts.with_code("HEAL_PENDING")}
     sources |= facts.seen.new_sources
     interrupted = {c.brick for c in facts.with_code(WRITES_INTERRUPTED)} | facts.seen.interrupted
@@ -155,6 +170,15 @@ def _of_stopped_heal(
         return found._replace(do=f"{do}Without its disk, the data that was not healed is lost.")
     without = ways_on.without_peer(view, volume, lost, online)
     return found._replace(do=f"{do}To heal without a new machine, {without}.")
+
+
+def _of_formats(facts: Facts) -> Iterator[Finding]:
+    for name, found in {each.volume: each for each in facts.with_code(MISFIT)}.items():
+        what, advice = f"volume {name} returns wrong data: {found.why}", Advice()
+        if found.reason == SHARD:
+            purpose = "Stop all writers, and turn sharding on again"
+            advice = Advice.to_run(purpose, "volume", "set", name, SHARD, "on")
+        yield Finding(MISFIT, what, About.VOLUME, name, "", name, found.since, *advice)
 
 
 def _of_timeouts(volume: model.Volume) -> Iterator[Finding]:
