@@ -4,6 +4,9 @@
 # `./dev bundle && vagrant up` creates them and then runs docs/deploy/site.yml, which requires ansible-core on the host.
 # `vagrant provision` runs the playbook again. docs/deploy/README.md describes what has been tested.
 
+# The last machine runs the playbook for all of them, so libvirt must not start them in parallel.
+ENV['VAGRANT_NO_PARALLEL'] = 'yes'
+
 PEERS = 3
 NETWORK = '192.168.56' # VirtualBox allows host-only networks in 192.168.56.0/21 without further configuration
 DISK_GIB = 10

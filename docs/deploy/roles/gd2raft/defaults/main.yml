@@ -6,7 +6,7 @@ gd2raft_bundle: "{{ lookup('ansible.builtin.fileglob', playbook_dir ~ '/../../di
 
 # The system packages to install, and the maximum age of apt's package lists in seconds.
 gd2raft_packages: "{{ ['glusterfs-server', 'xfsprogs'] + gd2raft_family.client + gd2raft_family.bundle }}"
-gd2raft_client_packages: "{{ gd2raft_family.client }}"
+gd2raft_client_packages: "{{ gd2raft_family.client + ['e2fsprogs'] }}"
 gd2raft_packages_age: 86400
 
 # On RHEL-like systems, the package of the Python version that built the bundle.
@@ -35,7 +35,8 @@ gd2raft_group: gd2raft_peers
 # kind holds the arguments of `gd2 volume create` between the name and the bricks. The default bricks are gd2raft_brick_folder/NAME on each peer.
 gd2raft_volumes: []
 
-# The volumes to mount on a client and add to /etc/fstab: [{volume: data, path: /mnt/data, options: ro}].
+# The volumes to mount on a client and add to /etc/fstab: [{volume: data, path: /mnt/data, options: ro, services: [docker]}].
+# services lists the units that require the mount. They are started as soon as the mount succeeds after a boot.
 gd2raft_mounts: []
 
 # Whether remove.yml also deletes the peer's state, configuration and logs. Bricks are never removed.

@@ -44,6 +44,7 @@ argument_specs:
           volume: {type: str, required: true, description: The name of the volume}
           path: {type: path, required: true, description: The mount point}
           options: {type: str, description: Additional mount options}
+          services: {type: list, elements: str, description: The units to start once the mount succeeds after a boot}
   unmount:
     short_description: Unmount volumes and remove them from fstab
     options: *mounts

@@ -12,20 +12,14 @@
   failed_when: gd2raft_mounted.rc not in [0, 1]
   check_mode: false
 
-- name: Add the mounts to fstab
-  ansible.builtin.lineinfile:
-    path: /etc/fstab
-    regexp: ^\S+\s+{{ item.path | regex_escape }}\s
-    line: >-
-      {{ gd2raft_names | first }}:/{{ item.volume }} {{ item.path }} glusterfs
-      {{ ['defaults,_netdev,backup-volfile-servers=' ~ (gd2raft_names[1:] | join(':')), item.options | default('')] | select | join(',') }} 0 0
-  loop: "{{ gd2raft_mounts }}"
-  loop_control:
-    label: "{{ item.path }}"
+- name: Check whether the client runs systemd
+  ansible.builtin.stat:
+    path: /run/systemd/system
+  register: gd2raft_systemd
 
-- name: Mount volumes that are not mounted
+- name: Set up the mounts
   ansible.builtin.include_tasks: mount.yml
-  loop: "{{ gd2raft_mounts | rejectattr('path', 'in', gd2raft_mounted.stdout_lines) }}"
+  loop: "{{ gd2raft_mounts }}"
   loop_control:
     loop_var: gd2raft_mount
     label: "{{ gd2raft_mount.path }}"

@@ -1,11 +1,11 @@
 ---
 # Installs GlusterFS and the daemon on a peer, and configures and starts the daemon. pool.yml joins it to a pool.
+- name: Install GlusterFS and the daemon
+  ansible.builtin.include_tasks: install.yml
+
 - name: Prepare the file system for bricks
   ansible.builtin.include_tasks: bricks.yml
   when: gd2raft_brick_disk | length > 0
-
-- name: Install GlusterFS and the daemon
-  ansible.builtin.include_tasks: install.yml
 
 - name: Configure the daemon
   ansible.builtin.include_tasks: configure.yml

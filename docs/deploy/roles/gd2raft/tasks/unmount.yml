@@ -6,18 +6,9 @@
   failed_when: gd2raft_mounted.rc not in [0, 1]
   check_mode: false
 
-- name: Unmount volumes
-  ansible.builtin.command: umount {{ item.path }}
-  loop: "{{ gd2raft_mounts | selectattr('path', 'in', gd2raft_mounted.stdout_lines) }}"
-  loop_control:
-    label: "{{ item.path }}"
-  changed_when: true
-
-- name: Remove the mounts from fstab
-  ansible.builtin.lineinfile:
-    path: /etc/fstab
-    regexp: ^\S+\s+{{ item.path | regex_escape }}\s+glusterfs\s
-    state: absent
+- name: Remove the mounts
+  ansible.builtin.include_tasks: remove_mount.yml
   loop: "{{ gd2raft_mounts }}"
   loop_control:
-    label: "{{ item.path }}"
+    loop_var: gd2raft_mount
+    label: "{{ gd2raft_mount.path }}"

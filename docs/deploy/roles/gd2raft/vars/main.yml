@@ -52,6 +52,9 @@ gd2raft_names: >-
   {%- for host in groups[gd2raft_group] -%}{%- set _ = names.append(hostvars[host].gd2raft_name | default(host)) -%}{%- endfor -%}
   {{ names }}
 
+# The unit that retries gd2raft_mount at boot, such as mount-mnt-data.service.
+gd2raft_mount_unit: "mount{{ gd2raft_mount.path | urlencode | replace('-', '--') | replace('/', '-') | regex_replace('[%~]', ':') }}.service"
+
 # The id of this host's peer (register gd2raft_own_status), and the arguments of `gd2 peer ok-to-stop` and `gd2 peer maintenance PEER enter`.
 gd2raft_this_peer: "{{ (gd2raft_own_status.stdout | from_json)['peer-id'] }}"
 gd2raft_stop_arguments: >-
