@@ -138,6 +138,22 @@ def minimal_root(release: int) -> Path:
     return once(directory, lambda: _bootstrap(release, directory, ("python3", "git")))
 
 
+def fresh_server(release: int, downloads: Sequence[str]) -> Path:
+    """Return a shared system with only systemd, sshd and Python, as on a newly installed server.
+
+    apt can install the packages in `downloads` there without a network.
+    """
+    packages = ("systemd-sysv", "openssh-server", "python3-apt")
+    directory = CACHE / f"debian{release}-fresh-{_digest(*packages, *downloads)}"
+
+    def make() -> None:
+        _bootstrap(release, directory, packages)
+        _apt(directory, "install", "--download-only", "--no-install-recommends", *downloads)
+        (directory / "usr/sbin/policy-rc.d").unlink()
+
+    return once(directory, make)
+
+
 def _bootstrap(release: int, directory: Path, packages: Sequence[str]) -> None:
     print(f"making Debian {release} in {directory} (once, a few minutes)", file=sys.stderr)
     base = ["debootstrap", "--variant=minbase", "--merged-usr", CODENAMES[release]]
@@ -152,17 +168,14 @@ def _bootstrap(release: int, directory: Path, packages: Sequence[str]) -> None:
 
 
 def _install(directory: Path, packages: Sequence[str]) -> None:
-    apt = [
-        *_PRIVATE,
-        f"--root={directory}",
-        "env",
-        "DEBIAN_FRONTEND=noninteractive",
-        "apt-get",
-        "-qy",
-    ]
-    _run([*apt, "update"])
-    _run([*apt, "install", "--no-install-recommends", *packages])
-    _run([*apt, "clean"])
+    _apt(directory, "update")
+    _apt(directory, "install", "--no-install-recommends", *packages)
+    _apt(directory, "clean")
+
+
+def _apt(directory: Path, *arguments: str) -> None:
+    inside = [*_PRIVATE, f"--root={directory}", "env", "DEBIAN_FRONTEND=noninteractive"]
+    _run([*inside, "apt-get", "-qy", *arguments])
 
 
 def _locked_packages(release: int) -> Path:

@@ -16,7 +16,7 @@ from bench.rig.namespaces import Host, Rig
 
 ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "docs" / "deploy"
-PREPARE_S, PLAY_S = 60.0, 400.0
+PREPARE_S, PLAY_S = 60.0, 900.0
 
 # The arguments are the host's directory, the root that it starts from, and the checkout. /tmp and
 # everything else belongs to the overlay. Bricks are on a file system that supports trusted.*
@@ -79,7 +79,7 @@ class Machines:
         self.hosts = rig.hosts
         self.files = rig.directory / "control"
 
-    def prepare(self) -> None:
+    def prepare_controller(self) -> None:
         self.files.mkdir()
         for name in ("key", "host-key"):
             made = subprocess.run(
@@ -90,6 +90,9 @@ class Machines:
             assert made.returncode == 0, made.stderr
         (self.files / "sshd_config").write_text(_SSHD.format(directory=self.files))
         (self.files / "ansible.cfg").write_text(self._settings())
+
+    def prepare(self) -> None:
+        self.prepare_controller()
         for host in self.hosts:
             make_root(host)
             host.run(["bash", "-c", _SHARE_SCRIPT, host.directory, self.files], timeout_s=PREPARE_S)

@@ -16,7 +16,7 @@ READER = "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=cp /mnt/data/f
 
 
 def first_block(page: str, language: str) -> str:
-    text = (ROOT / "docs/operate" / page).read_text()
+    text = (ROOT / "docs/operate" / page).read_text().split("## Mount at boot")[-1]
     return re.findall(rf"```{language}\n(.*?)```", text, re.S)[0]
 
 
@@ -26,8 +26,9 @@ def test_a_client_that_starts_before_the_server_mounts_later() -> None:
     with systemd_machine(1 << 20) as machine:
         machine.install_checkout()
         machine.done(f"echo {machine.host.address} node1 node2 node3 >> /etc/hosts")
+        machine.done(first_block("clients.md", "sh"))
         machine.path("/etc/fstab").write_text(first_block("clients.md", "text"))
-        machine.path(f"{UNITS}/mount-data.service").write_text(first_block("clients.md", "ini"))
+        machine.path(f"{UNITS}/mount-mnt-data.service").write_text(first_block("clients.md", "ini"))
         requirement = first_block("applications.md", "ini")
         machine.path(f"{UNITS}/docker.service").write_text(requirement + READER)
         machine.done(
@@ -37,9 +38,10 @@ def test_a_client_that_starts_before_the_server_mounts_later() -> None:
             " && systemctl stop /mnt/data gd2raft && gd2raft stop-processes"
         )
         assert "dependency" in machine.type("systemctl start docker").out
-        machine.done("systemctl enable --now mount-data")
-        state = "systemctl show -p SubState --value mount-data"
+        machine.done("systemctl enable --now mount-mnt-data")
+        state = "systemctl show -p SubState --value mount-mnt-data"
         until(lambda: machine.done(state) == "auto-restart", "the first attempt fails", 90)
+        assert "not permitted" in machine.type("echo lost > /mnt/data/file").out
         machine.done("systemctl start gd2raft")
         until(lambda: machine.done(state) == "dead", "an attempt succeeds", 120)
         assert machine.done("cat /root/read") == "text"
