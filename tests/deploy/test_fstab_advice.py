@@ -7,6 +7,8 @@ import re
 import jinja2
 from deploy_machines import DEPLOY, ROOT
 
+from gd2raft.core.monitoring.redundancy import XFS_FSTAB_OPTIONS
+
 ROLE = DEPLOY / "roles/gd2raft"
 
 
@@ -18,6 +20,7 @@ def options_in_manual(file_system: str) -> set[str]:
 
 def test_every_fstab_line_for_a_brick_has_the_same_options() -> None:
     (options,) = options_in_manual("xfs")
+    assert options == XFS_FSTAB_OPTIONS
     assert {"wsync", "nofail"} <= set(options.split(","))
     assert f" xfs {options} 0 0" in (ROLE / "tasks/bricks.yml").read_text()
 

@@ -142,3 +142,27 @@ def test_the_role_guards_the_data_from_installation_to_removal(
     protects_a_mount_that_is_in_use(ansible, machine)
     mounts_once_the_peer_is_up(machine)
     is_removed(ansible, machine)
+
+
+@pytest.mark.long
+def test_glusterds_unit_is_taken_over_while_its_brick_keeps_running(
+    ansible: Machines, machine: SystemdMachine
+) -> None:
+    machine.done("apt-get install --yes --no-install-recommends glusterfs-server")
+    machine.without_gsyncd()
+    machine.done(
+        "systemctl enable --now glusterd"
+        " && gluster volume create data $(hostname):/run/brick force && gluster volume start data"
+        " && mount -t glusterfs $(hostname):/data /mnt && echo before > /mnt/file"
+    )
+    brick = machine.done("pidof glusterfsd")
+    ansible.play("takeover.yml")
+    assert machine.done("pidof glusterfsd") == brick
+    assert machine.done("echo after >> /mnt/file && cat /mnt/file").split() == ["before", "after"]
+    assert machine.done("systemctl is-enabled gd2raft") == "enabled"
+    assert machine.done("gd2 health --check").startswith("healthy: 1 peer, 1 volume (1 started)")
+
+    machine.done("umount /mnt")
+    ansible.play("remove.yml")
+    assert machine.type("pidof gd2raft glusterfs glusterfsd").out == ""
+    assert machine.done("cat /run/brick/file").split() == ["before", "after"]

@@ -28,6 +28,8 @@ from gd2raft.core.volumes.rating import NO_EVIDENCE, Evidence, Fault
 from gd2raft.core.volumes.refills import running
 from gd2raft.core.wording import counted
 
+XFS_FSTAB_OPTIONS = "noatime,wsync,nofail,x-systemd.before=gd2raft-shutdown.service"
+
 BRICK_STALE = Code(
     "BRICK_STALE",
     Severity.WARNING,
@@ -237,6 +239,7 @@ def replace_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> 
             )
         )
     return (
-        "Remove the failed disk from /etc/fstab, and mount a working one. Then move the brick "
+        "Remove the failed disk from /etc/fstab, and mount a working one (XFS with the options "
+        f"{XFS_FSTAB_OPTIONS}). Then move the brick "
         f"there, so that self-heal fills it: gd2 volume replace-brick {volume.name} {old} {new} commit"
     )
