@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import multiprocessing
+import multiprocessing.forkserver
 import os
 import subprocess
 import sys
@@ -22,6 +22,11 @@ def run(project: Path, *arguments: str, **variables: str) -> subprocess.Complete
     process.join()
     outputs = ((project / name).read_text() for name in ("stdout", "stderr"))
     return subprocess.CompletedProcess(words, process.exitcode, *outputs)
+
+
+def stop() -> None:
+    """Stop the fork server and wait for it, so that its CPU time counts for the test run."""
+    multiprocessing.forkserver._forkserver._stop()
 
 
 def _main(project: Path, words: list[str], variables: dict[str, str]) -> None:

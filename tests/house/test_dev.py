@@ -427,8 +427,6 @@ def test_a_failed_system_test_runs_again_in_a_new_process_and_blocks_a_release(
     assert not module.RERUN_RECORD.exists()
     stored = [(each.test, "1 > 1" in each.reason) for each in module.read(module.SECOND_ATTEMPTS)]
     assert stored == ([] if code else [("test_it.py::test_flaky", True)])
-    stored = [(each.test, "1 > 1" in each.reason) for each in module.read(module.SECOND_ATTEMPTS)]
-    assert stored == ([] if code else [("test_it.py::test_flaky", True)])
 
 
 def test_a_release_lists_the_tests_that_have_not_passed_since_the_previous_one(

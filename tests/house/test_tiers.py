@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from pytest_kit import run
+from pytest_kit import run, stop
 
 from devtools import outcomes
 
@@ -42,6 +42,10 @@ def test_system(): pass
 def test_long(number): pass
 """
 ONLY_LONG = "import pytest\n@pytest.mark.long\ndef test_alone(): pass\n"
+
+
+def teardown_module() -> None:
+    stop()
 
 
 @pytest.fixture

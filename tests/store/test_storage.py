@@ -18,6 +18,7 @@ from gd2raft.store.raft.disk import DiskFull, RealAppendFile, RealDisk
 from gd2raft.store.raft.errors import SnapshotCorrupt, StorageError, WalCorrupt
 from gd2raft.store.raft.log import OPERATIONS, Config, Entry, HardState, Log, command
 from gd2raft.store.raft.storage import SNAPSHOT, WAL, Storage, load
+from gd2raft.store.raft.timelines import Timeline
 
 pytestmark = pytest.mark.fast
 CONFIG, IDENTITY, NONCE = Config(0, ("peer",)), wal.Identity("pool", "peer"), b"12345678"
@@ -64,13 +65,18 @@ def test_an_entry_is_durable_only_after_the_sync_of_its_own_group(disk, appends)
     async def body() -> None:
         files = await created(disk)
         waits = [await flushing(files), await flushing(files)]
+        written = asyncio.create_task(files.written())
+        await settle()
         for durable in (0, 1):
+            assert not written.done()
             assert (files.kept_index, files.may_apply, len(appends)) == (durable, False, 1)
             assert sum(wait.done() for wait in waits) == durable
             appends.pop()()
             await settle()
         assert (files.kept_index, files.may_apply, waits[1].done()) == (2, True, True)
+        await written
         await files.close()
+        assert not files.may_apply
 
     asyncio.run(body())
 
@@ -127,7 +133,7 @@ def test_damage_in_the_last_group_is_a_torn_write_only_if_it_was_never_synced(di
         for index in (1, 2):
             files.log.append(entry(index))
             await files.written()
-        assert files.log.durable_index == (2 if synced else 0)
+        assert (files.kept_index, files.log.durable_index) == (2, 2 if synced else 0)
         data = disk.read(WAL)
         await files.close()
         assert files.log.durable_index == 2
@@ -180,6 +186,14 @@ def test_a_log_opens_only_with_a_log_snapshot_that_leaves_no_gap(disk):
     os.unlink(disk.path(WAL))
     with pytest.raises(WalCorrupt, match="missing"):
         load(disk, "peer")
+
+
+def test_a_log_remembers_the_timelines_of_its_log_snapshot(disk):
+    log, state = Log(5, 2, CONFIG, HardState(2, "")), KeyValueState().freeze()
+    meta = snapshot.make_meta("pool", 5, 2, CONFIG, state, (Timeline(1, 1), Timeline(4, 2)))
+    Path(disk.path(WAL)).write_bytes(wal.encode_file(IDENTITY, NONCE, log)[0])
+    Path(disk.path(SNAPSHOT)).write_bytes(b"".join(snapshot.encode(meta, state)))
+    assert tuple(load(disk, "peer").log.timelines) == meta.timelines
 
 
 def test_the_commit_hint_is_synced_for_new_peers_and_valid_only_in_its_pool(tmp_path, monkeypatch):
