@@ -56,7 +56,12 @@ def server_and_disk(lab: Lab, spare: str) -> Iterator[None]:
     """Lose a server and another one's disk. The administrator has already renewed that brick."""
     lab.power_off(0)
     next(data_disk(lab, NONE, 1))
-    wait_for("the pool has a leader", lambda: lab.get("/v1/cluster/status")["quorum"], every=1.0)
+
+    def is_recorded() -> bool:
+        health = lab.health() or {"findings": []}
+        return any(f["code"] == "PEER_OFFLINE" and f["since-exact"] for f in health["findings"])
+
+    wait_for("the pool has recorded the loss of the server", is_recorded, every=1.0)
     lab.gd2("volume", "replace-brick", "v", lab.brick("v1", 1), lab.brick("other", 1), "commit")
     yield from server(lab, spare)
 

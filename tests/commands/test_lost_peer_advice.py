@@ -11,6 +11,7 @@ from snapshot_kit import started, volume
 from bench.advice.follower import commands_in
 from gd2raft.core.monitoring import health_checks, ways_on
 from gd2raft.core.monitoring.conditions import COPY_BEHIND, POOL, Condition, Conditions, key_of
+from gd2raft.core.volumes import heal_blockers
 
 pytestmark = pytest.mark.fast
 LOST, LOST_AT = peer_id(1), 100.0
@@ -50,6 +51,8 @@ def stopped(pool: Pool, sources: dict[int, float], accused: int = 0) -> str:
     texts = [
         f.what for f in health_checks.findings(pool.view().glance, seen) if f.code == "HEAL_STOPPED"
     ]
+    causes = [each.cause for each in heal_blockers.of_absent_bricks(pool.view(), volume(pool))]
+    assert causes == ["stopped"] * len(texts) + ["brick-absent"]
     return "".join(texts)
 
 

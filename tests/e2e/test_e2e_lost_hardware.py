@@ -26,6 +26,9 @@ def test_a_server_with_a_volume_by_size_is_replaced(tmp_path: Path) -> None:
 
 def test_a_heal_that_waits_for_a_lost_server_continues_without_it(tmp_path: Path) -> None:
     assert typed(Cell("plain", "server-and-disk", 3, NONE), tmp_path)[0] == "volume remove-brick"
+    (log,) = tmp_path.glob("*/commands.log")
+    assert "only one complete copy is left" in (text := log.read_text())
+    assert "self-heal is filling" not in text
 
 
 def test_snapshots_survive_the_reinstallation_of_every_server(tmp_path: Path) -> None:

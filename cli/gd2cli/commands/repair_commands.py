@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from gd2cli.commands.maintenance_commands import confirm_outage
 from gd2cli.commands.volume_words import brick_problem
+from gd2cli.commands.waiting import blockers_of
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
 
@@ -34,6 +35,17 @@ def brick_of(text: str) -> tuple[str, str]:
     return peer.strip("[]"), "/" + path
 
 
+def _filling(session: Session, volume: str, brick: str) -> str:
+    """Say whether self-heal can fill the brick, which may itself still be listed as offline."""
+    for each in blockers_of(session, volume):
+        if each["cause"] in ("brick-absent", "disabled") and each.get("brick") != brick:
+            return f"The heal cannot finish while {each['what']}. {each['do']}"
+    return (
+        "self-heal is filling the new brick; check the progress with: "
+        f"gd2 volume heal {volume} --wait"
+    )
+
+
 def replace_brick(session: Session, words: Parsed) -> None:
     name = words.name(0)
     (source_peer, source), (peer, path) = brick_of(words.name(1)), brick_of(words.name(2))
@@ -53,8 +65,7 @@ def replace_brick(session: Session, words: Parsed) -> None:
     session.show(
         answer,
         lambda _: (
-            f"volume replace-brick: {name}: success\nself-heal is filling the new brick; check "
-            f"the progress with: gd2 volume heal {name} --wait"
+            f"volume replace-brick: {name}: success\n{_filling(session, name, words.name(2))}"
         ),
     )
 
@@ -79,8 +90,8 @@ def reset_brick(session: Session, words: Parsed) -> None:
         session.show(
             session.write("POST", "volumes", name, "resetbrick", "refill", body=body),
             lambda _: (
-                f"volume reset-brick: {name}: success\nSelf-heal is filling the brick. Follow it "
-                f"with: gd2 volume heal {name} --wait\nThe old files are in "
+                f"volume reset-brick: {name}: success\n{_filling(session, name, words.name(1))}"
+                "\nThe old files are in "
                 f"{words.name(1).rstrip('/')}/.glusterfs/stale, and take up space until you "
                 "delete that directory."
             ),

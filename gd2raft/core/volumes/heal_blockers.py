@@ -11,7 +11,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions, redundancy
-from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes import stopped_heals, suspect_copies
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.room import HOLES
 
@@ -27,14 +27,26 @@ BROKEN_LINKS: Final = "broken-links"
 """Self-heal still empties its index then, but cannot make the copies equal."""
 
 
-class HealBlocker(msgspec.Struct, frozen=True):
-    """A reason why self-heal cannot finish. `do` says what an administrator must do."""
+class HealBlocker(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A reason why self-heal cannot finish. `do` says what an administrator must do.
+
+    `brick` names the brick of the cause "brick-absent".
+    """
 
     cause: Literal[
-        "disabled", "brick-full", "orphan", "split-brain", "stale-copy", "stalled", "broken-links"
+        "disabled",
+        "brick-full",
+        "orphan",
+        "split-brain",
+        "stale-copy",
+        "stalled",
+        "broken-links",
+        "brick-absent",
+        "stopped",
     ]
     what: str
     do: str
+    brick: str = ""
 
 
 def disabling_option(volume: model.Volume) -> str:
@@ -60,6 +72,20 @@ def of_volume(view: model.View, volume: model.Volume) -> list[HealBlocker]:
     return list(dict.fromkeys(found))
 
 
+def of_absent_bricks(view: model.View, volume: model.Volume) -> Iterator[HealBlocker]:
+    """Yield the absences that hold self-heal up. They end without help if a peer only reboots."""
+    do = "`gd2 health` shows how to bring the brick back, replace it or continue without it."
+    offline = {found.name for found in conditions.stored(view, conditions.POOL).found}
+    on_offline_peers = {brick.id for brick in volume.bricks() if brick.peer_id in offline}
+    for heal in stopped_heals.of_volume(view, volume, on_offline_peers):
+        yield HealBlocker("stopped", heal.describe(view), do)
+    for subvol in volume.subvols if volume.kind != "distribute" else ():
+        absent = _absent(view, subvol)
+        if len(subvol.bricks) - len(absent) < stopped_heals.bricks_needed(subvol):
+            for name in (brick_name(view, b) for b in subvol.bricks if b.id in absent):
+                yield HealBlocker("brick-absent", f"brick {name} is offline", do, name)
+
+
 def can_heal(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> bool:
     """Return whether a set has all its bricks, and no known cause keeps self-heal from finishing."""
     causes = _causes(view, volume, subvol)
@@ -72,7 +98,7 @@ def taking_part(view: model.View, volume: model.Volume, subvol: model.Subvolume)
     Replicas heal only if all of them are online. Fragments need one more than their data bricks.
     """
     present = frozenset(brick.id for brick in subvol.bricks) - _absent(view, subvol)
-    needed = subvol.data_count + 1 if volume.kind == "disperse" else max(2, len(subvol.bricks))
+    needed = stopped_heals.bricks_needed(subvol)
     stopped = _causes(view, volume, subvol) & {"disabled", "brick-full", "stale-copy"}
     return present if len(present) >= needed and not stopped else frozenset()
 

@@ -73,7 +73,8 @@ def _behind(
         for whose in (conditions.POOL, *(brick.peer_id for brick in subvol.bricks))
         for found in conditions.stored(view, whose).found
     }
-    keys = (k for b in gone for k in (("PEER_OFFLINE", b.peer_id), ("BRICK_OFFLINE", b.id)))
+    keys = [("PEER_OFFLINE", brick.peer_id) for brick in gone]
+    keys += [(code, brick.id) for brick in gone for code in ("BRICK_OFFLINE", "DISK_FAILED")]
     outage = min((since[key] for key in keys if key in since), default=0.0)
     earlier = [b for b in subvol.bricks if since.get(("HEAL_PENDING", b.id), math.inf) < outage]
     if subvol.type is model.SubvolumeType.DISPERSE:

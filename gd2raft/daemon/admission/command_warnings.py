@@ -27,7 +27,9 @@ from gd2raft.commands.webhook_add import URL, WebhookAdd
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.findings import brick_name, catalog
+from gd2raft.core.monitoring import ways_on
 from gd2raft.core.security import exposure, removed_acls, volume_tls
+from gd2raft.core.storage import devices
 from gd2raft.core.unknown import at_least
 from gd2raft.core.volumes import availability, read_mostly, tcp_timeouts
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
@@ -95,8 +97,15 @@ async def _after_detach(context: FeatureContext, request: PeerRemove) -> list[st
     return list(exposure.warnings(context.view(), kept=request.keep_secret))
 
 
-async def _after_replace(context: FeatureContext, _: PeerReplace) -> list[str]:
-    return list(exposure.warnings(context.view(), kept=True))
+async def _after_replace(context: FeatureContext, request: PeerReplace) -> list[str]:
+    view = context.view()
+    inherited = devices.of_peer(view, request.found.id) if request.found else []
+    lost = (
+        f"the disk of device {each.path} is missing. {ways_on.for_failed_device(view, each)}".strip()
+        for each in inherited
+        if each.lost
+    )
+    return [*exposure.warnings(view, kept=True), *lost]
 
 
 async def _after_rekey(context: FeatureContext, _: ClusterRekey) -> list[str]:

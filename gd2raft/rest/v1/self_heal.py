@@ -276,7 +276,9 @@ async def get_count(call: Call) -> Reply:
 async def get_blockers(call: Call) -> Reply:
     """List the known reasons why self-heal cannot finish without an administrator."""
     view = call.view()
-    return Reply(body=heal_blockers.of_volume(view, lookup.volume(view, call.fields["volume"])))
+    volume = lookup.volume(view, call.fields["volume"])
+    absences = heal_blockers.of_absent_bricks(view, volume)
+    return Reply(body=[*heal_blockers.of_volume(view, volume), *absences])
 
 
 @ROUTES.read(
