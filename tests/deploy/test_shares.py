@@ -11,6 +11,7 @@ import os
 import random
 import re
 import shlex
+import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,6 +19,7 @@ from pathlib import Path
 import pytest
 import share_oracle_kit as oracle
 
+from bench.advice.follower import Follower
 from bench.common.browser import PHONE, WIDE, open_page
 from bench.rig.guest import run_in_guest
 from bench.rig.namespaces import NETWORK
@@ -759,6 +761,25 @@ class TestAdministration:
 
 
 @pytest.mark.long
+class Console:
+    """Lets the follower of `bench advice` type on the first server."""
+
+    def __init__(self, site: Office, new_host: str) -> None:
+        self._site, self._new_host = site, new_host
+
+    def health(self) -> object:
+        return self._site.json("health")
+
+    def type(self, arguments: list[str]) -> subprocess.CompletedProcess[str]:
+        done = self._site.servers[0].attempt(shlex.join(["gd2", "-y", *arguments]))
+        print(*arguments, done.stdout)
+        done.stderr = done.stdout  # The machine merges both streams.
+        return done
+
+    def filled(self, command: str) -> str:
+        return command.replace("NEWHOST", self._new_host)
+
+
 class TestReplacement:
     """This comes last, because its tests do not undo their changes."""
 
@@ -788,7 +809,9 @@ class TestReplacement:
         old.cut_power()
         new.run("btrfs subvolume create /bricks/data && systemctl start gd2raft")
         until("the peer is offline", lambda: "PEER_OFFLINE" in str(site.json("health")))
-        site.run(f"gd2 -y peer replace {old.name} {new.name} force")
+        follower = Follower(Console(site, new.name), lambda health: None)
+        follower.follow()
+        assert follower.accepted == [f"peer replace {old.name} {new.name} force"]
         site.servers[1] = new
         site.settle()
         for server in site.servers:
