@@ -19,6 +19,7 @@ from gd2raft.core.volumes.stored_format import StoredFile, Traces
 
 FILES_MAX, SAMPLE_S = 32, 2.0
 HEAD_BYTES = 4096
+REMOVE_ME_GFID = b"77dd5a45-dbf5-4592-b31b-b440382302e9"
 LAYOUT, SHARDED_SIZE = "trusted.glusterfs.dht", "trusted.glusterfs.shard.file-size"
 
 
@@ -37,7 +38,7 @@ def read(brick: str) -> Traces:
         with contextlib.suppress(FileNotFoundError):
             if not attribute(file := f"{brick}/{handle_of(gfid)}", marks.LINK_TO):
                 files[gfid] = _stored(file, status.st_size)
-                sharded = sharded or _exceeds_first_shard(file)
+                sharded = sharded or (_exceeds_first_shard(file) and not _marks_deletion(file))
     return Traces(
         has_names=True,
         sharded=sharded,
@@ -60,6 +61,12 @@ def _exceeds_first_shard(file: str) -> bool:
     """Recognize a long sparse file, which may have no further shard yet."""
     length = int.from_bytes(attribute(file, SHARDED_SIZE)[:8])
     return length > int.from_bytes(attribute(file, "trusted.glusterfs.shard.block-size")) > 0
+
+
+def _marks_deletion(file: str) -> bool:
+    """Recognize a marker in .shard/.remove_me, which carries the length of a deleted file."""
+    names = (key for key in os.listxattr(file) if key.startswith("trusted.gfid2path."))
+    return any(attribute(file, key).startswith(REMOVE_ME_GFID) for key in names)
 
 
 def _stored(file: str, size: int) -> StoredFile:
