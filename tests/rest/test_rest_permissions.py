@@ -10,6 +10,7 @@ import pytest
 from rest_kit import PEER, HttpAnswer, Rest, make_token
 from users_kit import As, added
 
+from gd2raft.core import model
 from gd2raft.core.plan import Request
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.security.option_reach import OPTION_REACH
@@ -89,6 +90,25 @@ def test_every_peer_must_confirm_that_a_process_serves_only_the_users_volume(
     assert not is_refused(shared, operator)
     assert bob("POST", "/v1/volumes/mine/stop", {}).status == 200
     assert not is_refused(shared)
+
+
+def test_a_deleted_volume_does_not_stand_for_all_volumes(pool: Rest) -> None:
+    ann = added(pool, "ann", "admin", "other")
+    assert ann("DELETE", "/v1/volumes/other").status == 204
+    assert (ann("GET", "/v1/volumes").json, ann("GET", "/v1/events").status) == ([], 403)
+    assert added(pool, "eve", "viewer")("GET", "/v1/peers").status == 200
+
+
+def test_a_group_is_judged_by_the_leaders_state(
+    pool: Rest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def catch_up(*_: object) -> None:
+        group = model.OptionGroup(options={"server.statedump-path": "/srv/dumps"})
+        pool.api.put(model.option_group_key("new"), group)
+
+    bob = added(pool, "bob", "operator", "mine")
+    monkeypatch.setattr(pool.api, "linearizable", catch_up)
+    assert is_refused_as_restricted(bob("POST", OPTIONS, {"group": "new"}))
 
 
 def test_a_stored_path_does_not_hinder_a_restricted_user(pool: Rest) -> None:
@@ -235,6 +255,7 @@ def with_old_extension(monkeypatch: pytest.MonkeyPatch) -> None:
     routes.add("GET /v1/volumes/{volume}/note", "note-get", parameters=parameters)(handler)
     routes.add("POST /v1/volumes/{volume}/note", "note", role="operator", request=Note)(handler)
     routes.add("DELETE /v1/volumes/{volume}/note", "note-delete")(handler)
+    routes.add("GET /v1/volumes/{volume}/note/{file}", "note-file")(handler)
     monkeypatch.setattr(registry(), "endpoints", (*registry().endpoints, *routes))
 
 
@@ -251,6 +272,7 @@ def test_an_extension_without_declarations_works_with_safe_defaults(pool: Rest) 
     assert ann("POST", path, {"text": "a", "urgent": True, "targets": [{}]}).status == 200
     assert is_refused_as_restricted(ann("POST", path, undeclared))
     assert is_refused_as_restricted(ann("GET", f"{path}?file=a"))
+    assert is_refused_as_restricted(ann("GET", f"{path}/a"))
     assert is_refused_as_restricted(ann("DELETE", path, {"file": "a"}))
     assert ann("GET", "/v1/volumes/other/note?volume=mine").status == 403
 
