@@ -135,9 +135,10 @@ def _exit(session: Session, peer: str, words: Parsed) -> Response:
                 f"someone else has put peer {peer} into maintenance again; ask them before you "
                 "end it (`gd2 events` shows who it was)"
             )
+        needs_repair = any(item.get("stale") or item.get("disk-failed") for item in pending)
         if all(item["waiting-helps"] for item in pending):
             hopeful_at = time.monotonic()
-        elif time.monotonic() - hopeful_at > STUCK_S or any(item.get("stale") for item in pending):
+        elif time.monotonic() - hopeful_at > STUCK_S or needs_repair:
             break
     advice = "".join(f"{do} " for do in sorted({item["do"] for item in pending} - {""}))
     raise Problem(

@@ -55,7 +55,7 @@ class Pending(Shape, frozen=True, kw_only=True):
     """Something that has yet to happen. `entries` is the number of items that wait for self-heal.
 
     If `waiting-helps` is false, `do` describes what an administrator must do. `stale` means that
-    the brick was rolled back.
+    the brick was rolled back, and `disk-failed` that it needs a new disk.
     """
 
     what: str
@@ -65,6 +65,7 @@ class Pending(Shape, frozen=True, kw_only=True):
     brick: str = ""
     entries: int = 0
     stale: bool = False
+    disk_failed: bool = False
 
 
 class MaintenanceInfo(Shape, frozen=True, kw_only=True):
@@ -238,11 +239,15 @@ def _in_health(view: model.View, volume: model.Volume) -> dict[str, Fault]:
 
 def _pending(view: model.View, volume: model.Volume, brick: model.Brick, fault: Fault) -> Pending:
     name = brick_name(view, brick)
+    stored = conditions.stored(view, brick.peer_id).found
+    disk_failed = any((each.code, each.brick) == ("DISK_FAILED", brick.id) for each in stored)
     if repair := redundancy.repair(view, volume, brick):
         do = repair
     elif brick.reset and not walks.command_at(view.reader, brick):
         quoted = shlex.quote(name)
         do = f"Finish the reset with `gd2 volume reset-brick {volume.name} {quoted} {quoted} commit`."
+    elif disk_failed:
+        do = "A disk has failed, and `gd2 health` shows how to replace it."
     elif not fault.passing:
         do = "See `gd2 health`."
     else:
@@ -251,6 +256,7 @@ def _pending(view: model.View, volume: model.Volume, brick: model.Brick, fault: 
         what=f"volume {volume.name}: {obstacles.described(view, brick, fault)}",
         waiting_helps=not do,
         stale=bool(repair),
+        disk_failed=disk_failed,
         do=do,
         volume=volume.name,
         brick=name,
