@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import re
+import shlex
+import subprocess
+from pathlib import Path
 
 import jinja2
 from deploy_machines import DEPLOY, ROOT
@@ -16,6 +19,11 @@ def options_in_manual(file_system: str) -> set[str]:
     pages = [ROOT / "README.md", *ROOT.glob("docs/**/*.md")]
     line = re.compile(rf" {file_system} +(\S+) +0 \d")
     return {options for page in pages for options in line.findall(page.read_text())}
+
+
+def retry_unit(**mount: object) -> str:
+    template = jinja2.Template((ROLE / "templates/mount.service.j2").read_text())
+    return template.render(gd2raft_mount=mount)
 
 
 def test_every_fstab_line_for_a_brick_has_the_same_options() -> None:
@@ -32,6 +40,14 @@ def test_every_fstab_line_for_a_volume_has_the_same_options() -> None:
 
 
 def test_the_role_installs_the_manuals_unit_for_a_mount() -> None:
-    template = jinja2.Template((ROLE / "templates/mount.service.j2").read_text())
-    unit = template.render(gd2raft_mount={"path": "/mnt/data", "services": ["docker.service"]})
+    unit = retry_unit(path="/mnt/data", services=["docker.service"])
     assert f"```ini\n{unit}\n```" in (ROOT / "docs/operate/clients.md").read_text()
+
+
+def test_the_unit_fails_if_systemd_reports_a_failed_mount_as_started(tmp_path: Path) -> None:
+    """systemd does that if mount.glusterfs exits before its dying client has unmounted."""
+    (tmp_path / "systemctl").symlink_to("/bin/true")
+    for path, succeeds in (("/proc", True), (tmp_path, False)):
+        (command,) = re.findall("ExecStart=(.*)", retry_unit(path=path))
+        done = subprocess.run(shlex.split(command), env={"PATH": f"{tmp_path}:/usr/bin:/bin"})
+        assert (done.returncode == 0) == succeeds
