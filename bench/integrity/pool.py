@@ -9,6 +9,7 @@ import shutil
 import sys
 import threading
 import time
+import tomllib
 import xml.etree.ElementTree as ET
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -32,6 +33,7 @@ NOT_SENT, PATIENCE_S = "no peer answered", 120.0
 """On an overloaded machine, `gd2` can give up before it has sent its request."""
 NOT_ABOUT_DATA = ("LOG_LOST",)
 """This warning stays after a peer was restored, until that daemon restarts."""
+ONLY_REPLICAS = ("cluster.data-self-heal-algorithm", "cluster.shd-max-threads")
 BRICK_DIRECTORY = "brick"
 """A brick is this directory in a directory, or btrfs subvolume, of its own."""
 _NEW_BOOT_ID = """
@@ -53,6 +55,14 @@ def _succeeded(done: Done) -> Done:
         output = (done.stderr or done.stdout).strip()[-600:]
         raise NotDone(f"{command}: exit {done.returncode}: {output}")
     return done
+
+
+def _virt(kind: VolumeType) -> list[str]:
+    """Both daemons refuse the group for a dispersed volume, which gets its other options instead."""
+    if not kind.data_bricks:
+        return ["group", "virt"]
+    options = tomllib.loads((ROOT / "volgen/gd2volgen/groups.toml").read_text())["virt"]
+    return [word for pair in options.items() if pair[0] not in ONLY_REPLICAS for word in pair]
 
 
 class Mounter:
@@ -189,7 +199,7 @@ class Pool(Site):
         places = self.new_bricks(kind.name, range(kind.width * sets))
         self.gd2("volume", "create", kind.name, *kind.arguments.split(), *places, "force")
         if kind.sharded:
-            self.gluster("volume", "set", kind.name, "group", "virt")
+            self.gluster("volume", "set", kind.name, *_virt(kind))
             self.gluster("volume", "set", kind.name, "features.shard-block-size", "4MB")
         if self.fast_failover and kind.width > 2:  # glusterd and older releases lack the group.
             self.gd2("volume", "set", kind.name, "group", "fast-failover", check=False)

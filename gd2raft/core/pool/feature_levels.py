@@ -159,7 +159,7 @@ FEATURES: Mapping[Feature, int] = {
     "brick-aliases": 7,
     # A secondary flushes its bricks after each batch of changes. An older daemon lacks the query.
     "secondary-flush": 7,
-    # Clients open files on the bricks at once. An older daemon would serve a different volfile.
+    # An older daemon would not follow the files that were open when clients got a new graph.
     "open-files": 7,
     # New volumes get short timeouts. An older daemon would not exempt those that `gluster` creates.
     "tcp-timeouts": 7,

@@ -65,7 +65,7 @@ async def read(context: FeatureContext, key: str, section: str) -> str:
             try:
                 options.write_text(f"path={directory}\n{section}=yes\n")
                 context.processes.signal(key, signal.SIGUSR1)
-                while not (text := await asyncio.to_thread(_finished_dump, directory)):  # noqa: ASYNC110
+                while not (text := await context.disks.run(DIRECTORY, _finished_dump, directory)):  # noqa: ASYNC110
                     await asyncio.sleep(POLL_S)
             finally:
                 options.unlink(missing_ok=True)

@@ -99,6 +99,7 @@ class Examination:
             for number, (gfid, offset) in enumerate(ranges):
                 length, sources = self._doubtful[gfid]
                 sums = {at: answers[at].sums[number] for at in (own, *sources) if at in answers}
+                self._left_to_check |= sum(bool(sums.get(at)) for at in sources) < needed
                 if verdicts.is_contradicted(own, sums, needed):
                     stale.add(gfid)
                 self._holes_end[gfid] = min(
