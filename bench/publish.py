@@ -17,6 +17,7 @@ BY_CELL = {
     "integrity": "bench.integrity.results",
     "versus": "bench.integrity.versus.records",
     "repair": "bench.repair.results",
+    "advice": "bench.advice.run",
 }
 """By section, the module that has its `Attempt` and `section(attempts)`."""
 UNRECORDED = (
