@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 
 import pytest
@@ -80,3 +81,20 @@ def test_a_mount_outlasts_a_brick_that_lacks_its_directory(
     pool[0].gd2_done("volume", "heal", "v", "enable")
     until(lambda: connected(mount) == 3, "the mount reaches all bricks", 90)
     assert (mount.path / "old").read_text() == "old"
+
+
+def test_a_repair_leaves_the_shards_alone_after_the_mount_of_a_subdirectory(
+    make_pool: MakePool,
+) -> None:
+    pool, image = make_pool(2).start().form(), os.urandom(5 << 20)
+    sharded = {"features.shard": "on", "features.shard-block-size": "4MB"}
+    (copies.filled(pool, "v", sharded, replica=2) / "image").write_bytes(image)
+    (pool.mount("v/dir").path / "other").write_bytes(image)
+    for mount in pool.mounts:
+        mount.detach()
+    repair = pool[0].gd2("volume", "repair", "v", "--wait")
+    assert repair.code and "mounted a subdirectory" in repair.prose, repair.prose
+    for command in ("stop", "start"):
+        pool[0].gd2_done("volume", command, "v")
+    is_whole = (pool.mount("v").path / "image").read_bytes() == image
+    assert is_whole

@@ -12,6 +12,11 @@ from gd2raft.features.check.rules.gate import losses, unasked
 from gd2raft.features.check.rules.verdicts import Clearance, Verdict, withheld
 
 OFFLINE = "Bring all bricks of its set online, and check again."
+SHARDS_STAY = (
+    "A client has mounted a subdirectory of this sharded volume, so large files can return wrong "
+    "bytes. Unmount it, and then stop and start the volume. Both directories hold shards, so a "
+    "repair moves neither. See docs/operate/known-issues.md."
+)
 
 
 def clear(evidence: Evidence, proposed: Sequence[Verdict]) -> tuple[Verdict, ...]:
@@ -56,6 +61,8 @@ def _remaining(evidence: Evidence, actions: Sequence[Verdict]) -> dict[int, File
 def _objection(evidence: Evidence, left: dict[int, File], action: Verdict) -> str:
     """Return why an action must not run, given what the other actions leave."""
     if action.remedy == "move":
+        if action.paths[0].endswith("/.shard"):
+            return SHARDS_STAY
         homes = (home.path for home in evidence.homes.get(action.gfid, {}).values())
         return "" if action.paths[-1] in homes else losses.NO_SOURCE
     if action.remedy == "promote" and not action.chosen:
