@@ -66,7 +66,11 @@ RECORDS: dict[str, type[model.Record]] = {
 GUARD = b"1"
 SOFT = {"online", "pid"}
 """Fields that tell of the moment."""
-CORRECTED = {"cluster.granular-entry-heal"}
+CORRECTED = {
+    "cluster.granular-entry-heal",
+    "performance.lazy-open",
+    "performance.least-prio-threads",
+}
 """Options whose default earlier releases reported wrongly. Their set values must stay."""
 
 

@@ -98,6 +98,7 @@ Feature = Literal[
     "paused-shares",
     "held-fragments",
     "recent-contents",
+    "lazy-open",
     "kept-formats",
 ]
 FEATURES: Mapping[Feature, int] = {
@@ -201,6 +202,8 @@ FEATURES: Mapping[Feature, int] = {
     "held-fragments": 8,
     # An older daemon would not compare the contents of the files that changed before a crash.
     "recent-contents": 8,
+    # An older daemon turns lazy-open off, and would miss the files that it hides.
+    "lazy-open": 9,
     # An older leader would turn sharding off when it resets all options.
     "kept-formats": 9,
 }
