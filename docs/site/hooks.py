@@ -17,6 +17,11 @@ INDEX = "docs/README.md"
 WORKER = "assets/search-worker.js"
 TASK_BOOST = 3
 """The search ranks the pages of docs/operate this much higher than the others."""
+SEARCH_WORDS = {
+    "docs/operate/replace.md": ["dead", "drive", "hardware"],
+    "docs/operate/upgrade.md": ["upgrade", "update"],
+}
+"""The search ranks a page first for these words, which readers use for its subject."""
 
 
 def on_config(config: MkDocsConfig) -> None:
@@ -48,6 +53,7 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
     """Rank the page, and translate the two forms that Python-Markdown reads unlike GitHub."""
     if page.file.src_uri.startswith("docs/operate/"):
         page.meta["search"] = {"boost": TASK_BOOST}
+    page.meta["tags"] = SEARCH_WORDS.get(page.file.src_uri, [])
     # The body of a numbered item needs four spaces, and a blank line after it.
     markdown = re.sub(
         r"(?m)^\d+\. .*\n(?:\n*   .*\n)+",

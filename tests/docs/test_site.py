@@ -19,6 +19,9 @@ ANSWERS = {
     "a server died": "replace",
     "No space left on device": "full",
     "Stale file handle": "known-issues",
+    "hard drive failed": "replace",
+    "how do I upgrade": "upgrade",
+    "server is dead": "replace",
     "how to upgrade": "upgrade",
 }
 
