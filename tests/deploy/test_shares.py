@@ -11,13 +11,13 @@ import os
 import random
 import re
 import shlex
-import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 import share_oracle_kit as oracle
+from share_kit import Console, codes, got, put, refusal
 
 from bench.advice.follower import Follower
 from bench.common.browser import PHONE, WIDE, open_page
@@ -70,27 +70,6 @@ def site(pool: Office) -> Office:
             server.power_on()
     pool.settle()
     return pool
-
-
-def refusal(site: Office, arguments: str) -> str:
-    done = site.servers[0].attempt(f"gd2 -y {arguments}")
-    assert done.returncode, done.stdout
-    return " ".join(done.stdout.split())
-
-
-def codes(site: Office) -> set[str]:
-    return {each["code"] for each in site.json("health")["findings"] if "SHARE" in each["code"]}
-
-
-def put(site: Office, name: str, data: bytes, share: str = "office", login: str = "") -> bool:
-    (site.client.exchange / "upload").write_bytes(data)
-    return site.smbclient(f'put upload "{name}"', share=share, login=login).returncode == 0
-
-
-def got(site: Office, name: str, at: str = FLOATING) -> bytes:
-    done = site.smbclient(f'get "{name}" download', at)
-    assert done.returncode == 0, done.stdout
-    return (site.client.exchange / "download").read_bytes()
 
 
 def check_previous_version(site: Office) -> None:
@@ -761,25 +740,6 @@ class TestAdministration:
 
 
 @pytest.mark.long
-class Console:
-    """Lets the follower of `bench advice` type on the first server."""
-
-    def __init__(self, site: Office, new_host: str) -> None:
-        self._site, self._new_host = site, new_host
-
-    def health(self) -> object:
-        return self._site.json("health")
-
-    def type(self, arguments: list[str]) -> subprocess.CompletedProcess[str]:
-        done = self._site.servers[0].attempt(shlex.join(["gd2", "-y", *arguments]))
-        print(*arguments, done.stdout)
-        done.stderr = done.stdout  # The machine merges both streams.
-        return done
-
-    def filled(self, command: str) -> str:
-        return command.replace("NEWHOST", self._new_host)
-
-
 class TestReplacement:
     """This comes last, because its tests do not undo their changes."""
 

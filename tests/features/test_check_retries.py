@@ -22,7 +22,9 @@ async def one_by_one(paths, work, _is_small):
 
 def test_a_copy_that_self_heal_has_just_replaced_does_not_leave_the_check_incomplete() -> None:
     skipped = {}
-    examiner = AfterHeal(SimpleNamespace(each=one_by_one, is_whole=False), skipped.__setitem__)
+    examiner = AfterHeal(
+        SimpleNamespace(each=one_by_one, is_whole=False, sets=()), skipped.__setitem__
+    )
     walk = Walk(examiner, deep=False, offsets={}, unreadable=print)
     outdated = SimpleNamespace(path="/f", found=SimpleNamespace(looks={}))
     assert asyncio.run(walk._places(Triage([], []), [outdated])) == []

@@ -66,6 +66,7 @@ FORMAT_MISMATCH = Code(
     "([settings that files depend on](../operate/stored-format.md)).",
     "Stop all writers. Then stop and delete the volume, and create it again with `--reuse-bricks`, "
     "the former type and the bricks in their former order.",
+    "gd2 volume info {volume}",
     state=Serving.DAMAGED,
     followed=True,
 )
