@@ -66,7 +66,8 @@ class Cast:
     def body(self, name: str, *peers: Peer, directory: str = "") -> dict[str, Any]:
         return {
             "name": name,
-            "force": True,
+            # With force, the command would first wait for the stopped peer to describe its brick.
+            "flags": {"allow-root-dir": True, "create-brick-dir": True},
             "replica": len(peers),
             "bricks": [p.brick(directory or name) for p in peers],
         }

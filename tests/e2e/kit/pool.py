@@ -42,7 +42,8 @@ class Mount:
         machine, server = self.peer.machine, self.peer.address
         words = ["mount", "-t", "glusterfs", f"-olog-file={self.log}", f"{server}:/{self.volume}"]
         if machine.forks:
-            volume, _, directory = self.volume.partition("/")
+            directory = "" if self.volume.startswith("snaps/") else self.volume.partition("/")[2]
+            volume = self.volume.removesuffix(f"/{directory}")
             words = ["glusterfs", f"--log-file={self.log}", "--process-name", "fuse"]
             words += [f"--volfile-server={server}", f"--volfile-id=/{volume}"]
             words += [f"--subdir-mount=/{directory}"] if directory else []
