@@ -208,7 +208,7 @@ class Pool:
 
     def mount(self, volume: str, peer: int = 0) -> Mount:
         """`volume` can also be VOLUME/DIRECTORY."""
-        name = f"{volume.partition('/')[0]}-{len(self.mounts)}"
+        name = f"{volume}-{len(self.mounts)}"
         mount = Mount(self[peer], volume, self[peer].directory / "mounts" / name)
         self.mounts.append(mount)
         return mount.attach()
