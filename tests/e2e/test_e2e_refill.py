@@ -56,7 +56,9 @@ def test_an_empty_replica_is_filled_with_whole_files_and_shows_its_progress(pool
     assert f"waiting, 0 of {files} files, 0 B of 2.0 MiB" in peer.gd2("status").prose
     assert "gd2raft_refill_done_bytes{" in peer.text("/metrics")
     until(lambda: WHOLE in volfile(pool[0], "shd/v"), "a source's daemon is tuned")
-    assert WHOLE not in volfile(peer, "shd/v") and volfile(pool[0], "v") == client
+    assert WHOLE not in volfile(peer, "shd/v")
+    # The header has the length, which includes a comment about the emptied brick.
+    assert volfile(pool[0], "v").partition(b"volume ")[2] == client.partition(b"volume ")[2]
     with open_page() as page:
         page.log_in(peer.address, (peer.state / "auth").read_text().strip())
         page.find("td", f"0 of {files}")

@@ -168,8 +168,7 @@ def test_status_and_metrics_agree_with_df(make_pool: MakePool) -> None:
     peer.gd2_done("volume", "stop", "small")
     assert re.search(r"^small +stopped .* 35%", peer.gd2_done("status").out, re.M)
     peer.gd2_done("volume", "set", "small", "features.shard", "on")
-    assert "cut off" in peer.gd2_done("volume", "reset", "small").err
-    assert "cut off" not in peer.gd2_done("volume", "reset", "small").err
+    assert "they stay set: features.shard" in peer.gd2_done("volume", "reset", "small").err
 
 
 def test_wait_follows_a_heal_and_a_rebalance(pool: Pool) -> None:
