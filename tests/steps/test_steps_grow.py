@@ -16,6 +16,7 @@ from brick_kit import ME, OURS
 from gd2raft.brick import remaining_files
 from gd2raft.brick.remaining_files import Piece, Position, search
 from gd2raft.commands.step_kinds import MarkReplica
+from gd2raft.core.kv import KeyValueState
 from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.daemon.registry import steps
 from gd2raft.steps import replica_mark
@@ -149,8 +150,9 @@ def test_a_file_that_escapes_every_pass_leaves_the_result_unknown(
     assert "00/00/gfid" in last(brick).unknown
 
 
-def view_with_self_heal() -> SimpleNamespace:
-    return SimpleNamespace(volume=lambda _: SimpleNamespace(options={}))
+def view_with_self_heal() -> Any:
+    volume = SimpleNamespace(options={}, bricks=tuple, subvols=())
+    return SimpleNamespace(volume=lambda _: volume, reader=KeyValueState())
 
 
 class Heals:
