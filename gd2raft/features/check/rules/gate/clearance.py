@@ -15,7 +15,7 @@ OFFLINE = "Bring all bricks of its set online, and check again."
 SHARDS_STAY = (
     "A client has mounted a subdirectory of this sharded volume, so large files can return wrong "
     "bytes. Unmount it, and then stop and start the volume. Both directories hold shards, so a "
-    "repair moves neither. See docs/operate/known-issues.md."
+    "repair moves neither. See /usr/share/doc/gd2raft/docs/operate/known-issues.md."
 )
 
 
