@@ -138,7 +138,8 @@ def test_neither_a_corrupted_nor_a_sparse_file_outdates_a_sound_fragment(tmp_pat
         pool.boot([1])
 
         def is_checked() -> bool:
-            return {finding.code for finding in pool.problems(kind.name)} == {DAMAGED}
+            codes = {finding.code for finding in pool.problems(kind.name)}
+            return codes == {DAMAGED, "REFILL_TOO_LARGE"}
 
         until(is_checked, "the automatic check has found the corrupted fragment", 150, every=2)
         pool.clients.until_connected(mount := pool.fresh_mount(kind.name))
