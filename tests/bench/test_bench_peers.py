@@ -426,7 +426,8 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     assert (found["name"], found["peers"]) == ("peers", size)
     assert all(found[name] > 0 for name in figures)
     assert found["load"]["create"]["hosts_cpu_ms"] > 0 and "unplanned_elections" in found
-    assert found["messages_per_create"] <= 12, "only the peers of the bricks are asked"
+    # Four of the messages ask the two other peers what their bricks hold, because of `force`.
+    assert found["messages_per_create"] <= 16, "only the peers of the bricks are asked"
     on_leader = [
         found[f"messages_per_{what}_on_leader"] for what in ("create", "start", "set", "delete")
     ]
