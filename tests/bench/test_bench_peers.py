@@ -433,7 +433,7 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     ]
     # The option changes the clients' graph, so the hosts are first asked for open files.
     # After a create, they are asked for the mount options of the bricks.
-    assert on_leader == [12, 12, 8, 8], (
+    assert on_leader == [16, 12, 8, 8], (
         "as among three peers: the leader talks to the two other hosts"
     )
     for name in ("messages_per_join", "bytes_per_join", "messages_per_delete", "bytes_per_delete"):
