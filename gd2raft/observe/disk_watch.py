@@ -14,6 +14,7 @@ import math
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
+from gd2raft.core.monitoring.full_sets import OVERRUN_PERCENT
 from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.core.volumes.heal_blockers import NO_ROOM_PERCENT
 from gd2raft.observe.brick_disk import (
@@ -182,6 +183,6 @@ def _next_look(brick: WatchedBrick, disk: Disk, now: float) -> float:
     return now + (WRITTEN_S if is_busy else POLL_S)
 
 
-def _level(percent: int) -> tuple[bool, bool, bool]:
-    """Return whether a disk is nearly full, too full for self-heal, and completely full."""
-    return percent > 0, percent >= NO_ROOM_PERCENT, percent >= EXHAUSTED_PERCENT
+def _level(percent: int) -> int:
+    """Count the thresholds that a disk has reached. `percent` is 0 unless it is nearly full."""
+    return sum(percent >= each for each in (1, OVERRUN_PERCENT, NO_ROOM_PERCENT, EXHAUSTED_PERCENT))

@@ -24,6 +24,7 @@ from gd2raft.core.pool_file import Action, Invalid, located
 from gd2raft.core.wording import listed
 
 FLAGS = {"create-brick-dir": True}
+GROWN = "existing files stay where they are, and new files use the new space without a rebalance"
 AT = ("bricks",)
 IN_STEPS = "make one of these changes, apply the file, wait for self-heal, and then make the next"
 
@@ -58,10 +59,6 @@ def _name(view: View, brick: model.Brick) -> str:
     host = view.brick_host(brick)
     owner = view.find_owner(host)
     return f"{host if owner and owner.id == brick.peer_id else brick.peer_id}:{brick.path}"
-
-
-def rebalance_note(volume: str) -> str:
-    return f"existing files move to the new bricks only with `gd2 volume rebalance {volume} start`"
 
 
 def check_same_layout(volume: model.Volume, wanted: layout.Layout) -> None:
@@ -102,7 +99,7 @@ def changes(
     if names := _names(added):
         expand = VolumeExpand(volume=volume.name, bricks=[*names], force=request.force, flags=FLAGS)
         arguments = ("volume", "add-brick", volume.name, *names, *_force(request))
-        yield Action(expand, arguments, AT, note="" if removed else rebalance_note(volume.name))
+        yield Action(expand, arguments, AT, note="" if removed else GROWN)
     if names := _names(removed):
         yield from _removal(current(), names)
 

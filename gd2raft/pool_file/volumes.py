@@ -205,7 +205,7 @@ def _growth(volume: model.Volume, size: int) -> Iterator[Action]:
     if more:
         arguments = ("volume", "add-brick", name, "size", format_size(more))
         request = VolumeExpand(volume=name, size=more)
-        yield Action(request, arguments, ("size",), note=bricks.rebalance_note(name))
+        yield Action(request, arguments, ("size",), note=bricks.GROWN)
 
 
 def _stop(volume: model.Volume, *at: str) -> Iterator[Action]:

@@ -23,7 +23,7 @@ FLAGS = {"create-brick-dir": True}
     [
         (
             "volume add-brick v1 n3:/b n4:/b force", "POST /v1/volumes/v1/expand",
-            {"bricks": ["n3:/b", "n4:/b"], "force": True, "flags": FLAGS}, volume_info(), "rebalance v1 start",
+            {"bricks": ["n3:/b", "n4:/b"], "force": True, "flags": FLAGS}, volume_info(), "no rebalance is needed",
         ),
         (
             "volume add-brick v1 replica 3 arbiter 1 n3:/b", "POST /v1/volumes/v1/expand",

@@ -105,4 +105,4 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, volume: v, brick: /b}
             exp_annotations:
               summary: "Brick /b on a is 90% full"
-              description: "Delete files of volume v, or add bricks and rebalance it."
+              description: "Delete files of volume v, enlarge the file system, or add a set. Rebalance only if gd2 health advises it."

@@ -92,3 +92,44 @@ def test_rules_and_dashboard_use_only_exported_metrics_that_have_a_help_text(
     )
     if shutil.which("promtool"):
         promtool("check", "metrics", given=ours)
+
+
+def ramp(start: int, step: int, stop: int = 1000) -> list[int]:
+    """Return the used thousandths of a disk, every five minutes for three hours."""
+    return [min(stop, start + step * number) for number in range(37)]
+
+
+@pytest.mark.system
+@needs_promtool
+def test_a_set_may_rest_at_its_reserve_beside_one_with_room(tmp_path: Path) -> None:
+    volumes = {
+        "approaches": ([ramp(800, 2), ramp(100, 0)], ""),
+        "rests": ([ramp(850, 2, 905), ramp(100, 1)], ""),
+        "keeps-filling": ([ramp(900, 1), ramp(100, 0)], "FullSoon"),
+        "overrun": ([ramp(960, 0), ramp(100, 0)], "FillingUp"),
+        "all-fill": ([ramp(650, 2), ramp(600, 2)], "FullSoon"),
+        "all-full": ([ramp(900, 0), ramp(870, 0)], "FillingUp"),
+        "one-set": ([ramp(850, 1)], "FillingUp FullSoon"),
+    }
+    series, expected = {}, []
+    for name, (sets, alerts) in volumes.items():
+        for number, used in enumerate(sets):
+            figures = {"used": used, "free": [1000 - n for n in used], "size": [1000] * len(used)}
+            for what, values in figures.items():
+                for of, label in (("brick", "brick"), ("volume", "subvolume")):
+                    key = f'gd2raft_{of}_{what}_bytes{{volume="{name}", {label}="{number}"}}'
+                    series[key] = " ".join(map(str, values))
+        expected += [f'{{volume="{name}", alertname="GlusterBrick{a}"}}' for a in alerts.split()]
+    firing = {
+        "expr": 'max by (volume, alertname) (max_over_time(ALERTS{alertstate="firing", brick="0"}[3h]))',
+        "eval_time": "3h",
+        "exp_samples": [{"labels": labels, "value": 1} for labels in expected],
+    }
+    case = {
+        "interval": "5m",
+        "input_series": [{"series": key, "values": values} for key, values in series.items()],
+        "promql_expr_test": [firing],
+    }
+    cases = {"rule_files": [str(ALERTS)], "evaluation_interval": "5m", "tests": [case]}
+    (tmp_path / "cases.yml").write_text(json.dumps(cases))
+    promtool("test", "rules", tmp_path / "cases.yml")

@@ -199,3 +199,24 @@ def test_a_new_disk_adds_space_although_it_has_an_older_disk_s_device_number(sin
     for brick in ("b/brick", "a/second"):
         done(single, f"add-brick v {peer.brick(brick)}")
         until(lambda: sizes() == {2 * size}, "each disk counts once")
+
+
+def test_a_second_set_ends_the_warning_until_a_file_grows_on_the_full_one(single: Pool) -> None:
+    peer = single[0]
+    old, new = (disk(peer, name, 50) for name in "ab")
+    fill(single, old, 46)
+    health_says(peer, "BRICK_FULL", "92 % used")
+    root = single.mount("v").path
+    assert "no rebalance is needed" in done(single, f"add-brick v {new}")
+    until(lambda: os.statvfs(root).f_bavail * os.statvfs(root).f_frsize > 40 * MIB, "df grows")
+    files = {f"new{number}": os.urandom(MIB) for number in range(20)}
+    for name, data in files.items():
+        (root / name).write_bytes(data)
+    healthy(peer)
+    assert peer.get("/v1/jobs") == []
+
+    with (root / "0").open("ab") as file:
+        file.write(os.urandom(2 * MIB))
+    health_says(peer, "BRICK_FULL", "96 % used")
+    assert "gd2 volume rebalance v start" in peer.gd2("health").prose
+    assert all((root / name).read_bytes() == data for name, data in files.items())

@@ -28,9 +28,9 @@ STYLES = {
     "stopped": "warn",
     "waiting": "warn",
 }
-MOVE_OLD = (
-    "\nnew files can now be stored on the new bricks; to move existing files, run: gd2 volume "
-    "rebalance {} start"
+GROWN = (
+    "\nnew files can now use the new space, and existing files stay where they are"
+    "\nno rebalance is needed unless an old brick keeps filling, which `gd2 health` reports"
 )
 REMOVE_ACTIONS = {
     "start": "Begin to migrate the bricks' files to the other bricks.",
@@ -74,7 +74,7 @@ def add_brick(session: Session, words: Parsed) -> None:
     body |= {word: words.count(word) for word in ("replica", "arbiter") if words.count(word)}
     body["flags"] = brick_flags(words)
     answer = session.write("POST", "volumes", name, "expand", body=body)
-    more = "" if words.count("replica") else MOVE_OLD.format(name)
+    more = "" if words.count("replica") else GROWN
     session.show(answer, lambda _: f"volume add-brick: {name}: success{more}")
 
 
@@ -88,10 +88,11 @@ def add_size(session: Session, name: str, words: Parsed) -> None:
     if words.count("distribute"):
         body["distribute"] = words.count("distribute")
     answer = session.write("POST", "volumes", name, "expand", body=body)
-    more = MOVE_OLD.format(name)
     session.show(
         answer,
-        lambda v: f"volume add-brick: {name}: success, its size is now {size(v['capacity'])}{more}",
+        lambda v: (
+            f"volume add-brick: {name}: success, its size is now {size(v['capacity'])}{GROWN}"
+        ),
     )
 
 

@@ -10,6 +10,11 @@ groups:
         expr: sum by (job, volume) (max by (job, volume, subvolume) (gd2raft_volume_used_bytes))
       - record: volume:gd2raft_free_bytes:sum
         expr: sum by (job, volume) (min by (job, volume, subvolume) (gd2raft_volume_free_bytes))
+      # The free share of the emptiest set, for volumes that have several.
+      - record: volume:gd2raft_set_free_ratio:max
+        expr: >-
+          max by (job, volume) (min by (job, volume, subvolume) (gd2raft_volume_free_bytes / gd2raft_volume_size_bytes))
+          and on (job, volume) gd2raft_volume_size_bytes{subvolume!="0"}
       - record: directory:gd2raft_quota_used_bytes:sum
         expr: sum by (job, volume, path) (max by (job, volume, path, subvolume) (gd2raft_quota_used_bytes))
 
@@ -78,21 +83,33 @@ groups:
           summary: "{{ $labels.instance }} lags behind the pool's state"
           description: "Its answers are out of date, and its bricks do not receive changes. Check the daemon's log."
 
+      # A set stops at about 90 % (cluster.min-free-disk) while another set has room for new files.
       - alert: GlusterBrickFillingUp
-        expr: gd2raft_brick_used_bytes / (gd2raft_brick_used_bytes + gd2raft_brick_free_bytes) > 0.85
+        expr: >-
+          gd2raft_brick_used_bytes / (gd2raft_brick_used_bytes + gd2raft_brick_free_bytes) > 0.85
+          unless (
+            gd2raft_brick_used_bytes / (gd2raft_brick_used_bytes + gd2raft_brick_free_bytes) < 0.95
+            and on (job, volume) volume:gd2raft_set_free_ratio:max > 0.15
+          )
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Brick {{ $labels.brick }} on {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
-          description: "Delete files of volume {{ $labels.volume }}, or add bricks and rebalance it."
+          description: "Delete files of volume {{ $labels.volume }}, enlarge the file system, or add a set. Rebalance only if gd2 health advises it."
 
+      # If another set will still have room, this fires only for a brick that keeps filling beyond 90 %.
       - alert: GlusterBrickFullSoon
-        expr: predict_linear(gd2raft_brick_free_bytes[6h], 24 * 3600) < 0 and gd2raft_brick_free_bytes / gd2raft_brick_size_bytes < 0.4
+        expr: >-
+          predict_linear(gd2raft_brick_free_bytes[6h], 24 * 3600) < 0 and gd2raft_brick_free_bytes / gd2raft_brick_size_bytes < 0.4
+          unless (
+            (gd2raft_brick_free_bytes / gd2raft_brick_size_bytes > 0.1 or predict_linear(gd2raft_brick_free_bytes[30m], 24 * 3600) > 0)
+            and on (job, volume) predict_linear(volume:gd2raft_set_free_ratio:max[6h], 24 * 3600) > 0.1
+          )
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "Brick {{ $labels.brick }} on {{ $labels.instance }} will be full within a day at its current rate"
-          description: "Find out what is writing to volume {{ $labels.volume }}, or add bricks and rebalance it."
+          description: "Find out what is writing to volume {{ $labels.volume }}, or add space. Rebalance only if the brick keeps filling while another set has room."
 
       - alert: GlusterBrickOutOfInodes
         expr: gd2raft_brick_inodes_free / gd2raft_brick_inodes < 0.1
@@ -100,7 +117,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Brick {{ $labels.brick }} on {{ $labels.instance }} has few free inodes"
-          description: "New files will fail even if there is free space. Delete files, or add bricks and rebalance."
+          description: "New files will fail even if there is free space. Delete files or enlarge the file system. A new set relieves old directories only after a rebalance."
 
       - alert: GlusterHealNotProgressing
         expr: >-

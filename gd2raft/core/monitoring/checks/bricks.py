@@ -17,7 +17,7 @@ from gd2raft.core.findings import (
     Severity,
     brick_name,
 )
-from gd2raft.core.monitoring import redundancy, ways_on
+from gd2raft.core.monitoring import full_sets, redundancy, ways_on
 from gd2raft.core.monitoring.checks.operations import advice_for_running
 from gd2raft.core.monitoring.conditions import COPY_BEHIND, LINKS_BROKEN, Condition, Reason
 from gd2raft.core.monitoring.observations import Facts
@@ -82,10 +82,12 @@ BRICK_LINKS_BROKEN = Code(
 BRICK_FULL = Code(
     "BRICK_FULL",
     Severity.WARNING,
-    "At least 90 % of the space or of the inodes of a brick's disk are used.",
+    "At least 90 % of the space or of the inodes of a brick's disk are used. While another set of "
+    "the volume takes the new files, space is reported only from 95 % "
+    "([a full set beside one with room](../operate/full.md#one-set-is-full-and-another-has-room)).",
     "First look for files on that disk that are outside the brick's directory, and move them "
-    "away. Otherwise enlarge the file system, or add bricks and run "
-    "`gd2 volume rebalance VOLUME start`. Delete the volume's own files only through a mount. "
+    "away. Otherwise enlarge the file system, or add a set with `gd2 volume add-brick`. "
+    "Delete the volume's own files only through a mount. "
     "If `rm` fails for lack of space, run `truncate -s 0` on the file first. On a sharded volume, "
     "`gd2 volume repair VOLUME --wait` finds the shards that deleted files have left. "
     "Then check the free space of each brick.",
@@ -145,12 +147,32 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
                 full = condition.percent >= NO_ROOM_PERCENT
                 state = brick + (" is full" if full else _PREDICATES[code])
             what = f"volume {volume}: brick {state}{_because(condition.why)}"
-            hung = view.volume(volume) if code == BRICK_HANGS.name else None
-            advice = _HANGS_ALONE if hung and hung.kind == "distribute" else Advice()
+            owner, advice = view.volume(volume), Advice()
+            if owner and code == BRICK_HANGS.name and owner.kind == "distribute":
+                advice = _HANGS_ALONE
+            elif (
+                owner
+                and code == BRICK_FULL.name
+                and full_sets.has_room_elsewhere(owner, facts, condition)
+            ):
+                if full_sets.is_at_reserve(owner, condition):
+                    continue
+                advice = _advice_for_uneven_sets(volume)
             yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since, *advice)
     for started in facts.started if facts.down else ():
         for offline in (brick for brick in started.bricks() if brick.id in facts.down):
             yield from _of_offline_brick(view, facts, started, offline)
+
+
+def _advice_for_uneven_sets(volume: str) -> Advice:
+    return Advice(
+        "Another set has room, and takes the new files once this one has less free space than "
+        "cluster.min-free-disk. Existing files still grow here. Look for files on that disk that "
+        "are outside the brick's directory, and move them away. Otherwise enlarge the file system, "
+        "or delete files through a mount. If the brick keeps filling, stop the programs that "
+        f"change files, and run `gd2 volume rebalance {volume} start`.",
+        BRICK_FULL.command.format(volume=volume),
+    )
 
 
 def _behind(view: model.View, facts: Facts, source: Condition) -> str:

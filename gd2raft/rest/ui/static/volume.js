@@ -147,7 +147,7 @@ function actions(volume) {
   return h("div", { class: "actions" },
     !started && button("Start", simple(`Start ${name}`, "This starts the volume's bricks, so that clients can mount it.", "Start", "/start"), "primary"),
     started && volume.subvols[0].type !== "Distribute" && button("Heal", simple(`Heal ${name}`, "Self-heal starts now instead of at its next scheduled run.", "Heal", "/heal")),
-    started && volume["distribute-count"] > 1 && !running().length && button("Rebalance", simple(`Rebalance ${name}`, "Files are redistributed across the bricks. Clients are not interrupted.", "Rebalance", "/rebalance/start")),
+    started && volume["distribute-count"] > 1 && !running().length && button("Rebalance", simple(`Rebalance ${name}`, "This moves existing files between the sets. It helps if one set keeps filling while another has room. Stop the programs that change files first, because GlusterFS can lose their changes.", "Rebalance", "/rebalance/start")),
     may("operator", true) && button("Grow", grow(volume)),
     started && button("Stop", { title: `Stop ${name}`, text: "All clients lose access to the volume until it is started again.", verb: "Stop", danger: true, confirm: name, run: () => act(path("/stop")) }),
     !started && may("admin") && button("Delete", {
@@ -157,10 +157,12 @@ function actions(volume) {
     }, "danger"));
 }
 
+const GROWN = "New files use the new space without a rebalance. Existing files stay where they are.";
+
 const grow = (volume) =>
   volume.capacity
-    ? { title: `Grow ${name}`, verb: "Grow", fields: [h("label", {}, "By", h("input", { name: "size", required: true, placeholder: "100 GiB" }))],
+    ? { title: `Grow ${name}`, verb: "Grow", text: GROWN, fields: [h("label", {}, "By", h("input", { name: "size", required: true, placeholder: "100 GiB" }))],
         run: ({ size: text }) => { if (!bytesOf(text)) throw new Error(`${text} is not a valid size. Enter a size such as 100 GiB.`); return act(path("/expand"), { size: bytesOf(text) }); } }
-    : { title: `Grow ${name}`, verb: "Add bricks", text: `Add bricks in complete sets of ${count(volume.subvols[0].type === "Distribute" ? 1 : volume.subvols[0].bricks.length, "brick")}. Rebalance afterwards, to move files onto them.`,
+    : { title: `Grow ${name}`, verb: "Add bricks", text: `Add bricks in complete sets of ${count(volume.subvols[0].type === "Distribute" ? 1 : volume.subvols[0].bricks.length, "brick")}. ${GROWN}`,
         fields: [h("label", {}, "Bricks, one per line", h("textarea", { name: "bricks", rows: 3, required: true, spellcheck: "false", placeholder: "node4:/bricks/data" })), forced()],
         run: ({ bricks, force }) => act(path("/expand"), named(bricks, force)) };

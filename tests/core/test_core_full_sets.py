@@ -1,0 +1,91 @@
+"""A set that rests at its reserve is healthy, and a rebalance is advised only where it helps."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from gd2raft.core import kv, model, plan
+from gd2raft.core.monitoring.checks import bricks
+from gd2raft.core.monitoring.conditions import Condition
+from gd2raft.core.monitoring.observations import Facts, PoolObservation
+
+pytestmark = pytest.mark.fast
+
+ADD, REBALANCE = "gd2 volume add-brick", "gd2 volume rebalance v start"
+
+
+def advice(
+    used: dict[str, int],
+    sets: str = "abc def",
+    kind: str = "REPLICATE",
+    reserve: str = "",
+    reason: str = "",
+    **roles: str,
+) -> set[str]:
+    """Return the commands that BRICK_FULL advises. Each letter is a brick on a peer of that name."""
+
+    def brick(name: str) -> model.Brick:
+        role = model.BrickType.ARBITER if roles.get("arbiter") == name else model.BrickType.BRICK
+        leaves = name in roles.get("leaving", "")
+        return model.Brick(
+            id=name, peer_id=name, path="/b", index=0, type=role, decommissioned=leaves
+        )
+
+    subvols = tuple(
+        model.Subvolume(type=model.SubvolumeType[kind], bricks=tuple(map(brick, names)))
+        for names in sets.split()
+    )
+    options = {"cluster.min-free-disk": reserve} if reserve else {}
+    volume = model.Volume(
+        id="v",
+        name="v",
+        state=model.VolumeState.STARTED,
+        username="",
+        password="",
+        subvols=subvols,
+        options=options,
+    )
+    state = kv.KeyValueState()
+    change = plan.put(plan.View(state), model.volume_key("v"), volume)
+    state.apply(kv.Operation(commit=plan.make_commit(state, (), (change,))))
+    full = {
+        ("BRICK_FULL", name, "/b"): Condition(
+            code="BRICK_FULL", name="/b", volume="v", brick=name, percent=percent, reason=reason
+        )
+        for name, percent in used.items()
+    }
+    online = set(sets) - set(roles.get("offline", ""))
+    seen = PoolObservation(quorum=True, leader="a", voters=3, online=online)
+    found = list(bricks.find(model.View(state), Facts(seen, full, {}, [volume])))
+    commands = {command for command in (ADD, REBALANCE) for f in found if command in f.advice}
+    assert bool(commands) == bool(found)
+    return commands
+
+
+@pytest.mark.parametrize(
+    "volume", [{}, {"kind": "DISPERSE"}, {"kind": "DISTRIBUTE", "sets": "ab"}, {"reserve": "30"}]
+)
+def test_a_set_may_rest_at_its_reserve_but_not_keep_filling(volume: dict[str, Any]) -> None:
+    assert advice({"a": 88}, **volume) == advice({"a": 94}, **volume) == set()
+    assert advice({"a": 95}, **volume) == {REBALANCE}
+
+
+@pytest.mark.parametrize(
+    "volume", [{"sets": "abc"}, {"leaving": "def"}, {"offline": "def"}, {"arbiter": "a"}]
+)
+def test_no_rebalance_is_advised_if_no_other_set_can_help(volume: dict[str, Any]) -> None:
+    assert advice({"a": 90}, **volume) == advice({"a": 99}, **volume) == {ADD}
+
+
+def test_a_set_has_only_as_much_room_as_its_fullest_brick() -> None:
+    assert advice({"a": 90, "f": 90}) == {ADD}
+    assert advice({"a": 90, "f": 90}, "abc def ghi") == set()
+
+
+@pytest.mark.parametrize(
+    "case", [{"reason": "inodes"}, {"reserve": "2%"}, {"reserve": "1GB"}, {"reserve": "4096"}]
+)
+def test_a_brick_that_new_files_may_still_fill_is_reported(case: dict[str, Any]) -> None:
+    assert advice({"a": 90}, **case) == {REBALANCE}
