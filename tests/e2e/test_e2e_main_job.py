@@ -100,15 +100,18 @@ def all_daemons_are_killed_at_once(pool: Pool, mount: Mount) -> None:
     volumes = pool.settled()
     assert volumes["v1"]["state"] == "Started"
     assert volumes["v1"]["options"]["performance.io-cache"] == "off"
+    # A new graph finds its bricks through their daemons, which the next part takes away.
+    until(lambda: "v1-io-cache" not in mount.xlators(), "the client has the new graph", 60)
+    bricks = [mount.path / f".meta/graphs/active/v1-client-{n}/private" for n in range(3)]
+    until(
+        lambda: all("\nconnected = 1" in brick.read_text() for brick in bricks),
+        "the new graph has reached all bricks",
+        60,
+    )
 
 
 def a_peer_is_cut_off_and_comes_back(pool: Pool, mount: Mount) -> None:
     """Cut off the leader, which is the hardest case. Its side is the minority."""
-    until(
-        lambda: "v1-io-cache" not in mount.xlators(),
-        "the client has taken up the option that was set last",
-        60,
-    )
     lonely = pool.leader()
     others = [p for p in pool.peers if p is not lonely]
     lonely.machine.unplug()
