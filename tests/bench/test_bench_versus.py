@@ -109,4 +109,6 @@ def test_a_network_break_only_pauses_two_copies_except_under_1_0_0(
     (ours,) = (
         each for each in records.load(tmp_path / "attempts", Attempt) if each.daemon == GD2RAFT
     )
-    assert ours.changes and bool(ours.harm) == bool(release), ours
+    # A read that meets another mount's rename fails under both daemons, also in the row no-fault.
+    raced = {"failed reads"} if "read the document: Stale file handle" in ours.notes else set()
+    assert ours.changes and bool(ours.harm.keys() - raced) == bool(release), ours
