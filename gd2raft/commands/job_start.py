@@ -7,7 +7,8 @@ import msgspec
 from gd2raft.core import plan
 from gd2raft.core.model import Brick, Volume
 from gd2raft.core.plan import Change, Ids, View
-from gd2raft.core.volumes import jobs
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.volumes import careful_migration, jobs
 
 
 def new_job(
@@ -35,6 +36,8 @@ def new_job(
         peers=peers,
         started=ids.now,
         bricks=tuple(b.id for b in bricks),
+        preparing=feature_levels.enabled(view, "prepared-moves"),
+        careful=careful_migration.is_chosen(view, volume),
     )
     changes = (plan.put(view, jobs.job_key(job.id), job), *forgotten(view, volume))
     return msgspec.structs.replace(volume, job=job.id), job, changes

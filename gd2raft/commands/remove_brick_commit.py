@@ -128,7 +128,11 @@ def check_moved(view: View, job: jobs.Job | None) -> None:
         raise Refused(
             f"{counted(count, 'file')} failed to move or {'was' if count == 1 else 'were'} "
             f"skipped on {names}",
-            hint="the rebalance log on those peers lists the files. Check that the other bricks have "
+            hint=f"{job.volume}-migration.log on those peers gives the reason for each file. Remove "
+            "the cause, for example by stopping the program that uses the file. Then stop the "
+            "remove-brick and start it again (force would lose the files)"
+            if job.careful
+            else "the rebalance log on those peers lists the files. Check that the other bricks have "
             "free space beyond cluster.min-free-disk, and add "
             "bricks or delete files if they do not. Then stop the remove-brick and "
             "start it again (force would lose them). If the same files are always skipped, stop all "

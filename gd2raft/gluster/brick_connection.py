@@ -43,9 +43,11 @@ async def connected(
         yield locks
 
 
-async def login_of(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> Login:
+async def login_of(
+    context: FeatureContext, volume: model.Volume, brick: model.Brick, volfile: str = ""
+) -> Login:
     """Return the login that the volume's trusted clients on this peer use."""
-    options = _client_options(context.volfile(volume), brick)
+    options = _client_options(volfile or context.volfile(volume), brick)
     names = (
         f"{volume.name}-{volume.kind}-{number}"
         for number, subvol in enumerate(volume.subvols)

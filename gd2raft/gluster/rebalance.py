@@ -7,6 +7,8 @@ depend on volfiles or on who requests the status.
 
 A job pauses while a brick is offline, because a file that moves while a client's write waits for
 that brick can be corrupted. GlusterFS has no pause, so the process is stopped and later restarted.
+
+Our own worker prepares each job, and replaces that process in a careful one.
 """
 
 from __future__ import annotations
@@ -30,6 +32,7 @@ from gd2raft.core.volumes.jobs import Job, Kind, Phase, Progress, Status
 from gd2raft.core.wording import some
 from gd2raft.gluster.brick_readiness import BrickReadiness
 from gd2raft.gluster.half_moved import HalfMoved
+from gd2raft.gluster.migration_worker import Workers
 from gd2raft.gluster.rebalance_notes import Notes
 from gd2raft.gluster.rebalance_process import (
     Run,
@@ -46,6 +49,7 @@ from gd2raft.gluster.rebalance_process import (
 from gd2raft.gluster.rebalance_stall import StallWatch
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager, ServiceSpec, log_errors
+from gd2raft.store.interface import StoreError
 from gd2raft.sunrpc.brickop import BrickOpFailed
 from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
 
@@ -63,7 +67,7 @@ A process fails if a brick is unreachable at its start, for example while a daem
 failure during a pause does not count.
 """
 CLIENTS_LEARN_S = 5.0
-"""Delay before a rebalance after an outage, or a change of the bricks or of LOOKUP_OPTIMIZE.
+"""Delay before a job starts, and after an outage or a change of the bricks or of LOOKUP_OPTIMIZE.
 
 By then, clients have reconnected or loaded their new volfile. glusterd also sleeps before it gives
 the process its volfile (observed).
@@ -79,6 +83,8 @@ log = structlog.get_logger("rebalance")
 
 class Rebalances:
     """This peer's rebalance processes. `changed(volume)` is called if their specs may change."""
+
+    workers: Workers
 
     def __init__(
         self,
@@ -122,24 +128,32 @@ class Rebalances:
         job = self._mine(volume)
         if job is None or self._stored(job) or self._notes.of(job).result:
             return None
+        if job.preparing or job.careful:
+            return None
         if pid := self._processes.status(key_of(volume.name)).pid:
             # A killed process must not be replaced before the pause has found its half-moved files.
             run = self._runs.get(volume.name)
             return None if run and run.pid == pid and run.killed else self._spec(volume, job)
-        if job.phase is not Phase.WANTED or self._is_paused(job):
-            return None
+        return self._spec(volume, job) if self._may_start(volume, job) else None
+
+    def _is_wanted(self, job_id: str) -> bool:
+        job = self._unreported(job_id)
+        return job is not None and job.phase is Phase.WANTED and not self._is_paused(job)
+
+    def _may_start(self, volume: model.Volume, job: Job) -> bool:
+        if not self._is_wanted(job.id):
+            return False
         if (left_s := self._clients_learn_s(volume.name)) > 0:
             self._follow_again(volume.name, left_s)
-            return None
+            return False
         places = [
             (self._membership.view().brick_host(brick), brick.served_as)
             for brick in volume.bricks()
         ]
         note = self._notes.of(job)
-        is_ready = self._brick_readiness.complete(
-            volume.name, job.id, places, has_failed=note.failed_runs > note.misled
-        )
-        return self._spec(volume, job) if is_ready else None
+        # A careful job continues at once, because it may have an interrupted move to settle.
+        has_failed = note.failed_runs > note.misled and not job.careful
+        return self._brick_readiness.complete(volume.name, job.id, places, has_failed=has_failed)
 
     def _offline_bricks(self, job: Job) -> list[str]:
         view = self._membership.view()
@@ -163,6 +177,8 @@ class Rebalances:
         return self._notes.of(job).paused
 
     def _may_have_died_unseen(self, job: Job) -> bool:
+        if job.careful:
+            return False
         has_run = job.volume in self._runs or self._processes.status(key_of(job.volume)).pid
         return not has_run and self.half_moved is not None and self.half_moved.may_have_missed(job)
 
@@ -181,7 +197,8 @@ class Rebalances:
         job = self._mine(volume)
         emptied = job.bricks if job is not None and job.kind is Kind.REMOVE_BRICK else ()
         bricks = tuple(brick.id for brick in volume.bricks() if brick.id not in emptied)
-        news = (*bricks, jobs.for_clients(volume).options.get(jobs.LOOKUP_OPTIMIZE, ""))
+        options = jobs.for_clients(self._membership.view(), volume).options
+        news = (*bricks, volume.job, options.get(jobs.LOOKUP_OPTIMIZE, ""))
         if self._announced.get(volume.name, NEVER_SEEN)[0] != news:
             self._announced[volume.name] = news, time.monotonic()
         if job is not None and self._stored(job) is None:
@@ -297,7 +314,9 @@ class Rebalances:
             files=result.files,
             failures=result.failures,
         )
-        self._notes.keep(job, msgspec.structs.replace(self._notes.of(job), result=result))
+        note = self._notes.of(job)
+        result = msgspec.structs.replace(result, note=result.note or note.warning)
+        self._notes.keep(job, msgspec.structs.replace(note, result=result))
         self._look_after(job)
         self._wakes[job.id].set()
         self._changed(job.volume)
@@ -336,6 +355,10 @@ class Rebalances:
                     self._changed(volume)
                     await self._pause(job_id, stalls)
                     continue
+                if job.preparing or job.careful:
+                    await self._run_worker(job)
+                    await asyncio.sleep(RETRY_S)
+                    continue
                 await self._ask(job)
                 await self._end_misled(job)
             # The store may have no leader. Retry, so that no result is lost.
@@ -348,6 +371,50 @@ class Rebalances:
             await self._until_next_poll(job)
         self._brick_readiness.forget(volume)
         self._changed(volume)
+
+    async def _run_worker(self, job: Job) -> None:
+        """Run this peer's worker once, if it is its turn."""
+        view = self._membership.view()
+        is_mine = self._membership.current and jobs.preparer(view, job) in (
+            "",
+            self._membership.peer_id,
+        )
+        if not (is_mine and (volume := view.volume(job.volume)) and self._may_start(volume, job)):
+            return
+        last = await self.workers.run(
+            job, volume, "prepare" if job.preparing else "move", lambda: self._is_wanted(job.id)
+        )
+        note = self._notes.of(job)
+        failed_runs = 0 if last.files else note.failed_runs
+        total = last.plus(note.earlier)
+        self._notes.keep(job, msgspec.structs.replace(note, earlier=total, failed_runs=failed_runs))
+        self._brick_readiness.forget(job.volume)
+        if last.status is Status.STOPPED or not self._is_wanted(job.id):
+            return
+        if last.status is Status.FAILED and self._may_run_again(job):
+            self._runs_again(job, total, misled=False)
+        elif job.preparing:
+            await self._prepared(job, last)
+        else:
+            self._ended(job, total)
+
+    async def _prepared(self, job: Job, last: Progress) -> None:
+        """Let the files move, even after a failure, because glusterd would move them too."""
+        warning = ""
+        if last.failures or last.status is Status.FAILED:
+            warning = f"some directories could not be prepared; see {job.volume}-migration.log"
+            log.warning(warning, volume=job.volume, cause=last.note)
+        self._notes.keep(
+            job, msgspec.structs.replace(self._notes.of(job), failed_runs=0, warning=warning)
+        )
+        key, store = jobs.job_key(job.id), self._membership.store
+        while (item := store.get(key)) and (job := model.load(key, item.value, Job)).preparing:
+            put = Put(key, model.dump(msgspec.structs.replace(job, preparing=False)))
+            with contextlib.suppress(StoreError):
+                await store.commit(
+                    Commit((Expect(key, item.modified),), (put,)), timeout_s=REPORT_TIMEOUT_S
+                )
+            await asyncio.sleep(RETRY_S)
 
     async def _until_next_poll(self, job: Job) -> None:
         wake, deadline = self._wakes[job.id], time.monotonic() + POLL_S
@@ -372,7 +439,11 @@ class Rebalances:
                 troubled_at = time.monotonic()
             elif time.monotonic() >= troubled_at + CLIENTS_LEARN_S:
                 log.info("continuing a rebalance, as all bricks are online", volume=job.volume)
-                found = await self.half_moved.search(job) if self.half_moved else set()
+                found = (
+                    await self.half_moved.search(job)
+                    if self.half_moved and not job.careful
+                    else set()
+                )
                 note = self._notes.of(job)
                 flagged = tuple(found.union(note.flagged))
                 self._notes.keep(job, msgspec.structs.replace(note, paused=False, flagged=flagged))
@@ -438,6 +509,9 @@ class Rebalances:
 
     async def _stop(self, job: Job) -> None:
         """Ask the process to stop. If it has exited without reporting, record it as stopped."""
+        volume = self._membership.view().volume(job.volume)
+        if volume and job.careful and self.workers.journal(job).exists():
+            await self.workers.run(job, volume, "settle", lambda: True)
         status = self._processes.status(key_of(job.volume))
         if not status.pid:
             if self._notes.of(job).result is None:
@@ -511,6 +585,10 @@ class Rebalances:
             return result
         if self._is_paused(job):
             return self._paused_part(job)
+        if (job.preparing or job.careful) and (own := self.workers.progress.get(job.id)):
+            return msgspec.structs.replace(
+                own.plus(self._notes.of(job).earlier), status=Status.RUNNING
+            )
         if (now := await self._ask(job)) is not None:
             return msgspec.structs.replace(now, status=Status.RUNNING)
         if (result := self._ended_part(job)) is not None:  # It finished during the query.
@@ -530,6 +608,8 @@ class Rebalances:
                 "it waits for bricks whose daemons this peer cannot reach on port 24007, or that "
                 f"answer too slowly: {some([f'{host}:{path}' for host, path in missing], 3)}"
             )
+        elif preparer := jobs.preparer(view := self._membership.view(), job):
+            why = f"it starts when {view.host(preparer)} has prepared the directories"
         if status.last_error:
             why += f"; last error: {status.last_error}"
         return msgspec.structs.replace(

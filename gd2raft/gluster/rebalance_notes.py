@@ -21,7 +21,8 @@ class Note(msgspec.Struct, frozen=True):
     process that was queried last. `failed_runs` counts the processes that failed or listed the
     wrong subvolume, and `misled` counts only the latter. `paused` means that the process was
     stopped, or not started, because a brick is offline. `replica` is the one to read after a
-    process has looped. `flagged` lists the files whose move may have been cut off.
+    process has looped. `flagged` lists the files whose move may have been cut off. `warning` goes
+    into the result.
     """
 
     job: str
@@ -34,6 +35,7 @@ class Note(msgspec.Struct, frozen=True):
     paused: bool = False
     replica: int | None = None
     flagged: tuple[Flagged, ...] = ()
+    warning: str = ""
 
 
 class Notes:
@@ -49,7 +51,8 @@ class Notes:
 
     def _first(self, job: Job) -> Note:
         """A remove-brick that follows another job begins paused, so that HalfMoved searches first."""
-        return Note(job.id, paused=job.kind is Kind.REMOVE_BRICK and self._path(job).exists())
+        searches = job.kind is Kind.REMOVE_BRICK and not job.careful
+        return Note(job.id, paused=searches and self._path(job).exists())
 
     def keep(self, job: Job, note: Note) -> None:
         self._notes[job.volume] = note

@@ -166,7 +166,7 @@ class VolfileServer:
             )
             return GetspecReply("", {}, subject, op_errno=errno.ENOTSUP)
         trusted = request.connection.is_local
-        seen = jobs.for_clients(volume)
+        seen = jobs.for_clients(self._membership.view(), volume)
         if request.connection.program not in ADMINISTRATION_TOOLS:
             seen = self._switching.for_mount(seen, request.connection.id)
         spec = gd2volgen.client_volfile(describer.describe(seen), trusted) + _emptied_bricks(volume)
@@ -193,7 +193,7 @@ class VolfileServer:
 
     def client_volfile(self, volume: model.Volume, *, trusted: bool = True) -> str:
         """Return the client volfile. Local clients are `trusted`, and remote ones are not."""
-        described = self._describer().describe(jobs.for_clients(volume))
+        described = self._describer().describe(jobs.for_clients(self._membership.view(), volume))
         return gd2volgen.client_volfile(described, trusted)
 
     async def _brick_reply(

@@ -8,6 +8,7 @@ waiting requests when the connection closes. All calls raise OSError.
 from __future__ import annotations
 
 import asyncio
+import collections
 import contextlib
 import errno
 import itertools
@@ -17,6 +18,7 @@ import ssl
 import struct
 import uuid
 from collections.abc import Mapping, Sequence
+from typing import Self
 
 from gd2raft.sunrpc import oncrpc
 from gd2raft.sunrpc.brick_access import ALL_NAMES, Lock, Login
@@ -29,7 +31,9 @@ FOPS, LOOKUP, INODELK, ENTRYLK, XATTROP = (1298437, 400), 27, 29, 31, 33
 SETLK, SETLKW, WRITE_LOCK, UNLOCK = 1, 2, 1, 2
 WAIT, RELEASE, TRY = range(3)
 """The commands for a lock on a name."""
-BYTES_VALUE = 6
+NUMBER_VALUE, BYTES_VALUE = 2, 6
+CONTENTION, NOTICES_MAX = (10, 11), 256
+"""The calls with which a brick reports a client that waits for one of our locks."""
 OWNER = b"gd2raft\0"
 NO_DICT = struct.pack(">IiI", 0, -1, 0)
 PRIVILEGED_PORTS = range(1023, 511, -1)
@@ -45,6 +49,8 @@ class Rejected(OSError):
 class BrickLocks:
     """A connection to a brick. Calls can overlap, and raise ConnectionError once it is closed."""
 
+    internal_pid, process_name = -1, "gd2raft"
+
     def __init__(
         self,
         reader: asyncio.StreamReader,
@@ -55,15 +61,16 @@ class BrickLocks:
     ) -> None:
         self._writer, self.login = writer, login
         # A brick delays the removal of a locked file, unless the lock's holder has a negative pid.
-        self._caller = bytes(Writer().i32(0 if delay_removal else -1).raw(bytes(28)).opaque(OWNER))
+        pid = 0 if delay_removal else self.internal_pid
+        self._caller = bytes(Writer().i32(pid).raw(bytes(28)).opaque(OWNER))
+        self.notices = collections.deque[bytes](maxlen=NOTICES_MAX)
+        """The latest CONTENTION calls. Each contains the gfid and the domain of a lock."""
         self._xids = itertools.count(1)
         self._waiting: dict[int, asyncio.Future[bytes | None]] = {}
         self._reading = asyncio.create_task(self._read(reader))
 
     @classmethod
-    async def log_in(
-        cls, connection: socket.socket, login: Login, *, delay_removal: bool
-    ) -> BrickLocks:
+    async def log_in(cls, connection: socket.socket, login: Login, *, delay_removal: bool) -> Self:
         """Log in through a duplicate of a connected socket."""
         tls = await asyncio.to_thread(_tls_context, *login.tls) if login.tls else None
         streams = await asyncio.open_connection(
@@ -93,27 +100,25 @@ class BrickLocks:
 
     async def look_up(self, gfid: str, name: bytes = b"") -> None:
         """Make the brick read a file, or a name in the directory `gfid`, and update its caches."""
-        own, nothing = uuid.UUID(gfid).bytes, bytes(16)
-        request = Writer().raw(nothing + own if name else own + nothing).u32(0).opaque(name)
-        await self._operate((LOOKUP, request))
+        await self._operate((LOOKUP, lookup_of(gfid, name)))
 
     async def add_to_counters(
         self, gfid: str, deltas: Mapping[str, Sequence[int]], *, wide: bool
     ) -> None:
         """Add to the 32-bit or `wide` counters in extended attributes, and update the heal index."""
         request = Writer().raw(uuid.UUID(gfid).bytes).u32(int(wide))
-        request.u32(0).i32(len(deltas)).u32(len(deltas))
-        for name, numbers in deltas.items():
-            value = struct.pack(f">{len(numbers)}{'q' if wide else 'i'}", *numbers)
-            request.opaque(name.encode() + b"\0").u32(BYTES_VALUE).opaque(value)
-        await self._operate((XATTROP, request))
+        values = {
+            name: struct.pack(f">{len(numbers)}{'q' if wide else 'i'}", *numbers)
+            for name, numbers in deltas.items()
+        }
+        await self._operate((XATTROP, request.raw(encode_values(values))))
 
     async def _greet(self, login: Login) -> None:
         values = {
             "remote-subvolume": login.brick,
             "process-uuid": f"CTX_ID:{uuid.uuid4()}-GRAPH_ID:0-PID:{os.getpid()}-HOST:gd2raft"
             "-PC_NAME:locks-RECON_NO:-0",
-            "process-name": "gd2raft",
+            "process-name": self.process_name,
             "username": login.username,
             "password": login.password,
             "fops-version": str(FOPS[0]),
@@ -121,7 +126,7 @@ class BrickLocks:
             "opversion": str(login.op_version),
         }
         greeting = SETVOLUME, Writer().opaque(encode_dict(values))
-        ((result, _, rest),) = await self._call(HANDSHAKE, [greeting])
+        ((result, _, rest),) = await self._call([greeting], HANDSHAKE)
         if result < 0:
             why = "see its log"
             with contextlib.suppress(XdrError):
@@ -133,11 +138,11 @@ class BrickLocks:
             raise Rejected(number, os.strerror(number))
 
     async def _errors(self, calls: Sequence[Call]) -> list[int]:
-        replies = await self._call(FOPS, [(number, rest.raw(NO_DICT)) for number, rest in calls])
+        replies = await self._call([(number, rest.raw(NO_DICT)) for number, rest in calls])
         return [(number or errno.EIO) if result < 0 else 0 for result, number, _ in replies]
 
     async def _call(
-        self, program: tuple[int, int], calls: Sequence[Call]
+        self, calls: Sequence[Call], program: tuple[int, int] = FOPS
     ) -> list[tuple[int, int, Reader]]:
         """Send calls at once. Return the result of each, its error number and the rest of its reply."""
         if self._reading.done() or self._writer.is_closing():
@@ -159,16 +164,34 @@ class BrickLocks:
             while data := await reader.read(65536):
                 assembler.feed(data)
                 while (record := assembler.pop()) is not None:
-                    # The brick also sends calls, to report that clients are waiting for a lock.
                     if oncrpc.message_type(record) == oncrpc.REPLY:
                         reply = oncrpc.decode_reply(record)
                         self._answer(reply.xid, reply.results)
+                    elif int.from_bytes(record[20:24]) in CONTENTION:
+                        self.notices.append(record)
         for xid in list(self._waiting):
             self._answer(xid, None)
 
     def _answer(self, xid: int, results: bytes | None) -> None:
         if (waiting := self._waiting.pop(xid, None)) is not None and not waiting.done():
             waiting.set_result(results)
+
+
+def lookup_of(gfid: str, name: bytes) -> Writer:
+    own, nothing = uuid.UUID(gfid).bytes, bytes(16)
+    return Writer().raw(nothing + own if name else own + nothing).u32(0).opaque(name)
+
+
+def encode_values(values: Mapping[str, bytes | int]) -> bytes:
+    """Encode the dictionary of a file operation, which differs from that of the handshake."""
+    writer = Writer().u32(0).i32(len(values)).u32(len(values))
+    for key, value in values.items():
+        writer.opaque(os.fsencode(key) + b"\0")
+        if isinstance(value, int):
+            writer.u32(NUMBER_VALUE).u64(value)
+        else:
+            writer.u32(BYTES_VALUE).opaque(value)
+    return bytes(writer)
 
 
 def _locking(lock: Lock, command: int) -> Call:

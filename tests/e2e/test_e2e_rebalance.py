@@ -14,6 +14,9 @@ from kit.waiting import pause, until
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 AT_ONCE = "from gd2raft.gluster import rebalance; rebalance.CLIENTS_LEARN_S = 0.0"
+UNPREPARED = (
+    "from gd2raft.core.pool.feature_levels import FEATURES; FEATURES['prepared-moves'] = 99"
+)
 
 
 def test_clients_find_every_file_while_a_volume_that_has_just_grown_is_rebalanced_and_shrinks_again(
@@ -165,8 +168,12 @@ def test_directories_are_found_when_the_process_connects_to_the_new_brick_first(
     """GlusterFS lists directories on the brick that connected first.
 
     These directories were not used since the brick was added, so the new brick does not have them.
+    The job is not prepared, as in a pool that is being upgraded.
     """
-    pool = make_pool(2).start().form()
+    pool = make_pool(2)
+    for peer in pool.peers:
+        peer.altered(UNPREPARED, after_imports=True)
+    pool.start().form()
     pool.made("v", peers=[0], options=NO_SPINNING)
     (old,) = pool.online("v").values()
     pool[0].must(

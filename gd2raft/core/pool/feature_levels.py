@@ -100,6 +100,7 @@ Feature = Literal[
     "recent-contents",
     "lazy-open",
     "kept-formats",
+    "prepared-moves",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -206,6 +207,8 @@ FEATURES: Mapping[Feature, int] = {
     "lazy-open": 9,
     # An older leader would turn sharding off when it resets all options.
     "kept-formats": 9,
+    # An older daemon would start GlusterFS's process at once, also beside our own mover.
+    "prepared-moves": 9,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

@@ -24,18 +24,24 @@ DHT marks directories with the commit hash, so that it can recognize layouts of 
 rebalance.
 """
 LOOKUP_OPTIMIZE = "cluster.lookup-optimize"
+CACHE_TIMEOUT = "performance.md-cache-timeout"
 
 
-def for_clients(volume: model.Volume) -> model.Volume:
+def for_clients(view: model.View, volume: model.Volume) -> model.Volume:
     """Turn LOOKUP_OPTIMIZE off once the volume has had a job, unless it was set explicitly.
 
     With it, a client trusts the layout of any directory that has the volume's commit hash. The
     client learns a job's new hash only when it looks up the root, which it may never do. Until
     then it misses files, and creates or renames a second file under the same name.
+
+    While a job changes the layouts, clients also cache no lookups, which would keep the old ones.
     """
     if not volume.job:
         return volume
-    return msgspec.structs.replace(volume, options={LOOKUP_OPTIMIZE: "off", **volume.options})
+    options = {LOOKUP_OPTIMIZE: "off", **volume.options}
+    if (job := of_volume(view, volume)) and preparer(view, job):
+        options[CACHE_TIMEOUT] = "0"
+    return msgspec.structs.replace(volume, options=options)
 
 
 class Kind(enum.Enum):
@@ -79,7 +85,8 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     `peers` lists the peers that run a process for it. `bricks` lists the ids of the bricks that are
     being emptied. `started` is in epoch seconds. `reset_by` is "replace-brick" or "reset-brick" if
-    that command has changed a brick since the rebalance ended.
+    that command has changed a brick since the rebalance ended. No file moves while the job is
+    `preparing`. A `careful` job uses our own mover instead of GlusterFS's process.
     """
 
     id: str
@@ -93,6 +100,8 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     bricks: tuple[str, ...] = ()
     phase: Phase = Phase.WANTED
     reset_by: str = ""
+    preparing: bool = False
+    careful: bool = False
 
 
 class Progress(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -150,6 +159,12 @@ def results(view: model.View, job: Job) -> dict[str, Progress]:
         elif view.peer(peer_id) is None:
             found[peer_id] = Progress(status=Status.FAILED, note="the peer has left the pool")
     return found
+
+
+def preparer(view: model.View, job: Job) -> str:
+    """Return the id of the peer that is to prepare the job now, or ""."""
+    peers = job.peers if job.preparing and job.phase is Phase.WANTED else ()
+    return next(filter(view.peer, peers), "")
 
 
 def overall(job: Job, parts: Mapping[str, Progress]) -> Status:

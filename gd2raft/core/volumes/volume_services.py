@@ -56,6 +56,7 @@ SELF_HEAL = VolumeService(
 VOLUME_SERVICES = (
     SELF_HEAL,
     VolumeService("Rebalance", "", process_name="rebalance"),
+    VolumeService("Mover", "", process_name="gfapi.gd2mover"),
     VolumeService("Heal Info", "", process_name="glfsheal"),
 )
 

@@ -17,6 +17,7 @@ from gd2raft.commands.peer_add import FoundPeer, PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
+from gd2raft.commands.rebalance_start import RebalanceStart
 from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
 from gd2raft.commands.remove_brick_start import RemoveBrickStart
 from gd2raft.commands.volume_create import VolumeCreate
@@ -31,7 +32,7 @@ from gd2raft.core.monitoring import ways_on
 from gd2raft.core.security import exposure, removed_acls, volume_tls
 from gd2raft.core.storage import devices
 from gd2raft.core.unknown import at_least
-from gd2raft.core.volumes import availability, read_mostly, tcp_timeouts
+from gd2raft.core.volumes import availability, careful_migration, read_mostly, tcp_timeouts
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.volumes.open_files import PROTECT
 from gd2raft.core.volumes.option_effects import (
@@ -212,7 +213,8 @@ def _quorum_set(view: model.View, request: VolumeSet) -> list[str]:
 
 
 def _misspelled_guard(view: model.View, request: VolumeSet) -> list[str]:
-    return misspellings(request.options, PROTECT)
+    guards = PROTECT, careful_migration.OPTION
+    return [warning for guard in guards for warning in misspellings(request.options, guard)]
 
 
 def _short_timeouts(view: model.View, name: str, given: Collection[str] = ()) -> list[str]:
@@ -262,6 +264,10 @@ ENTRIES = (
         cautions=lambda v, r: _short_timeouts(v, r.volume),
     ),
     Admission(requests=(RemoveBrickStart,), wait=_before_removal),
+    Admission(
+        requests=(RebalanceStart, RemoveBrickStart),
+        cautions=lambda v, r: careful_migration.risks(v, r.volume),
+    ),
     Admission(requests=(VolumeCreate,), cautions=lambda v, r: _without_failover(v, r.name)),
     Admission(requests=(VolumeSet,), cautions=_quorum_set),
     Admission(

@@ -20,10 +20,12 @@ from gd2raft.gluster.generations.counter import Counter
 from gd2raft.gluster.generations.exchange import Exchange
 from gd2raft.gluster.generations.gate import Gate
 from gd2raft.gluster.half_moved import HalfMoved
+from gd2raft.gluster.migration_worker import Workers
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.services import FeatureServices
 from gd2raft.gluster.volfile_watch import VolfileWatch
+from gd2raft.healing import passes
 from gd2raft.healing.port_hold import PortHold
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
@@ -96,6 +98,11 @@ class GlusterParts:
             global_threading=config.globalthreading,
         )
         self.gluster.rebalances.half_moved = HalfMoved(self.context)
+        self.gluster.rebalances.workers = Workers(
+            self.context,
+            Path(config.logdir),
+            lambda volume: passes.hurry(self.context, volume, *range(len(volume.subvols))),
+        )
         self.volfiles = VolfileWatch(
             pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
         )

@@ -27,6 +27,7 @@ SERVICES = {
     "glustershd": "heal",
     "glfsheal": "heal info",
     "rebalance": "rebalance",
+    "gfapi.gd2mover": "rebalance",
     "gd2raft": "check",
     "bitd": "bitrot",
     "scrub": "bitrot",

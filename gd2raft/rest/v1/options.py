@@ -21,7 +21,8 @@ def without_secrets(volume: model.Volume) -> model.Volume:
 
 def _in_effect(view: model.View, volume: model.Volume) -> dict[str, str]:
     """Return the volume's options together with the defaults that we change for it now."""
-    found = open_files.for_clients(view, jobs.for_clients(heal_tuning.for_brick(volume))).options
+    served = jobs.for_clients(view, heal_tuning.for_brick(volume))
+    found = open_files.for_clients(view, served).options
     refilled = (volume.subvols[number] for number, _, _ in refills.running(view, volume))
     for peer_id in {brick.peer_id for subvol in refilled for brick in subvol.bricks}:
         for defaults in heal_tuning.for_sets(view, volume, peer_id).values():

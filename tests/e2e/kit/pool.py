@@ -32,7 +32,7 @@ class Mount:
         self.path = peer.machine.seen(target)
         self.log = target.with_suffix(".log")
 
-    def attach(self) -> Mount:
+    def attach(self, *, acl: bool = False) -> Mount:
         """Mount the volume.
 
         A machine that forks its programs skips `mount`, whose script costs six times as much as the
@@ -41,12 +41,14 @@ class Mount:
         self.target.mkdir(parents=True)
         machine, server = self.peer.machine, self.peer.address
         words = ["mount", "-t", "glusterfs", f"-olog-file={self.log}", f"{server}:/{self.volume}"]
+        words += ["-oacl"] * acl
         if machine.forks:
             directory = "" if self.volume.startswith("snaps/") else self.volume.partition("/")[2]
             volume = self.volume.removesuffix(f"/{directory}")
             words = ["glusterfs", f"--log-file={self.log}", "--process-name", "fuse"]
             words += [f"--volfile-server={server}", f"--volfile-id=/{volume}"]
             words += [f"--subdir-mount=/{directory}"] if directory else []
+            words += ["--acl"] * acl
         done = machine.run([*words, str(self.target)])
         assert done.returncode == 0 and self.path.stat().st_ino == 1, (
             f"mount of {self.volume} by {server}: {done.stderr or done.stdout}; {self.log_tail()}"
@@ -206,12 +208,12 @@ class Pool:
                 peer.must("POST", f"/v1/volumes/{name}/stop")
             peer.must("DELETE", f"/v1/volumes/{name}")
 
-    def mount(self, volume: str, peer: int = 0) -> Mount:
+    def mount(self, volume: str, peer: int = 0, *, acl: bool = False) -> Mount:
         """`volume` can also be VOLUME/DIRECTORY."""
         name = f"{volume}-{len(self.mounts)}"
         mount = Mount(self[peer], volume, self[peer].directory / "mounts" / name)
         self.mounts.append(mount)
-        return mount.attach()
+        return mount.attach(acl=acl)
 
     # invariants
 

@@ -1,0 +1,115 @@
+"""Runs the worker process of a job (gd2raft/migration), and passes on its progress."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sys
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from gd2raft.brick import marks
+from gd2raft.core import model
+from gd2raft.core.volumes.jobs import Job, Progress, Status
+from gd2raft.core.volumes.room import sets_of
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.brick_connection import login_of
+from gd2raft.migration.order import Order, Place, Report, Task
+from gd2raft.tasks import loop_time
+
+POLL_S, HEAL_AGAIN_S = 0.5, 5.0
+
+
+class Workers:
+    """`heal` starts a pass of self-heal on a volume."""
+
+    def __init__(
+        self, context: FeatureContext, logs: Path, heal: Callable[[model.Volume], Awaitable[object]]
+    ) -> None:
+        self._context, self._logs, self._heal = context, logs, heal
+        self.progress: dict[str, Progress] = {}
+        """By the id of the job, the latest report of each running worker."""
+
+    def journal(self, job: Job) -> Path:
+        return self._context.state_dir / "moves" / job.volume_id / job.id
+
+    async def run(
+        self, job: Job, volume: model.Volume, task: Task, is_wanted: Callable[[], bool]
+    ) -> Progress:
+        """Return the last report of a worker, which is asked to stop once it is no longer wanted."""
+        self.progress[job.id] = Progress(status=Status.RUNNING)
+        try:
+            process = await self._start(job, await self._order(job, volume, task))
+            await self._follow(process, job, volume, is_wanted)
+            why = f"its worker has exited with status {await process.wait()}"
+        except OSError as error:
+            why = f"its worker cannot run: {error}"
+        finally:
+            last = self.progress.pop(job.id)
+        return (
+            replace(last, status=Status.FAILED, note=why) if last.status is Status.RUNNING else last
+        )
+
+    async def _start(self, job: Job, order: Order) -> asyncio.subprocess.Process:
+        self.journal(job).parent.mkdir(parents=True, exist_ok=True)
+        with (self._logs / f"{job.volume}-migration.log").open("ab") as log:
+            process = await asyncio.create_subprocess_exec(
+                *(sys.executable, "-P", "-m", "gd2raft.migration"),
+                stdin=asyncio.subprocess.PIPE,
+                stdout=asyncio.subprocess.PIPE,
+                stderr=log,
+                start_new_session=True,
+            )
+        if process.stdin and not process.stdin.is_closing():
+            process.stdin.write(msgspec.json.encode(order) + b"\n")
+        return process
+
+    async def _follow(
+        self,
+        process: asyncio.subprocess.Process,
+        job: Job,
+        volume: model.Volume,
+        is_wanted: Callable[[], bool],
+    ) -> None:
+        assert process.stdin and process.stdout
+        heal_at = 0.0
+        with contextlib.closing(process.stdin):
+            while not process.stdout.at_eof():
+                if not is_wanted():
+                    process.stdin.close()
+                with contextlib.suppress(TimeoutError, msgspec.DecodeError):
+                    line = await asyncio.wait_for(process.stdout.readline(), POLL_S)
+                    report = msgspec.json.decode(line, type=Report)
+                    self.progress[job.id] = report.progress
+                    if report.waits_for_heal and loop_time() >= heal_at:
+                        await self._heal(volume)
+                        heal_at = loop_time() + HEAL_AGAIN_S
+
+    async def _order(self, job: Job, volume: model.Volume, task: Task) -> Order:
+        # With this option, the sets would have other names than those of their locks.
+        options = volume.options | {"performance.parallel-readdir": "off"}
+        volfile, first = self._context.volfile(replace(volume, options=options)), volume.subvols[0]
+        return Order(
+            task=task,
+            how=job.how,
+            volfile=volfile,
+            options=options,
+            sets=[
+                [await self._place(volume, b, volfile) for b in each] for each in sets_of(volume)
+            ],
+            fragments=max(1, first.disperse_count - first.redundancy_count),
+            journal=str(self.journal(job)),
+        )
+
+    async def _place(self, volume: model.Volume, brick: model.Brick, volfile: str) -> Place:
+        login = await login_of(self._context, volume, brick, volfile)
+        return Place(
+            login=replace(login, host=self._context.view().brick_host(brick), port=0),
+            path=brick.path if brick.peer_id == self._context.peer_id else "",
+            mark=marks.against(volume.pending_name(brick)),
+            is_arbiter=brick.type is model.BrickType.ARBITER,
+            is_leaving=brick.decommissioned,
+        )

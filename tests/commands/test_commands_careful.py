@@ -1,0 +1,58 @@
+"""Which jobs are prepared, and which volumes our own mover may work on."""
+
+import pytest
+from moves_kit import bricks, job, now, started
+from pool_kit import Pool, peer_id
+
+from gd2raft.core import model
+from gd2raft.core.plan import Refused
+from gd2raft.core.volumes import jobs
+
+pytestmark = pytest.mark.fast
+
+CAREFUL = "user.careful-migration"
+
+
+@pytest.fixture
+def pool() -> Pool:
+    made = Pool(4)
+    made.store(model.CLUSTER, model.Cluster(id="pool", feature_level=9))
+    return made
+
+
+def test_a_pool_with_older_peers_neither_prepares_nor_uses_our_mover(pool: Pool) -> None:
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=8))
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    with pytest.raises(Refused, match="on every peer"):
+        pool.plan("volume-set", volume="v", options={CAREFUL: "on"})
+    pool.do("rebalance-start", volume="v")
+    assert not job(pool).preparing
+
+
+def test_clients_cache_no_lookups_only_while_a_job_is_being_prepared(pool: Pool) -> None:
+    started(pool, *bricks(1, 2, 3))
+    pool.do("remove-brick-start", volume="v", bricks=bricks(2))
+    assert jobs.preparer(pool.view(), job(pool)) == peer_id(2) and not job(pool).careful
+    assert jobs.for_clients(pool.view(), now(pool)).options[jobs.CACHE_TIMEOUT] == "0"
+    pool.do("remove-brick-stop", volume="v")
+    assert jobs.CACHE_TIMEOUT not in jobs.for_clients(pool.view(), now(pool)).options
+
+
+def test_our_mover_is_refused_without_redundancy_and_for_an_unclear_value(pool: Pool) -> None:
+    started(pool, *bricks(1, 2))
+    for value, why in (("on", "without redundancy"), ("onn", "must be on or off")):
+        with pytest.raises(Refused, match=why):
+            pool.plan("volume-set", volume="v", options={CAREFUL: value})
+
+
+def test_our_mover_never_meets_a_feature_that_it_cannot_handle(pool: Pool) -> None:
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    pool.do("volume-set", volume="v", options={CAREFUL: "on"})
+    pool.do("volume-set", volume="v", options={"features.worm": "on"})
+    with pytest.raises(Refused, match="worm on"):
+        pool.plan("rebalance-start", volume="v")
+    pool.do("volume-set", volume="v", options={"features.worm": "disable"})
+    pool.do("rebalance-start", volume="v")
+    assert job(pool).careful
+    with pytest.raises(Refused, match="files are being moved"):
+        pool.plan("volume-set", volume="v", options={"features.worm": "on", CAREFUL: "off"})
