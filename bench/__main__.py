@@ -113,7 +113,7 @@ BENCHMARKS = {
     ),
     "moves": (
         "bench.moves.run",
-        "Count the files that a rebalance of an idle volume harms, compared with glusterd.",
+        "Grow and shrink volumes under running programs, and compare the harm with glusterd.",
     ),
     "soak": (
         "bench.soak.run",

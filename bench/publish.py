@@ -18,6 +18,7 @@ BY_CELL = {
     "versus": "bench.integrity.versus.records",
     "repair": "bench.repair.results",
     "advice": "bench.advice.run",
+    "moves": "bench.moves.results",
 }
 """By section, the module that has its `Attempt` and `section(attempts)`."""
 UNRECORDED = (

@@ -32,12 +32,12 @@ class Disk:
     def image(self) -> str:
         return f"{self.host.directory}/images/{os.path.basename(self.mount_point)}"
 
-    def create(self) -> None:
+    def create(self, size: str = SIZE) -> None:
         images = os.path.dirname(self.image)
         _shell(
             self.host,
             f"mountpoint -q {images} || mount --mkdir -t tmpfs tmpfs {images}",
-            f"truncate -s {SIZE} {self.image}",
+            f"truncate -s {size} {self.image}",
             f"mkfs.{BTRFS if self.file_system == BTRFS else XFS} -q {self.image}",
             self._mount_command(),
         )

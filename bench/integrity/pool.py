@@ -195,8 +195,8 @@ class Pool(Site):
             names.append(f"{self.hosts[at].name}:{parent}/{BRICK_DIRECTORY}")
         return names
 
-    def create(self, kind: VolumeType, sets: int) -> None:
-        places = self.new_bricks(kind.name, range(kind.width * sets))
+    def create(self, kind: VolumeType, sets: int, places: Sequence[str] = ()) -> None:
+        places = places or self.new_bricks(kind.name, range(kind.width * sets))
         self.gd2("volume", "create", kind.name, *kind.arguments.split(), *places, "force")
         if kind.sharded:
             self.gluster("volume", "set", kind.name, *_virt(kind))

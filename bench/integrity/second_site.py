@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from dataclasses import replace
 
 from bench.georep import machine
 from bench.integrity import bricks, disks, model, reshaping
@@ -11,6 +12,7 @@ from bench.integrity.cell import SETTLE_S, Cell, Refused, WrongBytes
 from bench.integrity.outages import CHANGES
 from bench.integrity.pool import PEERS, Pool
 from bench.integrity.tree import Tree
+from bench.integrity.volume_types import VolumeType
 from bench.rig.sides import NotDone, wait_for
 
 FILLER = f"{disks.BRICKS}/filler"
@@ -187,17 +189,21 @@ def _faults(cell: Cell, site: int) -> list[str]:
 
 
 def _catch_up(cell: Cell) -> None:
+    cell.workload.pause()
+    reach_checkpoint(cell.pool, replace(cell.kind, name=cell.volume))
+
+
+def reach_checkpoint(pool: Pool, kind: VolumeType) -> None:
     workers: list[dict[str, str]] = []
 
     def reached() -> bool:
-        session = cell.pool.rest("GET", f"/v1/geo-replication/{cell.volume}/-") or {"workers": []}
+        session = pool.rest("GET", f"/v1/geo-replication/{kind.name}/-") or {"workers": []}
         workers[:] = session["workers"]
         active = [worker for worker in workers if worker["worker_status"] == "Active"]
         done = [worker for worker in active if worker["checkpoint_completed"] == "Yes"]
-        return len(done) == len(active) >= max(1, len(workers) // cell.kind.width)
+        return len(done) == len(active) >= max(1, len(workers) // kind.width)
 
-    cell.workload.pause()
-    cell.pool.gd2("georep", "config", cell.volume, "checkpoint=now")
+    pool.gd2("georep", "config", kind.name, "checkpoint=now")
     try:
         wait_for("the session reaches a checkpoint", reached, SETTLE_S, every=1.0)
     except NotDone as error:

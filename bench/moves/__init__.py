@@ -1,1 +1,1 @@
-"""Compares the harm of a rebalance under both daemons."""
+"""`bench moves`: judges how volumes grow and shrink, under gd2raft and under glusterd."""

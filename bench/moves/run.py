@@ -1,143 +1,165 @@
-"""`bench moves`: counts the files that a rebalance of an idle volume harms, under both daemons.
+"""Grows and shrinks volumes under running programs, and counts the harm.
 
-Each directory has one file. The rebalance processes of all peers then work in the same directory at
-the same time, which is when they disturb each other.
+A cell is named ROW/TYPE/MOVER. The mover is `glusterd`, gd2raft's `default`, or `careful` for
+user.careful-migration. A run with stored attempts continues with the missing ones.
 """
 
 from __future__ import annotations
 
 import argparse
-import stat
-import xml.etree.ElementTree as ET
-from collections import Counter
-from dataclasses import dataclass, field
+import contextlib
+import dataclasses
+import fnmatch
+import itertools
+import json
+import os
+import secrets
+import shutil
+import tempfile
+import traceback
+from collections.abc import Iterator
+from multiprocessing.managers import BaseManager
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from bench import debian
-from bench.common import arguments, report
-from bench.common.proof import proved
+from bench.common import arguments, records, report
 from bench.georep.sites import GD2RAFT, GLUSTERD
+from bench.integrity import disks, second_site
 from bench.integrity.pool import PEERS, Pool, pools
 from bench.integrity.run import PACKAGES
 from bench.integrity.volume_types import TYPES
+from bench.moves import faults, results
+from bench.moves.programs import Programs
+from bench.moves.results import Attempt
+from bench.moves.rows import ROWS
+from bench.moves.scene import Scene
 from bench.rig import namespaces, theirs
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.sides import NotDone
 
-KIND = TYPES["replica3"]
-MODE = 0o644
-REBALANCE_S = 1800.0
-INTACT = "intact"
-HARMS = UNREACHABLE, WRONG_MODE, WRONG_BYTES = "cannot be opened", "wrong mode", "wrong bytes"
+CELLS = [f"{n}/{t}/{m}" for n, row in ROWS.items() for t in row.types for m in row.movers]
+POSSIBLE = {f"{n}/{t}/{m}" for n, row in ROWS.items() for t in TYPES for m in row.movers}
 
 
-@dataclass
-class Outcome:
-    """`rounds` has each daemon's counts of files, by their condition."""
+class Clients(BaseManager):
+    """The process in which the programs run."""
 
-    rounds: dict[str, list[Counter[str]]] = field(default_factory=dict)
 
-    @property
-    def violations(self) -> list[str]:
-        ours, others = (
-            sum(counts[harm] for counts in self.rounds[daemon] for harm in HARMS)
-            for daemon in (GD2RAFT, GLUSTERD)
-        )
-        return [f"gd2raft harmed {ours} files, and glusterd {others}"] * (ours > others)
+Clients.register("Programs", Programs)
 
-    def table(self) -> list[list[str]]:
-        return [["files in each round", *HARMS]] + [
-            [daemon, *(", ".join(str(counts[harm]) for counts in rounds) for harm in HARMS)]
-            for daemon, rounds in self.rounds.items()
-        ]
+
+def _needs(cell: str) -> tuple[str, int]:
+    row, _, mover = cell.split("/")
+    return GLUSTERD if mover == GLUSTERD else GD2RAFT, ROWS[row].sites
+
+
+@contextlib.contextmanager
+def _lab(directory: Path, daemon: str, sites: int) -> Iterator[tuple[list[Pool], Clients]]:
+    (traps := directory / "traps").mkdir()
+    os.environ |= {faults.TRAPS: str(traps), "PYTHONPATH": str(Path(__file__).with_name("hooks"))}
+    os.umask(0o022)
+    # The clients fork first, so that they inherit no pipe of the rig.
+    with (
+        Clients() as clients,
+        pools(directory, [PEERS, 1][:sites], disks.XFS_WITHOUT_WSYNC, daemon) as made,
+    ):
+        for pool in made[1:]:
+            second_site.start_sshd(pool)
+        yield made, clients
+
+
+def _judge(attempt: Attempt, made: list[Pool], clients: Clients) -> Attempt:
+    row, kind, mover = attempt.cell.split("/")
+    named = dataclasses.replace(TYPES[kind], name=f"{kind}-{secrets.token_hex(2)}")
+    try:
+        with Scene(made, named, mover == "careful", clients.Programs) as scene:  # type: ignore[attr-defined]
+            ROWS[row].run(scene)
+            if (harm := scene.harm()) and scene.roots:
+                (made[0].rig.directory / f"{named.name}.bricks").write_text(
+                    made[0].dump(named.name)
+                )
+    except Exception as error:
+        traceback.print_exc()
+        return replace(attempt, unfinished=records.portable(repr(error))[:300])
+    examples = [f"{kind}: {each}" for kind, found in harm.items() for each in found[:3]]
+    counts = {kind: len(found) for kind, found in harm.items()}
+    return replace(attempt, harm=counts, examples=examples, figures=scene.figures)
+
+
+def _run(ahead: list[str], origin: Attempt, log: records.Log[Attempt], keep: bool) -> None:
+    """Attempts share a pool until one of them cannot finish."""
+    while ahead:
+        directory, needs = Path(tempfile.mkdtemp(prefix="gd2-moves-")), _needs(ahead[0])
+        first = len(log.attempts)
+        with _lab(directory, *needs) as lab:
+            for cell in [cell for cell in ahead if _needs(cell) == needs]:
+                attempt = replace(origin, cell=cell, began=records.now())
+                outcome = replace(attempt, unfinished="it was interrupted")
+                try:
+                    outcome = _judge(attempt, *lab)
+                finally:
+                    log.add(outcome)
+                ahead.remove(cell)
+                print(
+                    f"{cell}: {outcome.unfinished or outcome.harm or 'no harm'} {outcome.figures}",
+                    *outcome.examples,
+                    sep="\n    ",
+                    flush=True,
+                )
+                if outcome.unfinished:
+                    break
+        if keep or any(each.has_failed for each in log.attempts[first:]):
+            print(f"    logs: {directory}", flush=True)
+        else:
+            shutil.rmtree(directory, ignore_errors=True)
 
 
 def main(words: list[str]) -> int:
-    parser = argparse.ArgumentParser(prog="bench moves", description=__doc__)
-    add = parser.add_argument
-    add("--files", type=arguments.count, default=1000, help="in each round (default %(default)s)")
-    add("--rounds", type=arguments.count, default=6, help="for each daemon (default %(default)s)")
-    add("--keep", action="store_true", help="keep the logs")
-    parser.set_defaults(seed=0, directory=None)
-    debian.add_option(parser)
-    arguments.output(parser)
-    options = parser.parse_args(words)
-    debian.restart_in(options.debian, ["moves", *words], PACKAGES)
-    return proved(
-        "moves",
-        options,
-        f"{options.rounds} rounds",
-        lambda directory: _measure(directory, options.rounds, options.files),
-        cannot=namespaces.why_not(),
-        show=lambda outcome: report.show(outcome.table()),
-        write_docs=lambda outcome: _write_docs(outcome, options.files),
-        as_json=lambda outcome: {"rounds": outcome.rounds, "violations": outcome.violations},
+    parser = argparse.ArgumentParser(
+        prog="bench moves", description=__doc__, epilog=f"Rows: {', '.join(ROWS)}."
     )
-
-
-def _write_docs(outcome: Outcome, files: int) -> None:
-    facts = [
-        f"GlusterFS {theirs.version()}. The daemons take turns, and each round has a new pool.",
-        f"A replica 3 volume with {files:,} directories of one file each gets a second set, and is "
-        "rebalanced while no client is mounted. A new mount then opens each file by its name.",
-        "A file counts under the wrong mode only if its bytes are right after `chmod`. A run fails "
-        "if gd2raft harms more files in total than glusterd.",
-    ]
-    title = "A rebalance under both daemons"
-    report.write_section("moves", title, facts, report.markdown(outcome.table()))
-
-
-def _measure(directory: Path, rounds: int, files: int) -> Outcome:
-    outcome = Outcome()
-    for daemon in (GD2RAFT, GLUSTERD) * rounds:
-        with pools(directory, [PEERS], "xfs", daemon) as (pool,):
-            counts = _round(pool, [f"d{number}/f{number}" for number in range(files)])
-        print(f"{daemon}: {dict(counts)}", flush=True)
-        outcome.rounds.setdefault(daemon, []).append(counts)
-    return outcome
-
-
-def _round(pool: Pool, names: list[str]) -> Counter[str]:
-    pool.create(KIND, sets=1)
-    mount = pool.fresh_mount(KIND.name)
-    for name in names:
-        file = pool.client.path(mount) / name
-        file.parent.mkdir()
-        file.write_text(name)
-        file.chmod(MODE)
-    pool.clients.unmount(mount)
-    _grow(pool)
-    return Counter(_conditions(pool, names))
-
-
-def _grow(pool: Pool) -> None:
-    added = pool.new_bricks(KIND.name, range(KIND.width, 2 * KIND.width))
-    pool.gluster("volume", "add-brick", KIND.name, *added, "force")
-    wait_for("the new bricks are online", lambda: not pool.problems(KIND.name), every=1.0)
-    command = ("volume", "rebalance", KIND.name)
-    pool.gluster(*command, "start")
-
-    def is_completed() -> bool:
-        nodes = ET.fromstring(pool.gluster("--xml", *command, "status").stdout).iter("node")
-        if "failed" in (statuses := {node.findtext("statusStr") for node in nodes}):
-            raise NotDone(f"the rebalance has failed under {pool.daemon}")
-        return statuses == {"completed"}
-
-    wait_for("the rebalance is completed", is_completed, REBALANCE_S, every=2.0)
-
-
-def _conditions(pool: Pool, names: list[str]) -> list[str]:
-    mount = pool.fresh_mount(KIND.name)
-    pool.clients.until_connected(mount)
-    return [condition(pool.client.path(mount) / name, name.encode()) for name in names]
-
-
-def condition(file: Path, contents: bytes) -> str:
-    """Judge a file. A wrong mode is corrected first, because clients misread a file with mode 1000."""
-    try:
-        if has_wrong_mode := stat.S_IMODE(file.stat().st_mode) != MODE:
-            file.chmod(MODE)
-        if file.read_bytes() != contents:
-            return WRONG_BYTES
-    except OSError:
-        return UNREACHABLE
-    return WRONG_MODE if has_wrong_mode else INTACT
+    add = parser.add_argument
+    add("cells", nargs="*", default=["*"], help="names or patterns, such as 'saves/*'")
+    add("--rounds", type=arguments.count, default=1, help="attempts of each cell (default: 1)")
+    add("--keep", action="store_true", help="also keep the logs of cells that pass")
+    add("--json", action="store_true", help="the last line is one JSON object")
+    debian.add_option(parser)
+    records.add_options(parser)
+    options = parser.parse_args(words)
+    chosen = {
+        each: [each] if each in POSSIBLE else fnmatch.filter(CELLS, each) for each in options.cells
+    }
+    if unknown := [each for each, found in chosen.items() if not found]:
+        parser.error(f"no cell matches {unknown[0]}; there are: {', '.join(CELLS)}")
+    debian.restart_in(options.debian, ["moves", *words], PACKAGES)
+    log, cells = (
+        records.Log("moves", Attempt, options),
+        dict.fromkeys(itertools.chain(*chosen.values())),
+    )
+    if not options.render:
+        if reason := namespaces.why_not() or theirs.why_not():
+            raise NotDone(reason)
+        origin = Attempt(
+            cell="", commit=report.commit(), machine=report.machine(), glusterfs=theirs.version()
+        )
+        done = [
+            a.cell
+            for a in log.attempts
+            if (a.commit, a.glusterfs) == (origin.commit, origin.glusterfs)
+        ]
+        _run(
+            [c for n in range(options.rounds) for c in cells if done.count(c) <= n],
+            origin,
+            log,
+            options.keep,
+        )
+    own = [each for each in log.attempts if each.cell in cells]
+    report.show(results.table(own))
+    violations = results.violations(own)
+    print(
+        json.dumps({"attempts": len(own), "violations": violations})
+        if options.json
+        else "\n".join(violations)
+    )
+    return int(bool(violations))

@@ -1,25 +1,47 @@
-"""The judge of `bench moves` sees each kind of harm."""
+"""The judge of `bench moves` sees each kind of harm, and some of its cells pass."""
 
-from collections import Counter
+import subprocess
+import sys
 
 import pytest
 
-from bench.moves import run
-
-pytestmark = pytest.mark.fast
-
-
-def test_a_wrong_mode_does_not_hide_wrong_bytes(tmp_path):
-    file = tmp_path / "file"
-    assert run.condition(file, b"data") == run.UNREACHABLE
-    file.write_bytes(b"data")
-    for contents, expected in ((b"more", run.WRONG_BYTES), (b"data", run.WRONG_MODE)):
-        file.chmod(0o1000)
-        assert run.condition(file, contents) == expected
-    assert run.condition(file, b"data") == run.INTACT
+from bench.common.report import ROOT
+from bench.moves import files, results
+from bench.moves.files import Files, version
+from bench.moves.results import Attempt
 
 
-def test_a_run_fails_if_gd2raft_harms_more_files():
-    harmed, intact = [Counter({run.WRONG_MODE: 1})], [Counter({run.INTACT: 1})]
-    assert run.Outcome({"gd2raft": harmed, "glusterd": intact}).violations
-    assert not run.Outcome({"gd2raft": intact, "glusterd": harmed}).violations
+@pytest.mark.fast
+def test_each_kind_of_harm_is_told_apart(tmp_path):
+    promised = Files()
+    promised.allowed = {name: {version(b"data")} for name in ("right", "mode", "both", "lost")}
+    promised.allowed["deleted"] = {None}
+    for name in ("right", "mode", "both", "deleted", "unknown"):
+        (tmp_path / name).write_bytes(b"date" if name == "both" else b"data")
+        (tmp_path / name).chmod(0o600 if name in ("mode", "both") else files.MODE)
+    assert {path: harm for harm, path in promised.differences(str(tmp_path))} == {
+        "mode": files.MODES,
+        "both": files.BYTES,
+        "lost": files.MISSING,
+        "deleted": files.SURPLUS,
+        "unknown": files.SURPLUS,
+    }
+
+
+@pytest.mark.fast
+def test_a_later_pass_does_not_hide_a_failure_and_glusterd_is_the_measure():
+    def attempt(mover, **harm):
+        return Attempt(commit="c", cell=f"touches/replica2/{mover}", **harm)
+
+    wrong = {files.BYTES: 1}
+    assert results.violations([attempt("careful", harm=wrong), attempt("careful")])
+    assert results.violations([attempt("default", harm=wrong), attempt("glusterd")])
+    assert not results.violations([attempt("default", harm=wrong), attempt("glusterd", harm=wrong)])
+
+
+@pytest.mark.real
+@pytest.mark.timeout(900)
+def test_a_file_survives_the_death_of_our_mover_after_each_step():
+    command = [sys.executable, "-m", "bench", "moves", "kill-worker/replica2/careful"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode == 0 and "careful: no harm" in done.stdout, done.stdout + done.stderr

@@ -1,0 +1,85 @@
+"""The stored attempts of `bench moves`, their verdicts and their table."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from bench.common import records, report
+from bench.moves.files import BYTES, HARMS, LONGEST, MISSING
+from bench.moves.rows import ROWS
+
+TIMED, WAIT_MAX_S = ("small-tree", "tree", "saves", "saves-shrink", "touches"), 10
+
+
+class Attempt(records.Record, frozen=True, kw_only=True):
+    """`cell` is ROW/TYPE/MOVER. `unfinished` is the reason why the data was not judged."""
+
+    cell: str
+    harm: dict[str, int] = {}
+    examples: list[str] = []
+    figures: dict[str, float] = {}
+    unfinished: str = ""
+
+    @property
+    def has_failed(self) -> bool:
+        """No mover protects a program that keeps its directory open."""
+        row, _, mover = self.cell.split("/")
+        forbidden = () if mover == "glusterd" else ROWS[row].forbidden
+        if mover == "careful" and row != "open-directory":
+            forbidden += (BYTES, MISSING)
+        is_slow = mover != "glusterd" and row in TIMED and self.figures.get(LONGEST, 0) > WAIT_MAX_S
+        return bool(self.unfinished or self.harm.keys() & forbidden or is_slow)
+
+
+def _current(attempts: Sequence[Attempt]) -> dict[tuple[str, str], list[Attempt]]:
+    """Return every attempt at the latest commit of each cell, by cell and version of GlusterFS."""
+    cells = records.grouped(attempts, lambda each: (each.cell, each.glusterfs))
+    return {
+        key: [a for a in own if a.commit == own[-1].commit] for key, own in sorted(cells.items())
+    }
+
+
+def violations(attempts: Sequence[Attempt]) -> list[str]:
+    """As in `--versus glusterd`, a cell is worse if only it has harm, or if it has far more."""
+
+    def mean(own: Sequence[Attempt]) -> float:
+        return sum(sum(each.harm.values()) for each in own) / len(own)
+
+    found, current = [], _current(attempts)
+    for (cell, version), own in current.items():
+        theirs = current.get((f"{cell.rpartition('/')[0]}/glusterd", version))
+        if any(each.has_failed for each in own):
+            found.append(f"{cell} has failed with GlusterFS {version}")
+        elif theirs and mean(own) > (2 * mean(theirs) + 5 if mean(theirs) else 0):
+            found.append(f"{cell} is worse than glusterd with GlusterFS {version}")
+    return found
+
+
+def table(attempts: Sequence[Attempt]) -> list[list[str]]:
+    rows = [["cell", "GlusterFS", "passed", *HARMS, "figures"]]
+    for key, own in _current(attempts).items():
+        every = [each for each in attempts if (each.cell, each.glusterfs) == key]
+        passed = (
+            "-"
+            if key[0].endswith("/glusterd")
+            else f"{sum(not a.has_failed for a in every)} of {len(every)}"
+        )
+        counts = (
+            " ".join("?" if a.unfinished else str(a.harm.get(k, 0)) for a in own) for k in HARMS
+        )
+        names = dict.fromkeys(name for each in own for name in each.figures)
+        figures = (f"{name}: {max(a.figures.get(name, 0) for a in own):g}" for name in names)
+        rows.append([*key, passed, *counts, "; ".join(figures)])
+    return rows
+
+
+def section(attempts: Sequence[Attempt]) -> str:
+    facts = [
+        *records.origin("moves", attempts),
+        "[The method](../docs/design/migration.md#the-judge) explains the cells.",
+        "`passed` counts the attempts at all commits. Each other number is one attempt at the "
+        "cell's latest commit, and each figure is the highest among those.",
+        *(f"{each}." for each in violations(attempts)),
+        "Repeat: `./dev bench moves --write-docs`.",
+    ]
+    return report.section("A rebalance under both daemons", facts, report.markdown(table(attempts)))

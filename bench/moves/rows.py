@@ -1,0 +1,170 @@
+"""What happens to a volume. Each function is a row of the table."""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+import re
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import NamedTuple
+
+from bench.integrity import second_site
+from bench.integrity.versus.scene import FEATURES
+from bench.moves import faults
+from bench.moves.files import CALLS, HARMS
+from bench.moves.scene import Scene
+from bench.rig.sides import NotDone
+
+FULL, FILL_BYTES_PER_S = 0.85, 6e6
+"""That rate fills 2 % of a disk in each second."""
+TOUCHED_BYTES, AFTER_S = 96 << 10, 5.0
+
+
+def fill(scene: Scene, bytes_per_s: float = FILL_BYTES_PER_S) -> None:
+    """Add a set to a full volume, and fill it again through the old directories."""
+    scene.has_small_disks = True
+    scene.create(1)
+    scene.programs.start_saving(0, "by-path", False, 0.3)
+    scene.programs.start_saving(1, "kept-open", True, 0.3)
+    write = partial(
+        scene.programs.fill, ["by-path", "kept-open"], (5 if scene.kind.sharded else 1) << 20, FULL
+    )
+    write(math.inf)
+    scene.add_set()
+    scene.figures["full, %"] = round(100 * write(bytes_per_s * (scene.kind.data_bricks or 1)))
+    old = os.statvfs(scene.path_of(scene.sets[0][0]))
+    scene.figures["old set, %"] = round(100 - 100 * old.f_bavail / old.f_blocks)
+
+
+def tree(scene: Scene, directories: int, files: int, *, is_idle: bool = False) -> None:
+    """Rebalance many small files. Only a new mount reads them, which takes long enough."""
+    scene.create(1, mounts=1)
+    scene.programs.create([f"d{n % directories}/f{n}" for n in range(files)], 4096)
+    scene.roots = []
+    scene.add_set()
+    if not is_idle:
+        scene.programs.start_saving(0, "d0/saved", False, 1.0)
+    scene.rebalance()
+
+
+def saves(scene: Scene, *, keeps_open: bool = False, shrinks: bool = False) -> None:
+    """Two mounts save files by renaming, during the migration and for a while after it."""
+    scene.create(3 if shrinks else 1)
+    for mount in range(2):
+        scene.programs.start_saving(mount, f"saved{mount}", keeps_open)
+    if shrinks:
+        scene.remove("start")
+        scene.until_ended("remove-brick", *scene.sets[-1])
+    else:
+        scene.add_set()
+        scene.rebalance()
+    time.sleep(AFTER_S)
+    if shrinks:
+        scene.finish_removal()
+
+
+def touches(scene: Scene) -> None:
+    scene.create(2)
+    _create_touched(scene)
+    _shrink_and_touch(scene)
+
+
+def _create_touched(scene: Scene) -> None:
+    paths = [f"d{n % 3}/{scene.volume}-{n}" for n in range(40 if scene.kind.sharded else 80)]
+    scene.programs.create(paths, TOUCHED_BYTES, scene.kind.sharded)
+
+
+def _shrink_and_touch(scene: Scene) -> None:
+    """Touch each file as it moves, or as its shard does."""
+    staying, leaving = (bricks[0] for bricks in scene.sets)
+    paths = {f".shard/{g}.1": path for b in (staying, leaving) for g, path in scene.files_on(b)}
+    scene.programs.touch_while_moving(
+        {
+            paths.get(path, path): (
+                f"{scene.path_of(leaving)}/{path}",
+                f"{scene.path_of(staying)}/{path}",
+            )
+            for _, path in scene.files_on(leaving)
+        }
+    )
+    scene.remove("start")
+    scene.finish_removal()
+
+
+def full_target(scene: Scene) -> None:
+    """Fill one target's disk behind a move's back, and make room when the removal has ended."""
+    scene.has_small_disks = True
+    faults.prepare(scene, 2 << 20)
+    filler = scene.path_of(scene.sets[0][1]).with_name("filler")
+    with faults.gate(scene) as catch:
+        with catch("_remember") as caught:
+            space = os.statvfs(filler.parent)
+            with filler.open("wb") as file:
+                os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - (1 << 20))
+        scene.figures["faults"] = 1
+    scene.until_ended("remove-brick", *scene.sets[-1])
+    if caught.path not in dict(scene.files_on(scene.sets[1][0])).values():
+        raise NotDone("the file has left its source, although one target was full")
+    scene.programs.touch(caught.path, "append")
+    filler.unlink()
+    scene.finish_removal()
+
+
+def features(scene: Scene) -> None:
+    """Touch files with quota, bitrot detection and a second site, which is judged too."""
+    scene.create(2)
+    for command in FEATURES:
+        scene.pool.gluster("volume", *command.format(scene.volume).split())
+    _create_touched(scene)
+    scene.pools[1].create(scene.kind, 1)
+    scene.pools[1].stop_spinning(scene.volume)
+    invitation = scene.pools[1].gd2("--json", "georep", "invite", scene.volume).stdout
+    scene.pool.gd2("georep", "create", scene.volume, json.loads(invitation)["token"])
+    scene.callback(scene.pool.gd2, "georep", "stop", scene.volume, check=False)
+    second_site.reach_checkpoint(scene.pool, scene.kind)
+    _shrink_and_touch(scene)
+    second_site.reach_checkpoint(scene.pool, scene.kind)
+    brick = scene.sets[0][0]
+    used = sum(
+        512 * (scene.path_of(brick) / path).stat().st_blocks for _, path in scene.files_on(brick)
+    )
+    (counted,) = re.findall(r"<used_space>(\d+)", scene.command("quota", "list", "--xml"))
+    scene.figures["quota's count, % of the files"] = round(
+        100 * int(counted) / used / (scene.kind.data_bricks or 1)
+    )
+
+
+class Row(NamedTuple):
+    """The whole run has `types` and `movers`. The harms in `forbidden` fail a cell of gd2raft."""
+
+    run: Callable[[Scene], None]
+    types: tuple[str, ...] = ("replica2",)
+    movers: tuple[str, ...] = ("glusterd", "default", "careful")
+    forbidden: tuple[str, ...] = ()
+    sites: int = 1
+
+
+LOSSES = tuple(harm for harm in HARMS if harm != CALLS)
+_STOCK, _CAREFUL = ("glusterd", "default"), ("careful",)
+ROWS = {
+    "fill": Row(fill, ("replica2", "disperse21", "sharded"), _STOCK, HARMS),
+    "fill-fast": Row(partial(fill, bytes_per_s=math.inf), movers=_STOCK),
+    "idle": Row(
+        partial(tree, directories=6000, files=6000, is_idle=True), movers=_STOCK, forbidden=HARMS
+    ),
+    "small-tree": Row(partial(tree, directories=100, files=1000), forbidden=LOSSES),
+    "tree": Row(partial(tree, directories=2000, files=20000), forbidden=LOSSES),
+    "saves": Row(saves, ("replica2", "disperse21"), forbidden=LOSSES),
+    "saves-shrink": Row(partial(saves, shrinks=True), forbidden=LOSSES),
+    "open-directory": Row(partial(saves, keeps_open=True)),
+    "touches": Row(touches, ("replica2", "arbiter", "disperse21", "sharded")),
+    **{
+        name: Row(partial(faults.at_each_step, fault=f), movers=_CAREFUL)
+        for name, f in faults.FAULTS.items()
+    },
+    "full-target": Row(full_target, movers=_CAREFUL),
+    "features": Row(features, movers=_CAREFUL, sites=2),
+}
