@@ -28,6 +28,7 @@ from gd2raft.healing.marking import REPLICA_ROOT
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.process.disk_calls import DiskHangs
+from gd2raft.process.disk_errors import FAILURES
 from gd2raft.queries import built_in
 from gd2raft.queries.kind import UNSUPPORTED
 from gd2raft.rest.backend import Answered, BrickFacts
@@ -186,8 +187,10 @@ class VolumeQueries:
         except QueryFailed as error:
             hint = {"hint": error.hint} if error.hint else {}
             return Answered(value=hint, error=str(error))
-        except DiskHangs as error:
-            return Answered(error=f"cannot read {error.filename}: {error.strerror}")
+        except OSError as error:
+            if not isinstance(error, DiskHangs) and error.errno not in FAILURES:
+                raise
+            return Answered(error=f"cannot read {error.filename or 'a disk'}: {error.strerror}")
 
     async def _volume(self, name: str) -> model.Volume:
         """Return the volume once this peer is ready to use it. Raises QueryFailed."""
