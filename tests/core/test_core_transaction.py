@@ -10,6 +10,7 @@ from pool_kit import Pool, World, answer, broken, drive, peer_id, unreachable
 
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Expect, Put, Versioned
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import Arguments, Barrier, Change, Plan, Step, StepKind
 from gd2raft.core.transactions import walks
 from gd2raft.core.transactions.endings import filled_in
@@ -659,3 +660,11 @@ def test_a_command_discards_the_walks_of_the_set_that_it_changes(changed: int, o
         "volume-reset-brick-start", volume="v", peerid=peer_id(changed), path="/bricks/v"
     )
     assert (Change(walk.key) in walks.respected(pool.view().glance, reset, "t").changes) == outdated
+
+
+@pytest.mark.parametrize(("offline", "paused"), [(1, True), (2, False)])
+def test_a_walk_shows_that_it_is_paused_while_its_own_peer_is_offline(offline: int, paused: bool):
+    pool, lost = Pool(), conditions.Condition(code="PEER_OFFLINE", name=peer_id(offline))
+    pool.store(conditions.key_of(conditions.POOL), conditions.Conditions(found=(lost,)))
+    walk = walks.Walk(volume="v", peer_id=peer_id(1), path="/bricks/v", purpose="test", started=1)
+    assert ("paused: its peer is offline" in walk.describe(pool.view())) == paused

@@ -13,6 +13,7 @@ import hashlib
 import msgspec
 
 from gd2raft.core import model, plan
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import Conflict, OutcomeUnknown, Plan, Step
 from gd2raft.core.transactions.phases import StepProblem, Transaction
 
@@ -57,7 +58,9 @@ class Walk(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     def describe(self, view: model.View) -> str:
         """Put the count first, because a terminal cuts off the end of a progress line."""
         brick = f"{view.host(self.peer_id)}:{self.path}"
-        state = "finished" if self.ended else self.waiting and f"paused: {self.waiting}"
+        offline = {each.name for each in conditions.stored(view, conditions.POOL).found}
+        waiting = "its peer is offline" if self.peer_id in offline else self.waiting
+        state = "finished" if self.ended else waiting and f"paused: {waiting}"
         text = f"{self.entries:,} entries visited in the {self.purpose} of brick {brick}"
         return f"{text} ({state})" if state else text
 
