@@ -43,7 +43,8 @@ def with_dry_run(endpoint: Endpoint) -> Endpoint:
     async def handler(call: Call) -> Reply:
         if not is_dry_run(call):
             return await endpoint.handler(call)
-        given = body.decode_object(await call.body())
+        sent, plain = await call.body(), endpoint.plain_body
+        given = body.decode_as(plain, sent) if plain else body.decode_object(sent)
         if endpoint.request is not None:
             known = getattr(endpoint.request, "__struct_encode_fields__", ())
             in_path = {name: value for name, value in call.fields.items() if name in known}

@@ -31,7 +31,7 @@ TEMPLATE = "#/components/schemas/{name}"
 
 
 def openapi(endpoints: Sequence[Endpoint], version: str) -> Json:
-    types = [t for e in endpoints for t in (e.reply, e.request) if t is not None]
+    types = [t for e in endpoints for t in (e.reply, e.request, e.plain_body) if t is not None]
     schemas, components = msgspec.json.schema_components([ErrorBody, *types], ref_template=TEMPLATE)
     schema_of = dict(zip([repr(t) for t in [ErrorBody, *types]], schemas, strict=True))
     paths: Json = {}
@@ -131,6 +131,9 @@ def _operation(endpoint: Endpoint, schema_of: Json, components: Json) -> Json:
             "required": bool(body.get("required")),
             "content": {"application/json": {"schema": body}},
         }
+    elif endpoint.plain_body is not None:
+        content = {"application/json": {"schema": schema_of[repr(endpoint.plain_body)]}}
+        operation["requestBody"] = {"required": True, "content": content}
     if endpoint.public:
         operation["security"] = []
     return operation
@@ -143,7 +146,7 @@ def errors_of(endpoint: Endpoint) -> list[int]:
         found |= {401, 403}
     if any(p.name == "min-revision" for p in endpoint.parameters):
         found |= {503, 504}
-    if endpoint.request is not None:
+    if endpoint.request or endpoint.plain_body:
         found |= {415, 410}
     return sorted(found)
 

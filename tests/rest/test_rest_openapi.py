@@ -342,6 +342,7 @@ def test_a_request_body_is_described_without_path_and_internal_fields(rest: Rest
         )
 
     assert set(body("post", "/v1/peers")["properties"]) == {"addresses", "zone", "metadata"}
+    assert body("post", "/v1/ssh-key/{volume}/push")["type"] == "array"
     assert body("post", "/v1/peers")["required"] == ["addresses"]
     assert "volume" not in body("post", "/v1/volumes/{volume}/options")["properties"]
     assert body("post", "/v1/volumes")["additionalProperties"] is False
@@ -424,3 +425,8 @@ def test_a_command_whose_route_names_no_field_of_it_stops_the_server_from_starti
             assert "frobnicate" in str(error)
         else:
             raise AssertionError(f"{msgspec.to_builtins(route)} was accepted")
+
+
+def test_a_dry_run_takes_the_list_that_its_route_takes(rest: Rest) -> None:
+    path = "/v1/ssh-key/missing/push?dry-run=true"
+    assert [rest.ask("POST", path, body).status for body in (b"[]", b"[1]")] == [404, 400]

@@ -87,7 +87,9 @@ async def generate_keys(call: Call) -> Reply:
     return await get_keys(call)
 
 
-@ROUTES.change("POST /v1/ssh-key/{volume}/push", "georep-ssh-key-push")
+@ROUTES.change(
+    "POST /v1/ssh-key/{volume}/push", "georep-ssh-key-push", plain_body=list[GeorepSshKey]
+)
 async def push_keys(call: Call) -> Reply:
     """Let the listed `gsyncd` keys run gsyncd as root on the peers of a secondary volume."""
     sent = decode_as(list[GeorepSshKey], await call.body())
