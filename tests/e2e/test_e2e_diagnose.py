@@ -6,6 +6,7 @@ import contextlib
 import os
 import random
 import shlex
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -15,10 +16,11 @@ import pytest
 from bench.common.browser import PHONE, WIDE, open_page
 from bench.diagnose import causes, site, work
 from bench.diagnose.causes import Scene
-from bench.rig.namespaces import RigError, why_not
+from bench.rig.namespaces import Rig, RigError, why_not
 from bench.rig.sides import wait_for
 from bench.share import machines
 from bench.share.office import FLOATING, PASSWORD, USER, Office, office, until
+from gd2raft.features.diagnose.echo import Echo
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -109,3 +111,22 @@ def test_the_diagnosis_names_a_busy_smb_user(shares: Office) -> None:
     causes = [(each["kind"], each["subject"]) for each in found["causes"]]
     assert ("busy-client", USER) in causes, found
     assert found["clients"][0]["kind"] == "smb-user"
+
+
+def test_echo_requests_that_a_firewall_drops_are_not_a_loss_of_the_link(tmp_path: Path) -> None:
+    if reason := why_not():
+        pytest.skip(reason)
+    # Unlike a rate limit, this drops the same share however slowly the test runs.
+    rule = "icmp type echo-request numgen inc mod 4 0 counter drop"
+    chain = f"chain arriving {{ type filter hook input priority 0; {rule}; }}"
+    with Rig(2, directory=tmp_path) as rig, contextlib.ExitStack() as stack:
+        sender, target = rig.hosts
+        target.run(["nft", f"table inet firewall {{ {chain}; }}"])
+        with sender.network():
+            echo = Echo(target.address, "", stack)
+        for _ in range(15):
+            echo.ping(8)
+            time.sleep(0.1)
+        echo.settle()
+        assert "packets 30 " in target.run(["nft", "list ruleset"]).stdout
+    assert echo.sample.delay_s is not None and not echo.sample.loss
