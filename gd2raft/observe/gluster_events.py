@@ -22,6 +22,7 @@ from gd2raft.core.monitoring.gluster_events import (
     Settling,
     Subject,
     graph_changed_at,
+    if_relevant,
     is_intact,
     parse,
     subject_of,
@@ -109,6 +110,8 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         if not self._believed(host, now):
             return
         if (taken := parse(data, self._membership.peer_id, time.time())) is None:
+            return
+        if (taken := if_relevant(self._membership.view(), taken)) is None:
             return
         if (subject := subject_of(taken.event, host)) is None:
             self._notebook.note_once(taken.key, taken.event)

@@ -7,6 +7,7 @@ import shutil
 
 import pytest
 from kit import stale_copies as copies
+from kit.network import health_says, healthy
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.waiting import until
 
@@ -15,6 +16,7 @@ from gd2raft.brick import marks
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 DEEP = "stacks/caf\u00e9 blog/data"
+SOON = "import gd2raft.features.subdirectories.sharded as m; m.AGAIN_S = 1"
 NO_LOOKUPS = "import gd2raft.features.subdirectories.lookups as m; m.CREATE_S = 0"
 
 
@@ -90,6 +92,7 @@ def test_a_repair_leaves_the_shards_alone_after_the_mount_of_a_subdirectory(
     sharded = {"features.shard": "on", "features.shard-block-size": "4MB"}
     (copies.filled(pool, "v", sharded, replica=2) / "image").write_bytes(image)
     (pool.mount("v/dir").path / "other").write_bytes(image)
+    health_says(pool[1], "SHARD_SUBDIRECTORY_MOUNTED", "/dir")
     for mount in pool.mounts:
         mount.detach()
     repair = pool[0].gd2("volume", "repair", "v", "--wait")
@@ -98,3 +101,26 @@ def test_a_repair_leaves_the_shards_alone_after_the_mount_of_a_subdirectory(
         pool[0].gd2_done("volume", command, "v")
     is_whole = (pool.mount("v").path / "image").read_bytes() == image
     assert is_whole
+
+
+def test_health_reports_a_mounted_subdirectory_of_a_sharded_volume(make_pool: MakePool) -> None:
+    pool, code = make_pool(1, "namespaces"), "SHARD_SUBDIRECTORY_MOUNTED"
+    (peer := pool[0]).altered(SOON, after_imports=True)
+    pool.start().made("v")
+    ((root := pool.mount("v").path) / "early").mkdir()
+    (root / "late").mkdir()
+    early = pool.mount("v/early")
+    healthy(peer)
+    assert "client connect" not in peer.gd2_done("events").prose
+
+    peer.gd2_done("volume", "set", "v", "features.shard", "on", "features.shard-block-size", "4MB")
+    health_says(peer, code, "has mounted the subdirectory /early")
+    early.detach()
+    healthy(peer)
+
+    late = pool.mount("v/late")
+    health_says(peer, code, "has mounted the subdirectory /late")
+    assert "client connect" in peer.gd2_done("events").prose
+    (late.path / "image").write_bytes(os.urandom(5 << 20))
+    late.detach()
+    health_says(peer, code, "a second .shard in the subdirectory /late")

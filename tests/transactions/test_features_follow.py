@@ -34,6 +34,7 @@ from gd2raft.features.kept import records as kept
 from gd2raft.features.open_files import records as open_files
 from gd2raft.features.share import records as share
 from gd2raft.features.smart import records as smart
+from gd2raft.features.subdirectories import records as subdirectories
 from gd2raft.pool_file.document import Document
 
 pytestmark = pytest.mark.fast
@@ -169,6 +170,7 @@ def pool() -> Pool:
     usage = kept.BrickUsage(volume="v1", brick=brick.id, path=brick.path, size=1)
     for key, record in {
         diagnose.SLOW + "v1": diagnose.Outliers(layout=""),
+        subdirectories.SHARDED + "v1": subdirectories.Mounted(paths=("/d",)),
         smart.DISKS + node2: smart.Disks(),
         kept.USAGE + node2: kept.Usage(bricks=(usage,)),
         share.NODES + node2: share.Node(address="10.0.0.2"),

@@ -5,7 +5,8 @@ sender is not authenticated, so events are displayed but never acted on. A thous
 report the same problem, so identical events within a minute share one key.
 
 Events from glusterd and the `gluster` command are ignored because gd2raft produces its own. Client
-connects and disconnects are also ignored, because every mount sends one for each brick.
+connects and disconnects are also ignored, because every mount sends one for each brick. The
+exception is the mount of a subdirectory of a sharded volume, which makes the daemon ask a brick.
 """
 
 from __future__ import annotations
@@ -18,10 +19,13 @@ from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from gd2raft.core import events, model
 from gd2raft.core.events import Event, Severity
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes import availability
+from gd2raft.core.volumes.stored_format import format_of
 
 PORT = 55555
 """The port to which GlusterFS 10 and later send events."""
@@ -48,6 +52,8 @@ NEW_GRAPH = (
 """The name prefixes of events after which mounts may have a new graph."""
 SWITCHES_MAX = 1000
 DOWN_KEPT_S = 7 * 86400
+SUBDIRECTORY, SUBDIRECTORY_MOUNTS = "subdir_mount", f"{model.EVENTS}gluster.subdirectory."
+"""The field of CLIENT_CONNECT, and the prefix of its keys. The volume's name and a dot follow."""
 
 _I, _W, _E = Severity.INFO, Severity.WARNING, Severity.ERROR
 TAKEN: dict[int, tuple[str, Severity]] = {
@@ -59,6 +65,7 @@ TAKEN: dict[int, tuple[str, Severity]] = {
     94: ("GEOREP_PASSIVE", _I),
     95: ("QUOTA_CROSSED_SOFT_LIMIT", _W),
     96: ("BITROT_BAD_FILE", _E),
+    97: ("CLIENT_CONNECT", _W),
     98: ("CLIENT_AUTH_REJECT", _W),
     100: ("POSIX_SAME_GFID", _E),
     101: ("POSIX_ALREADY_PART_OF_VOLUME", _W),
@@ -264,12 +271,26 @@ def parse(datagram: bytes, peer_id: str, now: float) -> Taken | None:
         return None
     name, severity = TAKEN[int(parts[1])]
     data = _pairs(parts[2] if len(parts) == 3 else "")
+    if name == "CLIENT_CONNECT" and not data.get(SUBDIRECTORY, "").strip("/"):
+        return None
     same = [f"{k}={v}" for k, v in sorted(data.items()) if not OF_THE_SENDER.match(k)]
     thing = zlib.crc32("\n".join([name, *same]).encode())
     event = Event(
         name=name, at=now, peer_id=peer_id, data=data, volume=_volume(data), severity=severity
     )
     return Taken(f"{model.EVENTS}gluster.{int(now) // WINDOW_S}.{thing:08x}", event)
+
+
+def if_relevant(view: model.View, taken: Taken) -> Taken | None:
+    """Drop a CLIENT_CONNECT unless its volume is sharded. A volume gets at most one per minute."""
+    if (event := taken.event).name != "CLIENT_CONNECT":
+        return taken
+    claims, brick = view.brick_claims(event.peer_id), event.data.get("brick_path")
+    names = (claim.volume for path, claim in claims.items() if brick in (path, claim.alias))
+    if (volume := next(map(view.volume, names), None)) is None or not format_of(volume).sharded:
+        return None
+    key = f"{SUBDIRECTORY_MOUNTS}{volume.name}.{int(event.at) // WINDOW_S}"
+    return Taken(key, replace(event, volume=volume.name))
 
 
 def _pairs(text: str) -> dict[str, str]:

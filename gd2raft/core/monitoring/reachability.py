@@ -57,7 +57,8 @@ CLIENT_CUT_OFF = Code(
     "A client has mounted a volume but is not connected to one of its running bricks. The "
     "client writes fewer copies or cannot see some files. Mounts on the peers themselves are "
     "not checked.",
-    "Make the brick's host name resolve on the client. Open or forward port 24007 and the "
+    "If the brick has just been started or replaced, look again in half a minute. Otherwise "
+    "make the brick's host name resolve on the client. Open or forward port 24007 and the "
     "brick's port. Check that auth.allow and TLS admit the client. The client reconnects "
     "automatically, unless auth.allow has terminated its mount.",
     "gd2 volume status {volume} clients",

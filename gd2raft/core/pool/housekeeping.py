@@ -31,6 +31,7 @@ HOUSEKEEPING = (
     f"{model.FEATURES}open_files/",
     f"{model.FEATURES}smart/",
     f"{model.FEATURES}share/status",
+    f"{model.FEATURES}subdirectories/",
 )
 """Key prefixes."""
 

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from gd2raft.core import model
 from gd2raft.core.unknown import at_least
@@ -23,11 +23,17 @@ OPTIONS = (HEALS_NAMES, *UNCACHED)
 
 async def mounted(context: FeatureContext, volume: model.Volume) -> list[str]:
     """Return the subdirectories of a local brick's clients. Raises OSError."""
-    uses = at_least(await open_files.look(context, volume, 0))
+    return await mounted_on(context, at_least(await open_files.look(context, volume, 0)))
+
+
+async def mounted_on(context: FeatureContext, uses: Sequence[open_files.BrickUse]) -> list[str]:
     use = max(uses, key=lambda each: len(each.connections), default=None)
     dump = await statedump.read(context, use.path, "fd") if use and use.connections else ""
-    found = re.findall(r"^conn\.\d+\.subdir=/*(.+)", dump, re.MULTILINE)
-    return sorted({os.path.normpath(f"/{path}") for path in found} - {"/", "//"})
+    return normalized(re.findall(r"^conn\.\d+\.subdir=(.+)", dump, re.MULTILINE))
+
+
+def normalized(paths: Iterable[str]) -> list[str]:
+    return sorted({os.path.normpath("/" + path.lstrip("/")) for path in paths} - {"/"})
 
 
 async def create(

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
-from gd2raft.features.subdirectories import new_bricks
+from gd2raft.features.subdirectories import new_bricks, records, sharded
 
 FEATURE = Feature(
     name="subdirectories",
     admission=(new_bricks.ADMISSION,),
     queries=(new_bricks.QUERY,),
-    controllers=(new_bricks.CONTROLLER,),
+    records=records.KEY_SPACES,
+    amend={"volume-delete": records.delete_volume},
+    health=records.CHECKS,
+    controllers=(new_bricks.CONTROLLER, sharded.CONTROLLER),
 )
