@@ -128,9 +128,8 @@ def features(scene: Scene) -> None:
     _shrink_and_touch(scene)
     second_site.reach_checkpoint(scene.pool, scene.kind)
     brick = scene.sets[0][0]
-    used = sum(
-        512 * (scene.path_of(brick) / path).stat().st_blocks for _, path in scene.files_on(brick)
-    )
+    paths = dict(scene.files_on(brick)).values()  # Quota counts two names in a directory once.
+    used = sum((scene.path_of(brick) / path).stat().st_size for path in paths)
     (counted,) = re.findall(r"<used_space>(\d+)", scene.command("quota", "list", "--xml"))
     scene.figures["quota's count, % of the files"] = round(
         100 * int(counted) / used / (scene.kind.data_bricks or 1)
