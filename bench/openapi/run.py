@@ -35,11 +35,6 @@ RUN_S = 3600.0
 VOLUMES = ("placed", "named", "idle")
 DEVICE_BYTES, VOLUME_BYTES = 8 << 30, 1 << 30
 SHOWN_CHARS_MAX = 100_000
-PREVIEW = {
-    "type": "object",
-    "required": ["dry-run", "command", "checked", "effects", "changes", "steps"],
-    "properties": {"dry-run": {"const": True}},
-}
 
 
 class Found(NamedTuple):
@@ -191,7 +186,7 @@ def of_document(
 ) -> Found:
     path, issuer = DOCUMENTS[name]
     document = peer.host.directory / f"{name}.json"
-    document.write_bytes(with_examples(with_previews(described(peer, path)), names))
+    document.write_bytes(with_examples(described(peer, path), names))
     settings = {
         "SCHEMATHESIS_HOOKS": "token_hook",
         "PYTHONPATH": HERE,
@@ -240,21 +235,6 @@ def described(peer: Peer, path: str) -> bytes:
         )
     finally:
         connection.close()
-
-
-def with_previews(described: bytes) -> bytes:
-    """Add the answer of a dry run, which the document describes only in the parameter's text.
-
-    OpenAPI cannot tie an answer to a parameter, and a union would change every generated client.
-    """
-    document = json.loads(described)
-    for operation in (each for path in document["paths"].values() for each in path.values()):
-        if any(each["name"] == "dry-run" for each in operation.get("parameters", ())):
-            responses, preview = operation["responses"], {"application/json": {"schema": PREVIEW}}
-            if usual := responses.get("200", {}).get("content", {}).get("application/json"):
-                usual["schema"] = {"anyOf": [usual["schema"], PREVIEW]}
-            responses.setdefault("200", {"description": "A dry run.", "content": preview})
-    return json.dumps(document).encode()
 
 
 def with_examples(described: bytes, names: Mapping[str, Sequence[str]]) -> bytes:
