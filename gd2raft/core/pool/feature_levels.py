@@ -101,6 +101,7 @@ Feature = Literal[
     "lazy-open",
     "kept-formats",
     "prepared-moves",
+    "sharded-subdirectories",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -209,6 +210,8 @@ FEATURES: Mapping[Feature, int] = {
     "kept-formats": 9,
     # An older daemon would start GlusterFS's process at once, also beside our own mover.
     "prepared-moves": 9,
+    # An older leader would keep the record of these mounts when it deletes the volume.
+    "sharded-subdirectories": 9,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

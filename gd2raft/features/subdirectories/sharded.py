@@ -39,8 +39,7 @@ class Watch:
         is_known = key in self._examined and reported.keys() <= self._examined[key]
         if volume is None or stored.has_shards or (is_known and not stored.paths):
             return None
-        # A leader from before that level would keep the record when it deletes the volume.
-        if not feature_levels.enabled(view, "kept-formats"):
+        if not feature_levels.enabled(view, "sharded-subdirectories"):
             return AGAIN_S
         # Another brick may have seen the mount first, and further mounts in that minute have no event.
         old = {at for at, event in reported.items() if abs(time.time() - event.at) > WINDOW_S}
