@@ -153,7 +153,8 @@ class Rebalances:
         note = self._notes.of(job)
         # A careful job continues at once, because it may have an interrupted move to settle.
         has_failed = note.failed_runs > note.misled and not job.careful
-        return self._brick_readiness.complete(volume.name, job.id, places, has_failed=has_failed)
+        phase = f"{job.id}/{job.preparing}"  # A preparation can take hours, so ask again after it.
+        return self._brick_readiness.complete(volume.name, phase, places, has_failed=has_failed)
 
     def _offline_bricks(self, job: Job) -> list[str]:
         view = self._membership.view()
@@ -375,11 +376,10 @@ class Rebalances:
     async def _run_worker(self, job: Job) -> None:
         """Run this peer's worker once, if it is its turn."""
         view = self._membership.view()
-        is_mine = self._membership.current and jobs.preparer(view, job) in (
-            "",
-            self._membership.peer_id,
-        )
-        if not (is_mine and (volume := view.volume(job.volume)) and self._may_start(volume, job)):
+        if not (volume := view.volume(job.volume)) or not self._may_start(volume, job):
+            return
+        is_mine = jobs.preparer(view, job) in ("", self._membership.peer_id)
+        if not (is_mine and self._membership.current):
             return
         last = await self.workers.run(
             job, volume, "prepare" if job.preparing else "move", lambda: self._is_wanted(job.id)
