@@ -21,10 +21,12 @@ from bench.share.office import FLOATING, PASSWORD, USER, Office, until
 HERE = Path(__file__).parent
 GUEST_S, EXCLUSIVE, SHARED = 3000.0, 0, 7
 GUEST_NETWORK = f"ip address add {NETWORK}.0.50/{PREFIX_BITS} dev vec0; ip link set vec0 up"
+CIFS_MODULES = (
+    "modprobe -a cifs nls_utf8; modprobe -qa cmac hmac md5 sha256 sha512 aes ccm gcm ecb ctr || :"
+)
 _CIFS = f"""set -e
 {GUEST_NETWORK}
-modprobe -a cifs nls_utf8
-modprobe -qa cmac hmac md5 sha256 sha512 aes ccm gcm ecb ctr || :
+{CIFS_MODULES}
 mount -i -t cifs //{FLOATING}/office /mnt -o 'ip={FLOATING},iocharset=utf8,username={USER},password={PASSWORD}'
 mkdir /mnt/$0
 (cd /mnt/$0 && exec /usr/bin/python3 -IS {HERE}/kernel_writer.py) &
@@ -101,7 +103,7 @@ class Contenders:
     def __init__(self, office: Office, share_access: int = EXCLUSIVE) -> None:
         self.name = f"contended-{uuid.uuid4().hex[:8]}"
         self._office, self._share_access = office, share_access
-        self._addresses = [FLOATING, *(server.address for server in office.servers)]
+        self._addresses = [office.floating, *(server.address for server in office.servers)]
 
     @contextlib.contextmanager
     def running(self) -> Iterator[Contenders]:

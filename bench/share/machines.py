@@ -61,14 +61,15 @@ ln -s "$prefix" root/opt/gd2raft
 cp "$checkout"/docs/deploy/package/systemd/*.service root/usr/lib/systemd/system
 mkdir root/etc/gd2raft
 touch root/etc/gd2raft/gd2raft.toml
-systemctl --quiet --root=root disable winbind nfs-ganesha rpcbind rpcbind.socket
+[ ! -d root/etc/samba ] || systemctl --quiet --root=root disable winbind nfs-ganesha rpcbind rpcbind.socket
 systemctl --quiet --root=root mask "$@"
 """
 # The arguments are the root, a control group, and the address with its prefix length.
 _BOOT_SCRIPT = r"""
 set -e
-ip address flush dev eth0
-ip address add "$3" dev eth0
+ip address flush dev eth0 scope global
+case $3 in *:*) at_once=nodad ;; esac
+ip address add "$3" dev eth0 $at_once
 mkdir -p "$2"
 echo $$ > "$2/cgroup.procs"
 exec unshare --mount --uts --ipc --cgroup --pid --fork --kill-child=KILL bash -c '
@@ -111,10 +112,17 @@ def system(release: int) -> Path:
     return debian.root_with(release, (*PACKAGES, VFS_PACKAGE[release]))
 
 
-class Machine:
-    """`exchange` is a directory that the machine sees as /exchange."""
+def with_prefix(address: str) -> str:
+    return f"{address}/{64 if ':' in address else PREFIX_BITS}"
 
-    def __init__(self, rig: Rig, host: Host, release: int) -> None:
+
+class Machine:
+    """`exchange` is a directory that the machine sees as /exchange.
+
+    `root` is a system of that release to use instead of the one with Samba.
+    """
+
+    def __init__(self, rig: Rig, host: Host, release: int, root: Path | None = None) -> None:
         self.name, self.address, self.exchange = host.name, host.address, host.directory / "bricks"
         self._rig, self._host = rig, host
         self._root = host.directory / "root"
@@ -123,7 +131,7 @@ class Machine:
         python = sys.prefix if release == debian.running() else debian.environment(release)
         places = (
             host.directory,
-            system(release),
+            root or system(release),
             debian.CHECKOUT,
             debian.CACHE,
             python,
@@ -153,7 +161,7 @@ class Machine:
 
     def power_on(self) -> None:
         """Start booting. `await_boot` waits until that has finished."""
-        address = f"{self.address}/{PREFIX_BITS}"
+        address = with_prefix(self.address)
         words = ["bash", "-c", _BOOT_SCRIPT, "boot", str(self._root), self._group, address]
         self._process = self._host.popen(words, log="systemd.log")
         wait_for(f"{self.name} starts", self._has_systemd, BOOT_S)

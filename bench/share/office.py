@@ -13,10 +13,11 @@ from typing import Any
 
 from bench.rig.namespaces import NETWORK, PREFIX_BITS, Rig
 from bench.rig.sides import NotDone, wait_for
-from bench.share.machines import Machine
+from bench.share.machines import Machine, with_prefix
 from gd2raft.features.share.files import UNCACHED
 
 FLOATING = f"{NETWORK}.0.100"
+NETWORK_V6 = "fd00::"
 USER, PASSWORD = "ann", "password of ann"
 SETTLE_S = 180.0
 THREE_COMMANDS = (
@@ -47,8 +48,8 @@ def until(what: str, condition: Callable[[], object]) -> float:
 
 
 class Office:
-    def __init__(self, rig: Rig, machines: list[Machine]) -> None:
-        self.rig = rig
+    def __init__(self, rig: Rig, machines: list[Machine], floating: str) -> None:
+        self.rig, self.floating = rig, floating
         self.servers, self.client, self.spare = machines[:3], machines[3], machines[4]
         self.guest_network = rig.add_tap()
 
@@ -67,9 +68,10 @@ class Office:
         )
         self.run("gd2 snapshot config activate-on-create enable")
         for line in THREE_COMMANDS:
-            output = self.run(line).lower()
+            typed = line.replace(with_prefix(FLOATING), with_prefix(self.floating))
+            output = self.run(typed).lower()
             if output.count("warning") != output.count("the share fails over quickly"):
-                raise NotDone(f"{line}: {output}")
+                raise NotDone(f"{typed}: {output}")
 
     def run(self, line: str) -> str:
         """Run a line of bash on the first server that is on."""
@@ -82,7 +84,7 @@ class Office:
     def holders(self) -> list[Machine]:
         """Return the servers whose kernel has the floating address."""
         on = (server for server in self.servers if server.is_on)
-        return [server for server in on if f" {FLOATING}/" in server.run("ip address")]
+        return [server for server in on if f" {self.floating}/" in server.run("ip address")]
 
     def holder(self) -> Machine:
         (only,) = self.holders()
@@ -92,18 +94,20 @@ class Office:
         return [each for each in self.servers if each is not server]
 
     def smbclient(
-        self, commands: str, at: str = FLOATING, share: str = "office", login: str = ""
+        self, commands: str, at: str = "", share: str = "office", login: str = ""
     ) -> subprocess.CompletedProcess[str]:
         user = f"--user={login or f'{USER}%{PASSWORD}'}"
-        words = ["smbclient", f"//{at}/{share}", user, "--command", commands]
+        words = ["smbclient", f"//{at or self.floating}/{share}", user, "--command", commands]
         return self.client.attempt(f"cd /exchange && {shlex.join(words)}")
 
-    def opens(self, at: str = FLOATING, share: str = "office", login: str = "") -> bool:
+    def opens(self, at: str = "", share: str = "office", login: str = "") -> bool:
         return self.smbclient("ls", at, share, login).returncode == 0
 
     def fetch(self, name: str) -> Path:
         """Copy a file or a directory of the share through an ordinary mount, and return the copy."""
         mount = "mount --mkdir -t glusterfs peer1:/data /mnt/data"
+        if ":" in self.client.address:
+            mount += " -o 'xlator-option=*.address-family=inet6'"
         self.client.run(f"{mount} && cp -r /mnt/data/office/{name} /exchange && umount /mnt/data")
         return self.client.exchange / name
 
@@ -179,15 +183,28 @@ class Office:
             server.run("nft delete table ip cut")
 
 
+def _use_ipv6(rig: Rig) -> None:
+    for host in rig.hosts:
+        host.address = f"{NETWORK_V6}{host.number}"
+    names = "".join(f"{host.address} {host.name}\n" for host in rig.hosts)
+    for host in rig.hosts:
+        (host.directory / "hosts").write_text(f"127.0.0.1 localhost\n::1 localhost\n{names}")
+
+
 @contextlib.contextmanager
-def office(release: int = 13, directory: Path | None = None, commit: str = "") -> Iterator[Office]:
+def office(
+    release: int = 13, directory: Path | None = None, commit: str = "", ipv6: bool = False
+) -> Iterator[Office]:
     """Boot the machines, except the spare one. GD2_SHARE_LOGS names a directory for their logs.
 
-    With `commit`, the servers run the daemon of that commit until `Machine.upgrade`.
+    With `commit`, the servers run the daemon of that commit until `Machine.upgrade`. With `ipv6`,
+    the network has no IPv4.
     """
     with Rig(5, directory=directory) as rig, contextlib.ExitStack() as stack:
+        if ipv6:
+            _use_ipv6(rig)
         machines = [Machine(rig, host, release) for host in rig.hosts]
-        made = Office(rig, machines)
+        made = Office(rig, machines, f"{NETWORK_V6}100" if ipv6 else FLOATING)
         for server in made.servers:
             server.enable("gd2raft")
             if commit:

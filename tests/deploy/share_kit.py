@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 import subprocess
 
-from bench.share.office import FLOATING, Office
+from bench.share.office import Office
 
 
 def refusal(site: Office, arguments: str) -> str:
@@ -23,7 +23,7 @@ def put(site: Office, name: str, data: bytes, share: str = "office", login: str 
     return site.smbclient(f'put upload "{name}"', share=share, login=login).returncode == 0
 
 
-def got(site: Office, name: str, at: str = FLOATING) -> bytes:
+def got(site: Office, name: str, at: str = "") -> bytes:
     done = site.smbclient(f'get "{name}" download', at)
     assert done.returncode == 0, done.stdout
     return (site.client.exchange / "download").read_bytes()

@@ -24,7 +24,7 @@ from bench.common.browser import PHONE, WIDE, open_page
 from bench.rig.guest import run_in_guest
 from bench.rig.namespaces import NETWORK
 from bench.share import machines
-from bench.share.load import GUEST_NETWORK, SHARED, Contenders, KernelClient
+from bench.share.load import CIFS_MODULES, GUEST_NETWORK, SHARED, Contenders, KernelClient
 from bench.share.machines import Machine
 from bench.share.office import (
     FLOATING,
@@ -46,13 +46,14 @@ SUITES = ("smb2.sharemode", "smb2.lock")
 DEADLOCK_TESTS = ("--option=clustering=yes", "--option=torture:open_brlock_deadlock_timemout=2")
 """smbtorture skips two tests without these options. The misspelling is Samba's."""
 NFS_PAGE = Path(__file__).resolve().parents[2] / "docs/reference/details/nfs.md"
+LOCK_PROBE = Path(__file__).with_name("lock_probe.py")
 Load = tuple[KernelClient, Contenders]
 
 
-def pool_of(release: int, commit: str = "") -> Iterator[Office]:
+def pool_of(release: int, commit: str = "", ipv6: bool = False) -> Iterator[Office]:
     if reason := machines.why_not():
         pytest.skip(reason)
-    with office(release, commit=commit) as made:
+    with office(release, commit=commit, ipv6=ipv6) as made:
         made.share()
         assert made.opens(), "the last command returned before a client could connect"
         yield made
@@ -143,6 +144,48 @@ class TestDebian12:
             assert len(site.json("share status")["clients"]) == 4
             (server := site.busiest()).cut_power()
             contenders.await_appends(FLOATING, *(other.address for other in site.others(server)))
+            site.restart(server)
+            contenders.await_appends()
+        assert (contenders.lost(), contenders.double_opens()) == ([], 0)
+
+
+@pytest.mark.long
+class TestIPv6:
+    """The network has no IPv4."""
+
+    @pytest.fixture(scope="class")
+    @classmethod
+    def pool(cls) -> Iterator[Office]:
+        yield from pool_of(13, ipv6=True)
+
+    def test_addresses_are_shown_and_checked(self, site: Office) -> None:
+        with Contenders(site).running():
+            status = site.json("share status")
+        assert [each["peer"] for each in status["addresses"]] == [site.holder().name]
+        assert {each["address"] for each in status["clients"]} == {site.client.address}
+        taken = f"share setup {site.client.address}/64 peers peer1,peer2,peer3"
+        assert "another machine's own address" in refusal(site, taken)
+        site.run("gd2 share set office networks 2001:db8::/64")
+        assert not site.opens()
+        site.run(f"gd2 share set office networks {site.client.address}/64")
+        assert site.opens() and codes(site) == set()
+
+    def test_previous_versions_are_served(self, site: Office) -> None:
+        check_previous_version(site)
+
+    def test_no_connection_of_a_peer_starts_from_the_floating_address(self, site: Office) -> None:
+        """Such a connection would hang when the address moves."""
+        holder = site.holder()
+        for other in site.others(holder):
+            assert f"src {holder.address} " in holder.run(f"ip route get {other.address}")
+        assert holder.run(f"ss -Htn src [{site.floating}] and not sport 445") == ""
+
+    def test_the_address_is_handed_over_and_fails_over(self, site: Office) -> None:
+        with Contenders(site).running() as contenders:
+            server = site.move_address(site.others(site.holder())[0])
+            contenders.await_appends()
+            server.cut_power()
+            contenders.await_appends(site.floating, *(each.address for each in site.others(server)))
             site.restart(server)
             contenders.await_appends()
         assert (contenders.lost(), contenders.double_opens()) == ([], 0)
@@ -614,9 +657,24 @@ class TestNeighbours:
         lists = [site.json(f"share {kind} list") for kind in ("", "group", "user")]
         assert not {"news", "web", "ida"} & {each["name"] for found in lists for each in found}
 
-    def test_the_nfs_server_of_the_manual_serves_after_a_boot(self, site: Office) -> None:
+
+def on_nfs_client(site: Office, server: Machine, script: str) -> str:
+    """Run a script on a client that has mounted the export at /mnt, and return its output."""
+    mount = f"mount -i -t nfs4 -o vers=4.2,addr={server.address} {server.address}:/projects /mnt"
+    command = ["sh", "-ec", f"{GUEST_NETWORK}; modprobe nfsv4; {mount}; {script}"]
+    done = run_in_guest(site.rig.directory / "nfs", command, network=site.guest_network)
+    assert done.returncode == 0, done.stdout
+    return done.stdout
+
+
+@pytest.mark.long
+class TestNfs:
+    @pytest.fixture(scope="class")
+    @classmethod
+    def server(cls, pool: Office) -> Iterator[Machine]:
+        """Follow the manual on one peer, and reboot it."""
         fstab, settings, drop_in = re.findall(r"```\w+\n(.*?)```", NFS_PAGE.read_text(), re.S)
-        server, units = site.servers[2], "/etc/systemd/system/nfs-ganesha.service.d"
+        server, units = pool.servers[2], "/etc/systemd/system/nfs-ganesha.service.d"
         server.run(f"mkdir -p {units} /mnt/data && mkdir -m 777 {MOUNT}/projects")
         for path, text in {
             "/etc/fstab": fstab,
@@ -626,20 +684,29 @@ class TestNeighbours:
             server.run(f"printf %s {shlex.quote(text)} > {path}")
         server.run("systemctl enable nfs-ganesha")
         server.shut_down()
-        site.restart(server)
-        at = server.address
-        script = (
-            f"set -e; {GUEST_NETWORK}; modprobe nfsv4; head -c 1M /dev/urandom > /run/exchange/sent;"
-            f"mount -i -t nfs4 -o vers=4.2,addr={at} {at}:/projects /mnt;"
-            "cp /run/exchange/sent /mnt; umount /mnt"
-        )
-        guest = site.rig.directory / "nfs"
-        done = run_in_guest(guest, ["sh", "-c", script], network=site.guest_network)
-        assert done.returncode == 0, done.stdout
-        site.run(f"cp {MOUNT}/projects/sent /exchange")
-        sent = (guest / "exchange/sent").read_bytes()
-        assert (site.servers[0].exchange / "sent").read_bytes() == sent
+        pool.restart(server)
+        yield server
         server.run("systemctl disable --now nfs-ganesha")
+
+    def test_the_server_of_the_manual_serves_after_a_boot(
+        self, site: Office, server: Machine
+    ) -> None:
+        script = "head -c 1M /dev/urandom | tee /mnt/sent | sha256sum; umount /mnt"
+        sent = on_nfs_client(site, server, script).strip()
+        assert site.run(f"sha256sum < {MOUNT}/projects/sent") == sent
+
+    def test_nfs_and_smb_clients_get_the_same_lock_as_the_manual_warns(
+        self, site: Office, server: Machine
+    ) -> None:
+        site.run(f"gd2 share add projects data /projects users {USER}")
+        at, script = site.servers[0].address, [CIFS_MODULES]
+        login = f"ip={at},iocharset=utf8,username={USER},password={PASSWORD},nosharesock"
+        for point, more in (("/run/default", ""), ("/run/nolease", ",nolease")):
+            script.append(f"mount --mkdir -i -t cifs //{at}/projects {point} -o '{login}{more}'")
+            script.append(f"/usr/bin/python3 -IS {LOCK_PROBE} /mnt {point}")
+        output = on_nfs_client(site, server, "; ".join(script))
+        site.run("gd2 -y share remove projects")
+        assert output.split() == ["granted", "granted", "refused", "granted"]
 
 
 def lock_is_free(site: Office) -> bool:

@@ -301,7 +301,16 @@ _INTERFACE_OPTIONS = """\
 # CTDB would reset only Samba's end of each connection, and then forget the connection. A client that
 # waits for a reply would hang until its timeout. Without this step, Samba exits when the address
 # has gone, and the next peer prompts the client to reconnect.
-kill_tcp_connections() { :; }"""
+kill_tcp_connections() { :; }
+
+# Linux would use a floating IPv6 address as the source of this peer's own connections, which would
+# then hang when the address moves. A deprecated address still accepts the clients' connections.
+ip() {
+    case "$1 $2 $3" in
+    "addr add "*:*) command ip "$@" preferred_lft 0 ;;
+    *) command ip "$@" ;;
+    esac
+}"""
 
 _CTDB_DROP_IN = f"""\
 [Unit]
