@@ -1,4 +1,4 @@
-"""The container image, built and run by Podman. debootstrap makes the base image."""
+"""The container image, built by Podman and run by Podman and Docker. debootstrap makes the base image."""
 
 from __future__ import annotations
 
@@ -10,22 +10,26 @@ from pathlib import Path
 
 import psutil
 import pytest
+from container_kit import blocks, container_host, reboot, write
 from deploy_machines import DEPLOY, ROOT
 from kit.waiting import until
 from package_kit import WAIT_S, install_tools, run
 
 from bench import debian
 from bench.rig.namespaces import Host, Rig
+from bench.share.machines import Machine
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1800)]
 
 COMMAND_S = 900.0
 DOCUMENTED = (
-    "--network=host --uts=host --cap-add=SYS_ADMIN,MKNOD,NET_RAW --device=/dev/fuse",
+    "--network=host --uts=host --device=/dev/fuse",
+    "--cap-add=SYS_ADMIN --cap-add=MKNOD --cap-add=NET_RAW",
     "--security-opt=apparmor=unconfined --security-opt=label=disable",
     "--tmpfs=/run --stop-timeout=90",
 )
 VOLUMES = ("/var/lib/gd2raft", "/var/log/gd2raft", "/bricks")
+LATE = "[Unit]\nDefaultDependencies=no\n[Service]\nType=oneshot\nExecStart=sleep 20\n"
 
 
 class Podman:
@@ -174,3 +178,94 @@ def test_three_containers_serve_a_volume_through_a_crash_and_a_replacement(podma
         client.run(["umount", "/run/v"])
         gd2("volume stop v")
         gd2("volume delete v")
+
+
+@pytest.fixture
+def machine(podman: Podman) -> Iterator[Machine]:
+    with container_host() as made:
+        podman("save", "--output", made.exchange / "image.tar", "gd2raft")
+        yield made
+
+
+@pytest.mark.parametrize(
+    ("engine", "unit"), [("podman", "container-gd2raft"), ("docker", "docker")]
+)
+def test_a_peer_stops_in_order_and_returns_after_a_boot(
+    machine: Machine, engine: str, unit: str
+) -> None:
+    def until_healthy() -> None:
+        until(lambda: not machine.attempt(f"{gd2} health").returncode, "it is healthy", 2 * WAIT_S)
+
+    _, start, enable = blocks("install-container.md", "text")
+    gd2, order = f"{engine} exec gd2raft gd2", f"x-systemd.before={unit}.service"
+    assert order in (ROOT / "docs/install-container.md").read_text()
+    # /disk is a disk that appears late, because the machine's /bricks is mounted before it boots.
+    write(machine, "/etc/systemd/system/late.service", LATE)
+    write(
+        machine,
+        "/etc/fstab",
+        f"/bricks/disk /disk none bind,nofail,x-systemd.requires=late.service,{order}\n",
+    )
+    machine.run("mkdir /disk /bricks/disk && mount /disk && systemctl daemon-reload")
+    machine.run(f"{engine} load -i /exchange/image.tar && {engine} tag localhost/gd2raft gd2raft")
+    # The machine's root is not persistent, and its control groups may lack the pids controller.
+    machine.run("mkdir -m 700 /bricks/state && ln -s /bricks/state /var/lib/gd2raft")
+    start = start.replace("=/bricks:", "=/disk:").replace("--pids-limit=-1", "")
+    if engine == "docker":
+        machine.run(start.replace("podman run", "docker run --restart=always"))
+    else:
+        machine.run(f"set -e; {start}{enable}")
+    until_healthy()
+    machine.run(f"{gd2} volume create v peer1:/bricks/v && {gd2} volume start v")
+    mount = "mount -t glusterfs peer1:/v /mnt"
+    machine.run(f"{mount} && echo text > /mnt/file && umount /mnt")
+
+    for _ in range(2):  # Only the second shutdown stops a container that a boot has started.
+        began = machine.run("truncate -s 0 /var/log/gd2raft/bricks/*.log && date +%s")
+        reboot(machine)
+        until_healthy()
+        assert machine.run(f"{mount} && cat /mnt/file && umount /mnt") == "text"
+        log = machine.run("cat /var/log/gd2raft/bricks/*.log")
+        assert "received signum (15), shutting down" in log
+        journal = machine.run(f"journalctl --merge --output=cat --since=@{began}")
+        after = journal.partition(f"Stopped {unit}.service")[2]
+        assert "Stopped target network.target" in after and "Unmounted disk.mount" in after
+
+
+def test_docker_waits_for_the_volume_that_its_containers_use(machine: Machine) -> None:
+    def starts() -> int:
+        return machine.attempt("cat /mnt/data/app/log").stdout.count("started")
+
+    units = "/etc/systemd/system"
+    write(machine, "/etc/fstab", blocks("operate/clients.md", "text", "## Mount at boot")[0])
+    write(machine, f"{units}/mount-mnt-data.service", blocks("operate/clients.md", "ini")[0])
+    write(
+        machine,
+        f"{units}/docker.service.d/override.conf",
+        blocks("operate/applications.md", "ini")[0],
+    )
+    machine.run(
+        f"echo {machine.address} node1 node2 node3 >> /etc/hosts && systemctl start gd2raft"
+        " && gd2 volume create data peer1:/bricks/data && gd2 volume start data"
+        " && systemctl enable mount-mnt-data && systemctl start /mnt/data && mkdir /mnt/data/app"
+        " && docker load -i /exchange/image.tar"
+    )
+    program = (
+        "--detach --name=app --restart=always --stop-timeout=1 --entrypoint=sh localhost/gd2raft"
+        " -c 'echo started >> /data/log; sleep infinity'"
+    )
+    machine.run(blocks("operate/applications.md", "sh")[0].replace("IMAGE", program))
+    until(lambda: starts() == 1, "the container writes to the volume", WAIT_S)
+
+    reboot(machine)  # The daemon is not enabled, so the volume is unavailable.
+    state = "systemctl show -p SubState --value mount-mnt-data"
+    until(lambda: machine.run(state) == "auto-restart", "an attempt to mount fails", 2 * WAIT_S)
+    assert machine.attempt("systemctl is-active docker").returncode
+    machine.run("systemctl start gd2raft")
+    until(lambda: starts() == 2, "the container starts after the mount", 2 * WAIT_S)
+
+    machine.run("kill -KILL $(pgrep -f '^[^ ]*glusterfs .*/mnt/data')")
+    machine.run("umount /mnt/data && mount /mnt/data")
+    assert "not connected" in machine.attempt("docker exec app cat /data/log").stdout
+    machine.run("docker restart app")
+    until(lambda: starts() == 3, "the container uses the new mount", WAIT_S)
