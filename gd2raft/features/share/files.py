@@ -363,7 +363,9 @@ fail() {{ echo "$1"; exit 1; }}
 
 case "$1" in
 startup)
-    systemctl restart {smbd_unit} ;;
+    # Samba cannot start during a recovery, and a recovery waits until this event has finished.
+    # The peer stays unhealthy until `monitor` finds that Samba listens.
+    systemctl restart --no-block {smbd_unit} ;;
 monitor)
     ctdb checktcpport 445 >/dev/null 2>&1 && fail "Samba does not listen on port 445"
     # One broken volume must not take the shares of the others down.
