@@ -262,7 +262,7 @@ class Move(contextlib.ExitStack):
 
     def settle(self, record: Record) -> None:
         """Leave one copy of a file that clients may have changed since its locks were lost."""
-        both = self.source, self.target
+        both, self._insists = (self.source, self.target), True
         self._lock_files(*(each for each in both if all(each.set.look(self._gfid))))
         self._lock_names(names := self._source_names())
         source, target = (self._sound(each) for each in both)
@@ -342,6 +342,9 @@ class Move(contextlib.ExitStack):
         domains = "dht.file.migrate", *self._sets.volfile.shards
         locks = [(each.set, Lock(domain, self._gfid)) for each in sides for domain in domains]
         locks += [lock for each in sides for lock in each.file_locks()]
+        for wanted in (each.file_locks()[0] for each in sides if self._insists):
+            self.enter_context(self._sets.queued_for(*wanted, TURN_S))
+            locks = [lock for lock in locks if lock != wanted]
         self.enter_context(self._sets.locked(locks, LOCK_S))
         self.callback(self._before_unlock, sides)
 

@@ -57,10 +57,10 @@ class Mover:
             self._reporter.sleep(
                 QUIET_S if self._counts["failures"] or self._counts["skipped"] else 0
             )
-            self._counts["lookups"] = self._counts["skipped"] = 0
+            self._counts["skipped"] = 0
             self._needs_pass, self._counts["failures"] = False, self._unsettled
             self._layout.cache_clear()
-            self._pass(insists=number >= POLITE_PASSES)
+            self._pass(number)
             if not self._needs_pass:
                 break
             self._reporter.note = "it is looking for files that were in use"
@@ -88,7 +88,7 @@ class Mover:
                 self._reporter.sleep(1.0)
         self._sets.release_all()
 
-    def _pass(self, *, insists: bool) -> None:
+    def _pass(self, earlier: int) -> None:
         """The bricks of a set that have data share its files by their gfids."""
         sources = [each for each in self._sets.all if each.is_leaving or not self._shrinks]
         shares = sum(not place.is_arbiter for place in sources[0].places)
@@ -100,8 +100,8 @@ class Mover:
                 self._reporter.done = max(self._reporter.done, (number + done) / len(local))
                 self._reporter.tick()
                 if found and uuid.UUID(found.gfid).int % shares == share:
-                    self._counts["lookups"] += 1
-                    self._attempt(source, brick, found, insists)
+                    self._counts["lookups"] += not earlier
+                    self._attempt(source, brick, found, insists=earlier >= POLITE_PASSES)
         self._reporter.done = 1.0
 
     def _attempt(self, source: Set, brick: str, found: Found, insists: bool) -> None:

@@ -60,6 +60,7 @@ Layouts = dict[Directory, list[range]]
 class Preparation:
     def __init__(self, sets: Sets, reporter: Reporter) -> None:
         self._sets, self._reporter, options = sets, reporter, sets.order.options
+        reporter.note = "it is preparing the directories"
         self._threads = ThreadPoolExecutor(THREADS)
         self._attribute = options.get("cluster.dht-xattr-name", layouts.ATTRIBUTE)
         self._by_gfid = truth(options.get("cluster.randomize-hash-range-by-gfid", "off"))

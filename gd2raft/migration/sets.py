@@ -144,6 +144,17 @@ class Sets:
         finally:
             self.unlock(wanted)
 
+    @contextlib.contextmanager
+    def queued_for(self, owner: Set, lock: Lock, patience_s: float) -> Iterator[None]:
+        """Wait in line for one lock. A steady writer keeps its lock until somebody waits for it."""
+        with contextlib.ExitStack() as held:
+            for brick in owner.bricks:
+                if any(self.attempt([brick.lock(lock)], patience_s)):
+                    self.may_hold_locks = True
+                    raise Postponed("a client is changing it")
+                held.callback(self.unlock, {brick: [lock]})
+            yield
+
     def until_free(self, locks: Iterable[tuple[Set, Lock]]) -> None:
         """Wait until the present holders have released these locks."""
 

@@ -6,7 +6,7 @@ from pool_kit import Pool, peer_id
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import careful_migration, jobs
 
 pytestmark = pytest.mark.fast
 
@@ -56,3 +56,11 @@ def test_our_mover_never_meets_a_feature_that_it_cannot_handle(pool: Pool) -> No
     assert job(pool).careful
     with pytest.raises(Refused, match="files are being moved"):
         pool.plan("volume-set", volume="v", options={"features.worm": "on", CAREFUL: "off"})
+
+
+def test_turning_our_mover_on_during_a_job_says_that_it_is_too_late(pool: Pool) -> None:
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    pool.do("rebalance-start", volume="v")
+    assert not careful_migration.too_late(pool.view(), "v")
+    pool.do("volume-set", volume="v", options={CAREFUL: "on"})
+    assert "start it again" in careful_migration.too_late(pool.view(), "v")[0]

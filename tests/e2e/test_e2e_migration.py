@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import os
 import stat
 import struct
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -149,13 +152,34 @@ def test_our_mover_keeps_every_property_of_every_kind_of_file(pool, shape):
     assert not (peer.directory / "log/v-rebalance.log").exists()
 
 
-def test_a_locked_file_stays_and_keeps_the_removal_from_being_committed(pool):
+@contextlib.contextmanager
+def appending(path):
+    lines, done = [], threading.Event()
+
+    def append():
+        with path.open("ab", buffering=0) as file:
+            while not done.wait(0.2):
+                lines.append(b"%d\n" % len(lines))
+                file.write(lines[-1])
+
+    with ThreadPoolExecutor(1) as thread:
+        writer = thread.submit(append)
+        try:
+            yield lines
+        finally:
+            done.set()
+    writer.result()
+
+
+def test_a_shrink_moves_a_busy_file_and_leaves_a_locked_one(pool):
     old, peer = started(pool, 2, CAREFUL, replica=2), pool[0]
-    for name in ("locked", "free"):
-        (pool.mount("v").path / name).write_text(name)
+    root = pool.mount("v").path
+    for name in ("locked", "busy"):
+        (root / name).touch()
     new = [peer.brick(f"new{number}") for number in range(2)]
     peer.must("POST", "/v1/volumes/v/expand", {"bricks": new, "force": True})
-    with (pool.mount("v").path / "locked").open("r+") as file:
+    root = pool.mount("v").path
+    with (root / "locked").open("r+") as file, appending(root / "busy") as lines:
         fcntl.flock(file, fcntl.LOCK_EX)
         peer.must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
         until(
@@ -165,6 +189,8 @@ def test_a_locked_file_stays_and_keeps_the_removal_from_being_committed(pool):
             every=0.5,
         )
     assert data_files(peer.brick_directory("b0")) == ["locked"]
+    assert (pool.mount("v").path / "busy").read_bytes() == b"".join(lines)
+    assert "have not moved: 1" in peer.gd2_done("volume", "remove-brick", "v", *old, "status").out
     assert "v-migration.log" in peer.gd2("volume", "remove-brick", "v", *old, "commit").err
     assert (
         "'/locked': was not moved: a program has locked it"

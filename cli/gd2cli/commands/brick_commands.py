@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.commands.maintenance_commands import confirm_outage
 from gd2cli.commands.repair_commands import ACCEPT_LOSS
 from gd2cli.commands.volume_words import FLAGS, brick_flags, brick_problem
-from gd2cli.commands.waiting import WAIT, check_completed, check_waitable, until_job_ends
-from gd2cli.output import known_faults
+from gd2cli.commands.waiting import (
+    WAIT,
+    check_completed,
+    check_waitable,
+    retry_advice,
+    until_job_ends,
+)
 from gd2cli.output.tables import Cell, Paint, size, table
 from gd2cli.problems import Problem
 from gd2cli.sizes import parse_size
@@ -130,8 +136,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
         body=body,
     )
     if action in ("start", "stop"):
-        risk = known_faults.note(known_faults.REMOVAL) if action == "start" else ""
-        show_job(session, words, answer, f"volume remove-brick {action}: {name}: success\n", risk)
+        show_job(session, words, answer, f"volume remove-brick {action}: {name}: success\n")
     else:
         session.show(answer, lambda _: f"volume remove-brick commit: {name}: success")
 
@@ -178,8 +183,6 @@ def rebalance(session: Session, words: Parsed) -> None:
         if action == "start" and not words.flag("wait")
         else ""
     )
-    if action == "start" and not words.flag("fix-layout"):
-        hint = known_faults.note(known_faults.MIGRATION) + hint
     show_job(session, words, answer, f"volume rebalance {action}: {name}: success\n", hint)
 
 
@@ -227,6 +230,7 @@ def job_text(job: dict[str, Any], paint: Paint) -> str:
     """Format a job's progress with the same columns as gluster."""
     what = job["kind"] + (f" {job['option']}" if job["option"] else "")
     lines = [f"{what} of volume {job['volume']}: {job['status']}", f"ID: {job['id']}"]
+    lines += ["mover: careful"] if job.get("careful") else []
     lines += [f"removing: {brick}" for brick in job["bricks"]]
     heads = [
         "Node",
@@ -249,11 +253,25 @@ def job_text(job: dict[str, Any], paint: Paint) -> str:
             part["skipped"],
             status_cell(part["status"]),
             clock(part["run-time-s"]),
-            part.get("note", ""),
+            part.get("note") or _time_left(part),
         ]
         for part in job["parts"]
     ]
-    return "\n".join(lines) + "\n" + table(heads, rows, paint)
+    return "\n".join(lines) + "\n" + table(heads, rows, paint) + _next_step(job)
+
+
+def _time_left(part: dict[str, Any]) -> str:
+    left_s = part.get("time-left-s") if part["status"] == "in progress" else 0
+    return f"about {clock(left_s)} left" if left_s else ""
+
+
+def _next_step(job: dict[str, Any]) -> str:
+    if job["status"] != "completed":
+        return ""
+    if left := job["failures"] + job["skipped"]:
+        return f"\nfiles that have not moved: {left}; to move them, {retry_advice(job)}"
+    commit = ["gd2", "volume", "remove-brick", job["volume"], *job["bricks"], "commit"]
+    return f"\nfinish the removal with: {shlex.join(commit)}" if job["bricks"] else ""
 
 
 def clock(seconds: Any) -> str:

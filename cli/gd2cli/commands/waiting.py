@@ -139,9 +139,15 @@ def check_completed(job: dict[str, Any]) -> None:
     if job["status"] not in ("completed", "committed") or job["failures"]:
         raise Problem(
             f"the job has the status {job['status']}, with {counted(job['failures'], 'failure')}",
-            hint=f"read {job['volume']}-rebalance.log in the peers' log directories, fix the "
-            "cause, and start the job again",
+            hint=retry_advice(job),
         )
+
+
+def retry_advice(job: dict[str, Any]) -> str:
+    log = f"{job['volume']}-{'migration' if job.get('careful') else 'rebalance'}.log"
+    must_stop = job["kind"] == "remove-brick" and job["status"] != "stopped"
+    again = "stop the remove-brick and start it again" if must_stop else "start the job again"
+    return f"read {log} in the peers' log directories, fix the cause, and {again}"
 
 
 def until_check_ends(session: Session, *path: str) -> Response:

@@ -7,15 +7,6 @@ every fault, and bench/integrity/limits.py defines the ones that the benchmark m
 from __future__ import annotations
 
 PAGE = "/usr/share/doc/gd2raft/docs/operate/known-issues.md"
-MIGRATION = (
-    "A rename, a truncation or a change of attributes can be undone while the file is being moved.",
-    "A record that is appended while the file is being moved can be written twice.",
-)
-REMOVAL = (
-    "Files that are being written will not move. Stop their programs first.",
-    "A file that gets a hard link while it is being moved can lose its contents.",
-    *MIGRATION,
-)
 _BY_TYPE = {
     "Replicate": ("Self-heal can bring back an old name of a hard-linked file.",),
     "Disperse": (

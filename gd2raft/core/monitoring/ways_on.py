@@ -49,7 +49,7 @@ def for_peer(view: model.View, peer_id: str, online: AbstractSet[str]) -> str:
     detach = _quoted("peer", "detach", _name(view, peer_id), "force")
     if not (steps := emptying(view, peer_id, online)):
         return f"{replacing(view, peer_id)} To continue without it, run {detach}."
-    return f"{replacing(view, peer_id)} To continue without it, {steps}. Finally run {detach}."
+    return f"{replacing(view, peer_id)} To continue without it, {steps}. In that case, also run {detach}."
 
 
 def emptying(view: model.View, peer_id: str, online: AbstractSet[str]) -> str:

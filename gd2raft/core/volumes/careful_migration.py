@@ -80,9 +80,25 @@ def risks(view: model.View, name: str) -> list[str]:
         f"a program that {which} can lose saves and deletions, also after this job; stop such "
         "programs, and mount the volume again before you start them"
     ]
-    if not job.careful and job.how is not jobs.How.FIX_LAYOUT:
-        found.append(
-            "GlusterFS can undo or repeat a change that is made to a file just as it moves; see "
-            "/usr/share/doc/gd2raft/docs/operate/grow-and-shrink.md"
-        )
-    return found
+    if job.how is jobs.How.FIX_LAYOUT:
+        return found
+    if job.careful:
+        return [
+            *found,
+            "just as a file moves, a rename or a link can fail, and a deletion can be undone",
+        ]
+    emptied = ", and a new hard link can empty it" if job.bricks else ""
+    return [
+        *found,
+        f"just as a file moves, GlusterFS can undo a change or repeat an append{emptied}; see "
+        "/usr/share/doc/gd2raft/docs/operate/grow-and-shrink.md",
+    ]
+
+
+def too_late(view: model.View, name: str) -> list[str]:
+    """Warn if the running job does not follow the option."""
+    if (volume := view.volume(name)) is None or (job := jobs.under_way(view, volume)) is None:
+        return []
+    if job.careful == truth(volume.options.get(OPTION, "off")):
+        return []
+    return [f"{OPTION} does not affect the running {job.kind.value}; stop it and start it again"]

@@ -161,6 +161,10 @@ async def _before_removal(
     # This is only advice. The commit searches the bricks itself.
     if not (found := at_least(await survey(context, volume))).files:
         return []
+    if truth(volume.options.get(careful_migration.OPTION, "off")):
+        return [
+            f"locked files, and large ones that are being written, will not move; these files are open: {found.describe()}"
+        ]
     return [
         "files that are being written will not move, and the commit is refused until they have; "
         f"stop the programs that write to these open files: {found.describe()}"
@@ -270,6 +274,7 @@ ENTRIES = (
     ),
     Admission(requests=(VolumeCreate,), cautions=lambda v, r: _without_failover(v, r.name)),
     Admission(requests=(VolumeSet,), cautions=_quorum_set),
+    Admission(requests=(VolumeSet,), cautions=lambda v, r: careful_migration.too_late(v, r.volume)),
     Admission(
         requests=(VolumeExpand, RemoveBrickCommit),
         cautions=lambda v, r: _without_failover(v, r.volume),

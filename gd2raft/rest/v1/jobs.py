@@ -48,7 +48,7 @@ class JobInfo(Shape, frozen=True, kw_only=True):
     the bricks that are being emptied, as PEER:/path.
 
     `started` is in seconds since the epoch, by the clock of the peer that planned the job. The
-    counts are sums over `parts`.
+    counts are sums over `parts`. A `careful` job was started with `user.careful-migration` on.
     """
 
     id: str
@@ -63,6 +63,7 @@ class JobInfo(Shape, frozen=True, kw_only=True):
     failures: int
     skipped: int
     parts: list[JobPart]
+    careful: bool = False
 
 
 OPTIONS = {jobs.How.PLAIN: "", jobs.How.FIX_LAYOUT: "fix-layout", jobs.How.FORCE: "force"}
@@ -85,6 +86,7 @@ def job_info(view: model.View, job: jobs.Job, progress: Mapping[str, jobs.Progre
         failures=sum(p.failures for p in parts),
         skipped=sum(p.skipped for p in parts),
         parts=parts,
+        careful=job.careful,
     )
 
 
@@ -152,7 +154,7 @@ async def get_job(call: Call) -> Reply:
 
 
 def _no_job(job_id: str) -> NotFound:
-    hint = "only the latest job of each volume is kept"
+    hint = "only the latest job of each volume is kept; see `gd2 job list`"
     return NotFound(f"there is no job {job_id[:100]}", hint=hint, code="job-not-found")
 
 
