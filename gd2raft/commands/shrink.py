@@ -208,12 +208,13 @@ def _pending_bricks(view: View | None, volume: Volume) -> str:
 
 
 def still_pending(volume: Volume, view: View | None = None) -> Conflict:
-    command = f"gd2 volume remove-brick {volume.name} {_pending_bricks(view, volume)}"
+    bricks = _pending_bricks(view, volume)
     return Conflict(
         f"a remove-brick of volume {volume.name} is neither committed nor stopped",
         hint=wait_or_stop(volume, view)
         if view and jobs.under_way(view, volume) and lost_bricks(view.glance, volume.bricks())
-        else f"commit or stop it first: `{command} commit` or `{command} stop`",
+        else f"commit or stop it first: `gd2 volume remove-brick {volume.name} {bricks} commit` "
+        f"or `gd2 volume remove-brick {volume.name} {bricks} stop`",
         code="remove-brick-pending",
     )
 

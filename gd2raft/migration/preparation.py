@@ -93,7 +93,8 @@ class Preparation:
         except OSError as error:
             if isinstance(error, LOST) or error.errno == errno.ENOTCONN:
                 raise
-            if error.errno not in GONE:
+            found = self._sets.attempt(brick.status(directory.gfid) for brick in self._bricks())
+            if error.errno != errno.ENOTDIR and any(found):  # It has not simply been deleted.
                 self._reporter.counts["failures"] += 1
                 log(directory.path, f"cannot prepare this directory: {error}")
 
@@ -120,9 +121,7 @@ class Preparation:
         offsets = dict.fromkeys(range(len(bricks)), 0)
         while offsets:
             self._reporter.tick()
-            parts = self._sets.gather(
-                bricks[n].entries(directory.gfid, offsets[n]) for n in offsets
-            )
+            parts = self._sets.gather(_part_of(bricks[n], directory, offsets[n]) for n in offsets)
             for at, (entries, offset) in zip(list(offsets), parts, strict=True):
                 if directory.gfid == ROOT_GFID:
                     entries = [e for e in entries if not is_hidden(e.name.decode("latin-1"))]
@@ -248,6 +247,18 @@ class Preparation:
                     link_files.remove(self._sets, sets[at], hashed, name)
                     continue
             yield entry.name
+
+
+async def _part_of(
+    brick: BrickFiles, directory: Directory, offset: int
+) -> tuple[list[Entry], int | None]:
+    """A replica that still lacks a directory must not hide what the others have below it."""
+    try:
+        return await brick.entries(directory.gfid, offset)
+    except Rejected as error:
+        if error.errno not in (errno.ENOENT, errno.ESTALE):
+            raise
+        return [], None
 
 
 def _gfid_of(parent: File, name: bytes) -> str | OSError | None:
