@@ -57,7 +57,8 @@ def _needs(cell: str) -> tuple[str, int]:
 @contextlib.contextmanager
 def _lab(directory: Path, daemon: str, sites: int) -> Iterator[tuple[list[Pool], Clients]]:
     (traps := directory / "traps").mkdir()
-    os.environ |= {faults.TRAPS: str(traps), "PYTHONPATH": str(Path(__file__).with_name("hooks"))}
+    paths = [str(Path(__file__).with_name("hooks")), os.environ.get("PYTHONPATH")]
+    os.environ |= {faults.TRAPS: str(traps), "PYTHONPATH": ":".join(filter(None, paths))}
     os.umask(0o022)
     # The clients fork first, so that they inherit no pipe of the rig.
     with (

@@ -34,10 +34,12 @@ def pool(make_pool: MakePool):
     return made.start()
 
 
-def started(pool, count, options=NO_SPINNING, **shape):
+def started(pool, count, options=NO_SPINNING, tls=False, **shape):
     bricks = [pool[0].brick(f"b{number}") for number in range(count)]
     request = {"name": "v", "bricks": bricks, "force": True, "options": options, **shape}
     pool[0].must("POST", "/v1/volumes", request)
+    if tls:
+        pool[0].must("POST", "/v1/volumes/v/tls", {"tls": "on"})
     pool[0].must("POST", "/v1/volumes/v/start")
     pool.online("v")
     return bricks
@@ -172,7 +174,7 @@ def appending(path):
 
 
 def test_a_shrink_moves_a_busy_file_and_leaves_a_locked_one(pool):
-    old, peer = started(pool, 2, CAREFUL, replica=2), pool[0]
+    old, peer = started(pool, 2, CAREFUL, tls=True, replica=2), pool[0]
     root = pool.mount("v").path
     for name in ("locked", "busy"):
         (root / name).touch()
