@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import signal
 import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -41,17 +42,23 @@ class Workers:
     ) -> Progress:
         """Return the last report of a worker, which is asked to stop once it is no longer wanted."""
         self.progress[job.id] = Progress(status=Status.RUNNING)
+        status = Status.FAILED
         try:
             process = await self._start(job, await self._order(job, volume, task))
             await self._follow(process, job, volume, is_wanted)
             why = f"its worker has exited with status {await process.wait()}"
+            if process.returncode == -signal.SIGKILL:  # That is no reason to give the job up.
+                status = Status.STOPPED
         except OSError as error:
             why = f"its worker cannot run: {error}"
         finally:
             last = self.progress.pop(job.id)
-        return (
-            replace(last, status=Status.FAILED, note=why) if last.status is Status.RUNNING else last
-        )
+        return replace(last, status=status, note=why) if last.status is Status.RUNNING else last
+
+    async def settle(self, job: Job) -> None:
+        """Finish or undo an interrupted move before the job ends, because its journal ends with it."""
+        if (volume := self._context.view().volume(job.volume)) and self.journal(job).exists():
+            await self.run(job, volume, "settle", lambda: True)
 
     async def _start(self, job: Job, order: Order) -> asyncio.subprocess.Process:
         self.journal(job).parent.mkdir(parents=True, exist_ok=True)

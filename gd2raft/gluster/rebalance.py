@@ -396,6 +396,7 @@ class Rebalances:
         elif job.preparing:
             await self._prepared(job, last)
         else:
+            await self.workers.settle(job)
             self._ended(job, total)
 
     async def _prepared(self, job: Job, last: Progress) -> None:
@@ -509,9 +510,8 @@ class Rebalances:
 
     async def _stop(self, job: Job) -> None:
         """Ask the process to stop. If it has exited without reporting, record it as stopped."""
-        volume = self._membership.view().volume(job.volume)
-        if volume and job.careful and self.workers.journal(job).exists():
-            await self.workers.run(job, volume, "settle", lambda: True)
+        if job.careful:
+            await self.workers.settle(job)
         status = self._processes.status(key_of(job.volume))
         if not status.pid:
             if self._notes.of(job).result is None:
