@@ -155,7 +155,9 @@ class BrickLocks:
                 xid, *program, procedure, bytes(arguments), credential=True, caller=self._caller
             )
             frames.append(frame(call))
-        self._writer.write(b"".join(frames))
+        # A brick does not notice a second call in the same TLS record.
+        for data in frames if self.login.tls else [b"".join(frames)]:
+            self._writer.write(data)
         return [_outcome(await reply) for reply in replies]
 
     async def _read(self, reader: asyncio.StreamReader) -> None:
