@@ -189,7 +189,7 @@ def test_the_old_path_can_be_used_again_and_each_brick_obeys_only_its_own_comman
     second = create("w", "a", "e", "f")
     await_all_bricks(pool, second)
     pids = pool.online("v")
-    peer.restart()
+    peer.restart().ready()
     for mount, directory in ((first, "d"), (second, "a")):
         (mount.path / "file").write_text(mount.volume)
         assert (peer.brick_directory(directory) / "file").read_text() == mount.volume
