@@ -129,7 +129,11 @@ def test_a_brick_that_cannot_read_a_listed_file_is_lost(tmp_path, make):
     peer = make(tmp_path)
     heal_index.add(peer.bricks["a"].path, "ffff" + ROOT_GFID[4:])
     os.symlink("ff", tmp_path / "a/.glusterfs/ff")
-    assert [each.lost for each in read(peer).values()] == [True, False, False]
+    assert {name: each.lost for name, each in read(peer).items()} == {
+        "a": True,
+        "b": False,
+        "c": False,
+    }
 
 
 @pytest.mark.parametrize(
