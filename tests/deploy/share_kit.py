@@ -4,8 +4,23 @@ from __future__ import annotations
 
 import shlex
 import subprocess
+from collections.abc import Iterator
 
-from bench.share.office import Office
+import pytest
+
+from bench.share import machines
+from bench.share.office import Office, office
+
+MOUNT = "/run/gluster/shares/data"
+
+
+def pool_of(release: int, commit: str = "", ipv6: bool = False) -> Iterator[Office]:
+    if reason := machines.why_not():
+        pytest.skip(reason)
+    with office(release, commit=commit, ipv6=ipv6) as made:
+        made.share()
+        assert made.opens(), "the last command returned before a client could connect"
+        yield made
 
 
 def refusal(site: Office, arguments: str) -> str:

@@ -17,14 +17,12 @@ from pathlib import Path
 
 import pytest
 import share_oracle_kit as oracle
-from share_kit import Console, codes, got, put, refusal
+from share_kit import MOUNT, Console, codes, got, pool_of, put, refusal
 
 from bench.advice.follower import Follower
 from bench.common.browser import PHONE, WIDE, open_page
-from bench.rig.guest import run_in_guest
 from bench.rig.namespaces import NETWORK
-from bench.share import machines
-from bench.share.load import CIFS_MODULES, GUEST_NETWORK, SHARED, Contenders, KernelClient
+from bench.share.load import SHARED, Contenders, KernelClient
 from bench.share.machines import Machine
 from bench.share.office import (
     FLOATING,
@@ -33,30 +31,17 @@ from bench.share.office import (
     THREE_COMMANDS,
     USER,
     Office,
-    office,
     until,
 )
 from gd2raft.features.share.files import LOCK_FILE, UNCACHED
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(1200)]
 
-MOUNT = "/run/gluster/shares/data"
 LOCK_MOUNT = "share-mount-gluster_shared_storage"
 SUITES = ("smb2.sharemode", "smb2.lock")
 DEADLOCK_TESTS = ("--option=clustering=yes", "--option=torture:open_brlock_deadlock_timemout=2")
 """smbtorture skips two tests without these options. The misspelling is Samba's."""
-NFS_PAGE = Path(__file__).resolve().parents[2] / "docs/reference/details/nfs.md"
-LOCK_PROBE = Path(__file__).with_name("lock_probe.py")
 Load = tuple[KernelClient, Contenders]
-
-
-def pool_of(release: int, commit: str = "", ipv6: bool = False) -> Iterator[Office]:
-    if reason := machines.why_not():
-        pytest.skip(reason)
-    with office(release, commit=commit, ipv6=ipv6) as made:
-        made.share()
-        assert made.opens(), "the last command returned before a client could connect"
-        yield made
 
 
 @pytest.fixture(scope="module")
@@ -656,57 +641,6 @@ class TestNeighbours:
                 submit(row, "Remove")
         lists = [site.json(f"share {kind} list") for kind in ("", "group", "user")]
         assert not {"news", "web", "ida"} & {each["name"] for found in lists for each in found}
-
-
-def on_nfs_client(site: Office, server: Machine, script: str) -> str:
-    """Run a script on a client that has mounted the export at /mnt, and return its output."""
-    mount = f"mount -i -t nfs4 -o vers=4.2,addr={server.address} {server.address}:/projects /mnt"
-    command = ["sh", "-ec", f"{GUEST_NETWORK}; modprobe nfsv4; {mount}; {script}"]
-    done = run_in_guest(site.rig.directory / "nfs", command, network=site.guest_network)
-    assert done.returncode == 0, done.stdout
-    return done.stdout
-
-
-@pytest.mark.long
-class TestNfs:
-    @pytest.fixture(scope="class")
-    @classmethod
-    def server(cls, pool: Office) -> Iterator[Machine]:
-        """Follow the manual on one peer, and reboot it."""
-        fstab, settings, drop_in = re.findall(r"```\w+\n(.*?)```", NFS_PAGE.read_text(), re.S)
-        server, units = pool.servers[2], "/etc/systemd/system/nfs-ganesha.service.d"
-        server.run(f"mkdir -p {units} /mnt/data && mkdir -m 777 {MOUNT}/projects")
-        for path, text in {
-            "/etc/fstab": fstab,
-            "/etc/ganesha/ganesha.conf": settings.replace("192.0.2.0", f"{NETWORK}.0.0"),
-            f"{units}/override.conf": drop_in,
-        }.items():
-            server.run(f"printf %s {shlex.quote(text)} > {path}")
-        server.run("systemctl enable nfs-ganesha")
-        server.shut_down()
-        pool.restart(server)
-        yield server
-        server.run("systemctl disable --now nfs-ganesha")
-
-    def test_the_server_of_the_manual_serves_after_a_boot(
-        self, site: Office, server: Machine
-    ) -> None:
-        script = "head -c 1M /dev/urandom | tee /mnt/sent | sha256sum; umount /mnt"
-        sent = on_nfs_client(site, server, script).strip()
-        assert site.run(f"sha256sum < {MOUNT}/projects/sent") == sent
-
-    def test_nfs_and_smb_clients_get_the_same_lock_as_the_manual_warns(
-        self, site: Office, server: Machine
-    ) -> None:
-        site.run(f"gd2 share add projects data /projects users {USER}")
-        at, script = site.servers[0].address, [CIFS_MODULES]
-        login = f"ip={at},iocharset=utf8,username={USER},password={PASSWORD},nosharesock"
-        for point, more in (("/run/default", ""), ("/run/nolease", ",nolease")):
-            script.append(f"mount --mkdir -i -t cifs //{at}/projects {point} -o '{login}{more}'")
-            script.append(f"/usr/bin/python3 -IS {LOCK_PROBE} /mnt {point}")
-        output = on_nfs_client(site, server, "; ".join(script))
-        site.run("gd2 -y share remove projects")
-        assert output.split() == ["granted", "granted", "refused", "granted"]
 
 
 def lock_is_free(site: Office) -> bool:
