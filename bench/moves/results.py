@@ -77,6 +77,8 @@ def section(attempts: Sequence[Attempt]) -> str:
     facts = [
         *records.origin("moves", attempts),
         "[The method](../docs/design/migration.md#the-judge) explains the cells.",
+        "An attempt has passed if it had none of the harms that its mover promises to prevent. "
+        "Nothing is promised in `open-directory`, or for GlusterFS's process in `touches`.",
         "`passed` counts the attempts at all commits. Each other number is one attempt at the "
         "cell's latest commit, and each figure is the highest among those.",
         *(f"{each}." for each in violations(attempts)),
