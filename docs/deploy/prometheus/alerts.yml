@@ -109,7 +109,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Brick {{ $labels.brick }} on {{ $labels.instance }} will be full within a day at its current rate"
-          description: "Find out what is writing to volume {{ $labels.volume }}, or add space. Rebalance only if the brick keeps filling while another set has room."
+          description: >-
+            Find out what is writing to volume {{ $labels.volume }}, or add space.
+            Rebalance only if the brick keeps filling while another set has room.
 
       - alert: GlusterBrickOutOfInodes
         expr: gd2raft_brick_inodes_free / gd2raft_brick_inodes < 0.1
@@ -117,7 +119,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Brick {{ $labels.brick }} on {{ $labels.instance }} has few free inodes"
-          description: "New files will fail even if there is free space. Delete files or enlarge the file system. A new set relieves old directories only after a rebalance."
+          description: >-
+            New files will fail even if there is free space. Delete files or enlarge the file system.
+            A new set relieves old directories only after a rebalance.
 
       - alert: GlusterHealNotProgressing
         expr: >-
