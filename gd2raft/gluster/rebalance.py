@@ -28,9 +28,8 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import jobs
-from gd2raft.core.volumes.jobs import Job, Kind, Phase, Progress, Status
+from gd2raft.core.volumes.jobs import Job, Phase, Progress, Status
 from gd2raft.core.wording import some
-from gd2raft.gluster.brick_readiness import BrickReadiness
 from gd2raft.gluster.half_moved import HalfMoved
 from gd2raft.gluster.migration_worker import Workers
 from gd2raft.gluster.rebalance_notes import Notes
@@ -47,6 +46,7 @@ from gd2raft.gluster.rebalance_process import (
     volume_of,
 )
 from gd2raft.gluster.rebalance_stall import StallWatch
+from gd2raft.gluster.rebalance_start import StartGate
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager, ServiceSpec, log_errors
 from gd2raft.store.interface import StoreError
@@ -76,7 +76,6 @@ MISLED = (
     "on every attempt, the process listed directories on newly added bricks that do not have all "
     "of them yet; start the rebalance again"
 )
-NEVER_SEEN: tuple[tuple[str, ...], float] = ((), float("-inf"))
 EVENT_DEFRAG_STATUS = 0
 log = structlog.get_logger("rebalance")
 
@@ -104,19 +103,13 @@ class Rebalances:
         self._notes = Notes(directory)
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._wakes: dict[str, asyncio.Event] = {}
-        # By volume: the layout that clients must know, and when it last changed.
-        self._announced: dict[str, tuple[tuple[str, ...], float]] = {}
-        # By volume: a timer that fires once clients know that layout.
-        self._timers: dict[str, asyncio.TimerHandle] = {}
-        self._brick_readiness = BrickReadiness(changed, CLIENTS_LEARN_S)
+        self._gate = StartGate(membership, changed, CLIENTS_LEARN_S)
         self._runs: dict[str, Run] = {}  # by volume
         self.half_moved: HalfMoved | None = None
 
     async def close(self) -> None:
-        for timer in self._timers.values():
-            timer.cancel()
         await cancel_tasks(*self._tasks.values())
-        await self._brick_readiness.close()
+        await self._gate.close()
 
     # Desired processes
 
@@ -143,18 +136,10 @@ class Rebalances:
     def _may_start(self, volume: model.Volume, job: Job) -> bool:
         if not self._is_wanted(job.id):
             return False
-        if (left_s := self._clients_learn_s(volume.name)) > 0:
-            self._follow_again(volume.name, left_s)
-            return False
-        places = [
-            (self._membership.view().brick_host(brick), brick.served_as)
-            for brick in volume.bricks()
-        ]
         note = self._notes.of(job)
         # A careful job continues at once, because it may have an interrupted move to settle.
         has_failed = note.failed_runs > note.misled and not job.careful
-        phase = f"{job.id}/{job.preparing}"  # A preparation can take hours, so ask again after it.
-        return self._brick_readiness.complete(volume.name, phase, places, has_failed=has_failed)
+        return self._gate.is_open(volume, job, has_failed=has_failed)
 
     def _offline_bricks(self, job: Job) -> list[str]:
         view = self._membership.view()
@@ -183,33 +168,17 @@ class Rebalances:
         has_run = job.volume in self._runs or self._processes.status(key_of(job.volume)).pid
         return not has_run and self.half_moved is not None and self.half_moved.may_have_missed(job)
 
-    def _clients_learn_s(self, volume: str) -> float:
-        """Return the seconds until clients have loaded the new layout, or 0 if they have."""
-        _, since = self._announced.get(volume, NEVER_SEEN)
-        return max(0.0, since + CLIENTS_LEARN_S - time.monotonic())
-
-    def _follow_again(self, volume: str, seconds: float) -> None:
-        if (timer := self._timers.get(volume)) is not None:
-            timer.cancel()
-        self._timers[volume] = asyncio.get_running_loop().call_later(seconds, self._changed, volume)
-
     def tend(self, volume: model.Volume) -> None:
         """Make sure that this peer's result is reported to the store. Call this before spec()."""
         job = self._mine(volume)
-        emptied = job.bricks if job is not None and job.kind is Kind.REMOVE_BRICK else ()
-        bricks = tuple(brick.id for brick in volume.bricks() if brick.id not in emptied)
-        options = jobs.for_clients(self._membership.view(), volume).options
-        news = (*bricks, volume.job, options.get(jobs.LOOKUP_OPTIMIZE, ""))
-        if self._announced.get(volume.name, NEVER_SEEN)[0] != news:
-            self._announced[volume.name] = news, time.monotonic()
+        self._gate.observe(volume, job)
         if job is not None and self._stored(job) is None:
             self._look_after(job)
 
     def forget(self, volume: str) -> None:
         """Forget a volume that was deleted or no longer has a local brick."""
-        self._announced.pop(volume, None)
         self._runs.pop(volume, None)
-        self._brick_readiness.forget(volume)
+        self._gate.forget(volume)
 
     def _mine(self, volume: model.Volume) -> Job | None:
         job = jobs.of_volume(self._membership.view(), volume)
@@ -303,7 +272,7 @@ class Rebalances:
                 note, earlier=moved, seen=fresh, pid=0, failed_runs=runs, misled=misled_runs
             ),
         )
-        self._brick_readiness.forget(job.volume)
+        self._gate.ask_bricks_again(job.volume)
         self._changed(job.volume)
 
     def _ended(self, job: Job, result: Progress) -> None:
@@ -370,7 +339,7 @@ class Rebalances:
                     cause=str(error),
                 )
             await self._until_next_poll(job)
-        self._brick_readiness.forget(volume)
+        self._gate.ask_bricks_again(volume)
         self._changed(volume)
 
     async def _run_worker(self, job: Job) -> None:
@@ -388,7 +357,7 @@ class Rebalances:
         failed_runs = 0 if last.files else note.failed_runs
         total = last.plus(note.earlier)
         self._notes.keep(job, msgspec.structs.replace(note, earlier=total, failed_runs=failed_runs))
-        self._brick_readiness.forget(job.volume)
+        self._gate.ask_bricks_again(job.volume)
         if last.status is Status.STOPPED or not self._is_wanted(job.id):
             return
         if last.status is Status.FAILED and self._may_run_again(job):
@@ -448,7 +417,7 @@ class Rebalances:
                 note = self._notes.of(job)
                 flagged = tuple(found.union(note.flagged))
                 self._notes.keep(job, msgspec.structs.replace(note, paused=False, flagged=flagged))
-                self._brick_readiness.forget(job.volume)
+                self._gate.ask_bricks_again(job.volume)
                 self._changed(job.volume)
             await asyncio.sleep(RETRY_S)
 
@@ -595,21 +564,9 @@ class Rebalances:
             return result
         status = self._processes.status(key_of(job.volume))
         note = self._notes.of(job)
-        why = "its process is not running"
+        why = self._gate.obstacle(job) or "its process is not running"
         if status.pid:
             why = f"its process is running (pid {status.pid}) but has not answered yet"
-        elif self._clients_learn_s(job.volume) > 0:
-            why = (
-                f"it starts {CLIENTS_LEARN_S:.0f} s after the volume changed, so that clients can "
-                "load the change first"
-            )
-        elif missing := self._brick_readiness.missing(job.volume):
-            why = (
-                "it waits for bricks whose daemons this peer cannot reach on port 24007, or that "
-                f"answer too slowly: {some([f'{host}:{path}' for host, path in missing], 3)}"
-            )
-        elif preparer := jobs.preparer(view := self._membership.view(), job):
-            why = f"it starts when {view.host(preparer)} has prepared the directories"
         if status.last_error:
             why += f"; last error: {status.last_error}"
         return msgspec.structs.replace(
