@@ -67,7 +67,9 @@ class Copies:
 
     def agreed(self, name: Name | None = None) -> list[Status]:
         """Return each brick's status if all have the same file, and otherwise raise Postponed."""
-        found = self.set.look(*name) if name else self.set.look(self.gfid)
+        return self.agreement(self.set.look(*name) if name else self.set.look(self.gfid))
+
+    def agreement(self, found: Sequence[Status | None]) -> list[Status]:
         if not (own := [status for status in found if status and status.gfid == self.gfid]):
             raise Postponed("it was renamed or deleted")
         if len(own) < len(found) or any(map(is_marked, own)) or not self._are_equal(own):

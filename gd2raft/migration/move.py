@@ -104,12 +104,18 @@ class Move(contextlib.ExitStack):
         return size_of(status)
 
     def _examine(self, name: Name) -> tuple[Status, Status]:
-        found = self.source.agreed(name)
+        found, link = self._both_agreed(name)
         self._check_unused(found, own_descriptors=0)
         self._find_names(name, found[0])
         if is_link(found[0]):
             raise Postponed("it has the mode of a link file")
-        return found[0], self.target.agreed(name)[0]
+        return found[0], link[0]
+
+    def _both_agreed(self, name: Name) -> tuple[list[Status], list[Status]]:
+        """Ask the source's and the target's bricks in one round trip."""
+        here, there = self.source.set.bricks, self.target.set.bricks
+        found = self._sets.gather(brick.status(*name) for brick in (*here, *there))
+        return self.source.agreement(found[: len(here)]), self.target.agreement(found[len(here) :])
 
     def _hand_over(self, status: Status, link: Status, tick: Callable[[], None]) -> None:
         with contextlib.ExitStack() as undo:
@@ -161,7 +167,7 @@ class Move(contextlib.ExitStack):
     def verify(self, status: Status) -> None:
         """Check on every brick that the copy is complete, and that no client has come between."""
         for name in self.names:
-            copied, found = self.target.agreed(name), self.source.agreed(name)
+            found, copied = self._both_agreed(name)
             if {(size_of(s), s.names, s.uid, s.gid) for s in (copied[0], found[0])} != {
                 (size_of(status), status.names, status.uid, status.gid)
             }:

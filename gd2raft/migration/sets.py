@@ -15,6 +15,7 @@ import uuid
 from collections.abc import Awaitable, Iterable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
+import uvloop
 from msgspec.structs import replace
 
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
@@ -72,11 +73,8 @@ class Set:
 
 class Sets:
     def __init__(self, order: Order) -> None:
-        self.order, self.volfile, self._loop = (
-            order,
-            Volfile(order.volfile),
-            asyncio.new_event_loop(),
-        )
+        self.order, self.volfile = order, Volfile(order.volfile)
+        self._loop = uvloop.new_event_loop()
         named = sorted(zip(self.volfile.sets, order.sets, strict=True))  # DHT uses this order.
         self.all = [Set(self, name, places) for name, places in named]
         self.may_hold_locks = True
