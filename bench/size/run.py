@@ -10,9 +10,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from bench import debian
 from bench.common import arguments, report
 from bench.common.proof import proved
-from bench.rig import ours
+from bench.rig import ours, theirs
 from bench.rig.namespaces import why_not as no_rig
 from bench.size import growth, interruptions, refill, volume
 
@@ -138,7 +139,9 @@ def main(words: list[str]) -> int:
     parser.add_argument("--keep", action="store_true", help="keep the bricks and logs")
     arguments.seed(parser, "decides which files change")
     arguments.output(parser)
+    debian.add_option(parser)
     options = parser.parse_args(words)
+    debian.restart_in(options.debian, ["size", *words], ())
     parts = {name: Outcome() for name in arguments.chosen(PARTS, options.only, None)}
 
     def run(directory: Path) -> Outcome:
@@ -153,7 +156,8 @@ def main(words: list[str]) -> int:
     def write_docs(_: Outcome) -> None:
         for name, part in parts.items():
             facts = [
-                "The volume is replica 3 on three peers, with XFS on loop devices.",
+                "The volume is replica 3 on three peers, with XFS on loop devices and GlusterFS "
+                f"{theirs.version()}.",
                 *part.facts,
             ]
             report.write_section(
