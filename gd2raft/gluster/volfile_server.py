@@ -31,6 +31,7 @@ from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster import caller_version, changelog_links, multiplexing
 from gd2raft.gluster.brick_names import BrickNames
 from gd2raft.gluster.former_connections import FormerConnections
+from gd2raft.gluster.migrating_mounts import MigratingMounts
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.rebalance import Rebalances
 from gd2raft.gluster.rebalance_process import key_of as rebalance_key
@@ -79,6 +80,7 @@ class VolfileServer:
         self._wake = wake
         self._mount_readiness = MountReadiness(membership)
         self._switching = SwitchingMounts(membership, refresh)
+        self._migrating = MigratingMounts(membership, refresh)
         self.names = BrickNames(membership)
         self.reloads: dict[str, int] = {}
         """A number for a comment in a brick's volfile, by path. A brick ignores an equal volfile."""
@@ -166,7 +168,7 @@ class VolfileServer:
             )
             return GetspecReply("", {}, subject, op_errno=errno.ENOTSUP)
         trusted = request.connection.is_local
-        seen = jobs.for_clients(self._membership.view(), volume)
+        seen = self._migrating.for_mount(volume)
         if request.connection.program not in ADMINISTRATION_TOOLS:
             seen = self._switching.for_mount(seen, request.connection.id)
         spec = gd2volgen.client_volfile(describer.describe(seen), trusted) + _emptied_bricks(volume)
@@ -193,7 +195,8 @@ class VolfileServer:
 
     def client_volfile(self, volume: model.Volume, *, trusted: bool = True) -> str:
         """Return the client volfile. Local clients are `trusted`, and remote ones are not."""
-        described = self._describer().describe(jobs.for_clients(self._membership.view(), volume))
+        seen = jobs.for_clients(self._membership.view(), volume, self._membership.online())
+        described = self._describer().describe(seen)
         return gd2volgen.client_volfile(described, trusted)
 
     async def _brick_reply(

@@ -33,9 +33,11 @@ def test_clients_cache_no_lookups_only_while_a_job_is_being_prepared(pool: Pool)
     started(pool, *bricks(1, 2, 3))
     pool.do("remove-brick-start", volume="v", bricks=bricks(2))
     assert jobs.preparer(pool.view(), job(pool)) == peer_id(2) and not job(pool).careful
-    assert jobs.for_clients(pool.view(), now(pool)).options[jobs.CACHE_TIMEOUT] == "0"
+    online = [peer_id(number) for number in (1, 2, 3)]
+    assert jobs.for_clients(pool.view(), now(pool), online).options[jobs.CACHE_TIMEOUT] == "0"
+    assert jobs.CACHE_TIMEOUT not in jobs.for_clients(pool.view(), now(pool), online[1:]).options
     pool.do("remove-brick-stop", volume="v")
-    assert jobs.CACHE_TIMEOUT not in jobs.for_clients(pool.view(), now(pool)).options
+    assert jobs.CACHE_TIMEOUT not in jobs.for_clients(pool.view(), now(pool), online).options
 
 
 def test_our_mover_is_refused_without_redundancy_and_for_an_unclear_value(pool: Pool) -> None:

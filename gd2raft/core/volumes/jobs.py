@@ -8,7 +8,7 @@ stored but queried from the peers. Only a volume's latest job, named in Volume.j
 from __future__ import annotations
 
 import enum
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 import msgspec
 
@@ -27,7 +27,9 @@ LOOKUP_OPTIMIZE = "cluster.lookup-optimize"
 CACHE_TIMEOUT = "performance.md-cache-timeout"
 
 
-def for_clients(view: model.View, volume: model.Volume) -> model.Volume:
+def for_clients(
+    view: model.View, volume: model.Volume, online: Collection[str] = ()
+) -> model.Volume:
     """Turn LOOKUP_OPTIMIZE off once the volume has had a job, unless it was set explicitly.
 
     With it, a client trusts the layout of any directory that has the volume's commit hash. The
@@ -35,11 +37,13 @@ def for_clients(view: model.View, volume: model.Volume) -> model.Volume:
     then it misses files, and creates or renames a second file under the same name.
 
     While a job changes the layouts, clients also cache no lookups, which would keep the old ones.
+    The job is paused unless all of the volume's peers are `online`, which can take days.
     """
     if not volume.job:
         return volume
     options = {LOOKUP_OPTIMIZE: "off", **volume.options}
-    if (job := of_volume(view, volume)) and preparer(view, job):
+    job = of_volume(view, volume)
+    if job and preparer(view, job) and all(each in online for each in volume.peer_ids()):
         options[CACHE_TIMEOUT] = "0"
     return msgspec.structs.replace(volume, options=options)
 

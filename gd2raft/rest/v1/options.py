@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from msgspec.structs import replace
 
@@ -19,9 +19,9 @@ def without_secrets(volume: model.Volume) -> model.Volume:
     return replace(volume, options=shown_options(volume.options))
 
 
-def _in_effect(view: model.View, volume: model.Volume) -> dict[str, str]:
+def _in_effect(view: model.View, volume: model.Volume, online: Collection[str]) -> dict[str, str]:
     """Return the volume's options together with the defaults that we change for it now."""
-    served = jobs.for_clients(view, heal_tuning.for_brick(volume))
+    served = jobs.for_clients(view, heal_tuning.for_brick(volume), online)
     found = open_files.for_clients(view, served).options
     refilled = (volume.subvols[number] for number, _, _ in refills.running(view, volume))
     for peer_id in {brick.peer_id for subvol in refilled for brick in subvol.bricks}:
@@ -30,7 +30,9 @@ def _in_effect(view: model.View, volume: model.Volume) -> dict[str, str]:
     return found
 
 
-def volume_options(table: OptionTable, view: model.View, volume: model.Volume) -> list[OptionInfo]:
+def volume_options(
+    table: OptionTable, view: model.View, volume: model.Volume, online: Collection[str] = ()
+) -> list[OptionInfo]:
     """Return every option that applies to the volume, plus any others that are set on it."""
     volume = without_secrets(volume)
     kind = volume.subvols[0].type.value
@@ -38,25 +40,27 @@ def volume_options(table: OptionTable, view: model.View, volume: model.Volume) -
     shown = {option.name: option for option in possible}
     for name in volume.options:
         shown.setdefault(name, table.options.get(name, Option(name=name, documented=False)))
-    return _infos(shown.values(), view, volume)
+    return _infos(shown.values(), view, volume, online)
 
 
 def volume_option(
-    table: OptionTable, view: model.View, volume: model.Volume, name: str
+    table: OptionTable, view: model.View, volume: model.Volume, name: str, online: Collection[str]
 ) -> OptionInfo:
     """Return one option. Raise NotFound, with suggestions, if the name is unknown."""
     if name in volume.options and name not in table.options:
-        return _infos([Option(name=name, documented=False)], view, volume)[0]
+        return _infos([Option(name=name, documented=False)], view, volume, online)[0]
     try:
-        return _infos([find(table, name)], view, volume)[0]
+        return _infos([find(table, name)], view, volume, online)[0]
     except OptionRefused as error:
         raise NotFound(str(error), code="option-not-found") from None
 
 
-def _infos(options: Iterable[Option], view: model.View, volume: model.Volume) -> list[OptionInfo]:
+def _infos(
+    options: Iterable[Option], view: model.View, volume: model.Volume, online: Collection[str]
+) -> list[OptionInfo]:
     subvol, values, op_version = (
         volume.subvols[0],
-        _in_effect(view, volume),
+        _in_effect(view, volume, online),
         lookup.op_version(view),
     )
 

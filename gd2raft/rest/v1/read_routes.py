@@ -125,7 +125,8 @@ async def get_description(call: Call) -> Reply:
 async def get_options(call: Call) -> Reply:
     """List the options of a volume with their defaults."""
     volume = lookup.volume(call.view(), call.fields["volume"])
-    return Reply(body=options.volume_options(call.api.option_table, call.view(), volume))
+    table, online = call.api.option_table, call.api.online()
+    return Reply(body=options.volume_options(table, call.view(), volume, online))
 
 
 @ROUTES.read(
@@ -143,7 +144,8 @@ async def get_option(call: Call) -> Reply:
     if not call.access.includes("operator") or call.access.volume or may_be_overheard(call):
         volume = options.without_secrets(volume)
     name = call.fields["option"]
-    return Reply(body=options.volume_option(call.api.option_table, call.view(), volume, name))
+    table, online = call.api.option_table, call.api.online()
+    return Reply(body=options.volume_option(table, call.view(), volume, name, online))
 
 
 @ROUTES.read("GET /v1/options", "option-help", list[schemas.OptionHelp], scope="any")
