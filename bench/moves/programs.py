@@ -93,11 +93,12 @@ class Programs:
     # Saving by rename
 
     def start_saving(
-        self, mount: int, directory: str, keeps_open: bool, pause_s: float = SAVE_S
+        self, mount: int, directory: str, held: int | None, pause_s: float = SAVE_S
     ) -> None:
+        """`held` has the flags with which the directory stays open. None means full paths."""
         os.makedirs(path := f"{self._roots[mount]}/{directory}")
-        if keeps_open:
-            self._open[directory] = os.open(path, os.O_RDONLY)
+        if held is not None:
+            self._open[directory] = os.open(path, held)
             path = f"/proc/self/fd/{self._open[directory]}"
 
         def save(number: int) -> None:

@@ -22,10 +22,10 @@ class Attempt(records.Record, frozen=True, kw_only=True):
 
     @property
     def has_failed(self) -> bool:
-        """No mover protects a program that keeps its directory open."""
+        """No mover protects a program that saves in its working directory."""
         row, _, mover = self.cell.split("/")
         forbidden = () if mover == "glusterd" else ROWS[row].forbidden
-        if mover == "careful" and row != "open-directory":
+        if mover == "careful" and row != "working-directory":
             forbidden += (BYTES, MISSING)
         is_slow = mover != "glusterd" and row in TIMED and self.figures.get(LONGEST, 0) > WAIT_MAX_S
         return bool(self.unfinished or self.harm.keys() & forbidden or is_slow)
@@ -78,7 +78,8 @@ def section(attempts: Sequence[Attempt]) -> str:
         *records.origin("moves", attempts),
         "[The method](../docs/design/migration.md#the-judge) explains the cells.",
         "An attempt has passed if it had none of the harms that its mover promises to prevent. "
-        "Nothing is promised in `open-directory`, or for GlusterFS's process in `touches`.",
+        "Nothing is promised in `working-directory`, or for GlusterFS's process in "
+        "`open-directory` and `touches`.",
         "`passed` counts the attempts at all commits. Each other number is one attempt at the "
         "cell's latest commit, and each figure is the highest among those.",
         *(f"{each}." for each in violations(attempts)),

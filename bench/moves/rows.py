@@ -20,15 +20,15 @@ from bench.rig.sides import NotDone
 
 FULL, FILL_BYTES_PER_S = 0.85, 6e6
 """That rate fills 2 % of a disk in each second."""
-TOUCHED_BYTES, AFTER_S = 96 << 10, 5.0
+TOUCHED_BYTES, AFTER_S, WORKING_S = 96 << 10, 5.0, 35.0
 
 
 def fill(scene: Scene, bytes_per_s: float = FILL_BYTES_PER_S) -> None:
     """Add a set to a full volume, and fill it again through the old directories."""
     scene.has_small_disks = True
     scene.create(1)
-    scene.programs.start_saving(0, "by-path", False, 0.3)
-    scene.programs.start_saving(1, "kept-open", True, 0.3)
+    scene.programs.start_saving(0, "by-path", None, 0.3)
+    scene.programs.start_saving(1, "kept-open", os.O_RDONLY, 0.3)
     write = partial(
         scene.programs.fill, ["by-path", "kept-open"], (5 if scene.kind.sharded else 1) << 20, FULL
     )
@@ -46,15 +46,15 @@ def tree(scene: Scene, directories: int, files: int, *, is_idle: bool = False) -
     scene.roots = []
     scene.add_set()
     if not is_idle:
-        scene.programs.start_saving(0, "d0/saved", False, 1.0)
+        scene.programs.start_saving(0, "d0/saved", None, 1.0)
     scene.rebalance()
 
 
-def saves(scene: Scene, *, keeps_open: bool = False, shrinks: bool = False) -> None:
+def saves(scene: Scene, *, held: int | None = None, shrinks: bool = False) -> None:
     """Two mounts save files by renaming, during the migration and for a while after it."""
     scene.create(3 if shrinks else 1)
     for mount in range(2):
-        scene.programs.start_saving(mount, f"saved{mount}", keeps_open)
+        scene.programs.start_saving(mount, f"saved{mount}", held)
     if shrinks:
         scene.remove("start")
         scene.until_ended("remove-brick", *scene.sets[-1])
@@ -64,6 +64,19 @@ def saves(scene: Scene, *, keeps_open: bool = False, shrinks: bool = False) -> N
     time.sleep(AFTER_S)
     if shrinks:
         scene.finish_removal()
+
+
+def working_directory(scene: Scene) -> None:
+    """Like a working directory, a descriptor with O_PATH is not open on the bricks.
+
+    Once saves fail, they keep failing. Every mover therefore gets the same time.
+    """
+    scene.create(1)
+    for mount in range(2):
+        scene.programs.start_saving(mount, f"saved{mount}", os.O_PATH)
+    scene.add_set()
+    scene.rebalance()
+    time.sleep(max(AFTER_S, WORKING_S - scene.figures["seconds"]))
 
 
 def touches(scene: Scene) -> None:
@@ -158,7 +171,8 @@ ROWS = {
     "tree": Row(partial(tree, directories=2000, files=20000), forbidden=LOSSES),
     "saves": Row(saves, ("replica2", "disperse21"), forbidden=LOSSES),
     "saves-shrink": Row(partial(saves, shrinks=True), forbidden=LOSSES),
-    "open-directory": Row(partial(saves, keeps_open=True)),
+    "open-directory": Row(partial(saves, held=os.O_RDONLY)),
+    "working-directory": Row(working_directory),
     "touches": Row(touches, ("replica2", "arbiter", "disperse21", "sharded")),
     **{
         name: Row(partial(faults.at_each_step, fault=f), movers=_CAREFUL)

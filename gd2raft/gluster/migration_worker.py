@@ -102,6 +102,7 @@ class Workers:
         return Order(
             task=task,
             how=job.how,
+            careful=job.careful,
             volfile=volfile,
             options=options,
             sets=[

@@ -374,6 +374,10 @@ class Rebalances:
         if last.failures or last.status is Status.FAILED:
             warning = f"some directories could not be prepared; see {job.volume}-migration.log"
             log.warning(warning, volume=job.volume, cause=last.note)
+        elif last.skipped:
+            warning = (
+                f"open directories were skipped: {last.skipped}; see {job.volume}-migration.log"
+            )
         self._notes.keep(
             job, msgspec.structs.replace(self._notes.of(job), failed_runs=0, warning=warning)
         )

@@ -38,6 +38,7 @@ class Order(msgspec.Struct, frozen=True, kw_only=True):
 
     task: Task
     how: How
+    careful: bool
     volfile: str
     options: dict[str, str]
     sets: list[list[Place]]

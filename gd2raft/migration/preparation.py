@@ -32,7 +32,7 @@ from gd2raft.migration.gfapi import File
 from gd2raft.migration.order import Reporter, log
 from gd2raft.migration.sets import LOST, Postponed, Set, Sets, results_of
 from gd2raft.sunrpc.brick_access import Lock
-from gd2raft.sunrpc.brick_files import BrickFiles, Entry
+from gd2raft.sunrpc.brick_files import DESCRIPTORS, BrickFiles, Entry
 from gd2raft.sunrpc.brick_locks import Rejected
 
 HOLD_S = 3.0
@@ -173,13 +173,28 @@ class Preparation:
             deadline = time.monotonic() + WRITE_S
             for directory in itertools.takewhile(lambda _: time.monotonic() < deadline, locked):
                 with self._skipped_on_error(directory):
-                    changed[directory] = waiting.pop(directory)
-                    self._write(directory, changed[directory])
+                    layout = waiting.pop(directory)
+                    if not self._is_spared(directory):
+                        changed[directory] = layout
+                        self._write(directory, layout)
         finally:
             time.sleep(HOLD_S if changed else 0)
             self._sets.unlock(held)
         self._sets.release_all()
         return changed
+
+    def _is_spared(self, directory: Directory) -> bool:
+        """A program that holds a directory open would never learn of its new layout.
+
+        A shrink must change that layout anyway, and GlusterFS's process would change it after us.
+        """
+        if not self._sets.order.careful or any(each.is_leaving for each in self._sets.all):
+            return False
+        found = self._sets.gather(brick.status(directory.gfid) for brick in self._bricks())
+        if is_open := any(status and status.number(DESCRIPTORS) for status in found):
+            self._reporter.counts["skipped"] += 1
+            log(directory.path, "keeps its layout and its files: a program has it open")
+        return is_open
 
     def _lock(
         self, waiting: Layouts, held: dict[BrickFiles, list[Lock]], patience_s: float

@@ -91,6 +91,46 @@ def test_a_killed_daemon_leaves_no_lock_and_a_stopped_job_no_cache_setting(pool)
     assert caches_for(peer, 2)
 
 
+def test_a_mount_caches_again_while_a_job_waits_for_a_killed_daemon(make_pool: MakePool):
+    pool = make_pool(3)
+    pool[1].altered(AT_ONCE.replace("1.0", "1000.0"), after_imports=True)
+    pool.start().form()
+    bricks, options = [pool[at].brick("b") for at in (0, 1)], {"performance.md-cache-timeout": "2"}
+    request = {"name": "v", "bricks": bricks, "force": True, "options": options}
+    pool[0].must("POST", "/v1/volumes", request)
+    pool[0].must("POST", "/v1/volumes/v/start")
+    log = pool.mount("v").log
+
+    @contextlib.contextmanager
+    def then_caches_for(seconds):
+        before = log.read_text().count("Volume file changed")
+        yield
+        until(lambda: log.read_text().count("Volume file changed") > before, "the mount is told")
+        shown = pool[0].gd2_done("volume", "get", "v", "performance.md-cache-timeout").out
+        assert str(seconds) in shown.split()
+
+    with then_caches_for(0):
+        pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": bricks[1:]})
+    with then_caches_for(2):
+        pool[1].kill()
+    with then_caches_for(0):
+        pool[1].start().ready()
+
+
+def test_a_careful_rebalance_leaves_the_layout_of_an_open_directory(pool):
+    started(pool, 2, CAREFUL, replica=2)
+    peer, root = pool[0], pool.mount("v").path
+    for name in ("open", "closed"):
+        (root / name).mkdir()
+    new = [peer.brick(f"b{number}") for number in (2, 3)]
+    peer.must("POST", "/v1/volumes/v/expand", {"bricks": new, "force": True})
+    with os.scandir(root / "open"):
+        peer.gd2_done("volume", "rebalance", "v", "start")
+        until(lambda: job_of(peer, "v", "rebalance")["status"] == "completed", "it ends", JOB_S)
+    assert all(layout_of(pool, "closed", 4)) and layout_of(pool, "open", 1) == [range(1 << 32)]
+    assert "directories were skipped: 1" in peer.gd2_done("volume", "rebalance", "v", "status").out
+
+
 def fill(root: Path) -> None:
     root.mkdir()
     (root / "plain").write_bytes(os.urandom((1 << 20) + 77))

@@ -74,6 +74,8 @@ def risks(view: model.View, name: str) -> list[str]:
     if (volume := view.volume(name)) is None or (job := jobs.of_volume(view, volume)) is None:
         return []
     which = "keeps a directory open, or works in it,"
+    if job.careful and not job.bricks:
+        which = "has its working directory on the volume"
     if not feature_levels.enabled(view, "prepared-moves"):
         which = "renames or deletes files"
     found = [
