@@ -55,6 +55,7 @@ class Counter(Worker):
         self._advanced: dict[str, float] = {}  # When each brick got its latest generation, by id.
         self._probed: dict[str, float] = {}
         self._due: dict[str, float] = {}  # When each brick may be written again, by id.
+        self._idle: set[str] = set()  # The bricks that were found idle since the latest poll.
         self._talking: set[str] = set()  # The peers with a query under way.
 
     def wake(self) -> None:
@@ -67,8 +68,11 @@ class Counter(Worker):
         self._usage.close()
 
     async def _run(self) -> None:
+        poll_at = 0.0
         while True:
             self._wake.clear()
+            if loop_time() >= poll_at:
+                self._idle, poll_at = set(), loop_time() + IDLE_LOOK_S
             began, running, busy = time.thread_time(), list(self._running()), False
             if enabled(self._context.view(), "brick-generations"):
                 busy = self._count(running)
@@ -79,7 +83,7 @@ class Counter(Worker):
                     known.clear()
                 await wait_event(self._wake, None)
             elif not busy:
-                await wait_event(self._wake, IDLE_LOOK_S)
+                await wait_event(self._wake, poll_at + LOOK_S - loop_time())
 
     def _running(self) -> Iterator[LocalBrick]:
         for volume in self._context.started_volumes():
@@ -94,6 +98,9 @@ class Counter(Worker):
         self._usage.look({local.brick.path: status(local.brick.path).pid for local in running})
         for local in running:
             brick = local.brick
+            if brick.id in self._idle and not (local.seen or self._usage.has_changed(brick.path)):
+                continue  # Another process has written to the disk.
+            self._idle.discard(brick.id)
             if local.lock.locked() or now < self._due.get(brick.id, 0.0):
                 busy = True
                 continue
@@ -101,9 +108,12 @@ class Counter(Worker):
                 self._read.add(brick.id)
             overdue = brick.id in self._read and now - self._advanced.get(brick.id, 0.0) >= READ_S
             advance = use is Use.CHANGED or overdue
+            is_reported = self._usage.is_reported(local.volume, brick.path)
             if advance or use or local.seen or local.stamp is None or local.held:
                 self._tasks.spawn(self._store(local, advance, len(running) * PAUSE_PER_BRICK_S))
-            busy |= bool(use) or not self._usage.is_reported(local.volume, brick.path)
+            elif is_reported:
+                self._idle.add(brick.id)
+            busy |= bool(use) or not is_reported
         return busy
 
     async def _store(self, local: LocalBrick, advance: bool, pause_min_s: float) -> None:

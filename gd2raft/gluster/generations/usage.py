@@ -11,7 +11,6 @@ import enum
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
-from pathlib import Path
 
 from gd2raft.core import model
 from gd2raft.core.volumes.option_values import truth
@@ -65,6 +64,10 @@ class Usage:
             return Use.CHANGED
         return Use.READ if used else Use.IDLE
 
+    def has_changed(self, path: str) -> bool:
+        """Return whether the brick has a new process or a reported change that `take` will return."""
+        return self._bricks[path].changed
+
     def is_reported(self, volume: model.Volume, path: str) -> bool:
         """Return whether each change of the brick calls `on_change`."""
         unreported = (truth(volume.options.get(option, "off")) for option in UNREPORTED_WRITES)
@@ -94,6 +97,6 @@ def _activity_of(pid: int) -> bytes:
 
     Without the kernel's I/O accounting, the value always changes.
     """
-    with contextlib.suppress(OSError, IndexError):
-        return Path(f"/proc/{pid}/io").read_bytes().splitlines()[1]
+    with contextlib.suppress(OSError, IndexError), open(f"/proc/{pid}/io", "rb", 0) as file:
+        return file.read().splitlines()[1]
     return b"%d" % time.monotonic_ns()
