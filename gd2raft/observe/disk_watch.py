@@ -2,7 +2,7 @@
 
 The kernel reports writes to a disk and changes to a heal index or a certificate, and a timer fires
 when a certificate nears its expiry. Everything is also polled, in case kernel notifications are
-unavailable. Each brick is checked separately, so a hung disk hides nothing about the others.
+unavailable. Each disk is checked separately, so a hung disk hides nothing about the others.
 The task sleeps while there are no bricks.
 """
 
@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
+import os
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
@@ -63,6 +64,8 @@ class DiskWatch:
         self._written = asyncio.Event()
         self._looks = KeyedQueue("disk watch", self._look)
         self._spaces = KeyedQueue("disk space watch", self._look_at_space)
+        self._devices: dict[str, int] = {}  # The file system of each brick, where it is known.
+        self._neighbours: dict[str, list[str]] = {}  # The bricks of a file system, by the first.
         self._rest_until = 0.0
 
     def watch(self, bricks: list[WatchedBrick]) -> None:
@@ -98,8 +101,10 @@ class DiskWatch:
             self._looks.drop(path)
             self._spaces.drop(path)
             self.disks.pop(path, None)
+            self._devices.pop(path, None)
         for path, brick in self._bricks.items():
             if brick != known.get(path):
+                self._devices.pop(path, None)  # A brick may restart on another disk.
                 self._looks.wake(path)
 
     def _file_changed(self, key: str | None) -> None:
@@ -134,20 +139,35 @@ class DiskWatch:
             await self._written.wait()
             await asyncio.sleep(max(WRITTEN_S, len(self._bricks) * CALL_CPU_S / SHARE_MAX))
             self._written.clear()
+            groups: dict[int | str, list[str]] = {}
             for path in self._bricks:
-                self._spaces.wake(path)
+                # `pop` separates the bricks again if their shared call does not return.
+                groups.setdefault(self._devices.pop(path, path), []).append(path)
+            self._neighbours = {paths[0]: paths for paths in groups.values()}
+            for first in self._neighbours:
+                self._spaces.wake(first)
 
-    async def _look_at_space(self, path: str) -> None:
-        before = self.disks.get(path, Disk())
+    async def _look_at_space(self, first: str) -> None:
+        """Check the bricks of one file system in one call, because they can only hang together."""
+        before = {path: self.disks.get(path, Disk()) for path in self._neighbours.get(first, ())}
+        for path, device, percent in await DISKS.run(first, self._read_space, before, budget=WATCH):
+            if path in self._bricks:
+                self._devices[path] = device
+                if percent != (old := before[path].percent) and _level(percent) != _level(old):
+                    self._looks.wake(path)
 
-        def percent() -> int:
+    def _read_space(self, before: Mapping[str, Disk]) -> list[tuple[str, int, int]]:
+        """Return the path, device and percentage of each readable brick. This blocks.
+
+        Each brick needs its own statvfs, because a project quota gives it its own size.
+        """
+        found = []
+        for path, disk in before.items():
             # Ignore the health check file, which even an idle brick writes.
             self._writes.watch_once(path, ignored=f"{path}/.glusterfs")
-            return percent_if_full(path, before)[0]
-
-        with contextlib.suppress(OSError):
-            if _level(await DISKS.run(path, percent, budget=WATCH)) != _level(before.percent):
-                self._looks.wake(path)
+            with contextlib.suppress(OSError):
+                found.append((path, os.stat(path).st_dev, percent_if_full(path, disk)[0]))
+        return found
 
     async def _look_at_machine(self, key: str) -> float | None:
         before, next_s = (self.ending, self.notices), math.inf
