@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
+from types import SimpleNamespace
 
+from gd2raft.core.kv import Event
 from gd2raft.gluster import glusterd_directory
-from gd2raft.gluster.glusterd_files import logs, volume_files
+from gd2raft.gluster.glusterd_files import keeper, logs, pid_files, volume_files
 
 
 def places(tmp_path: Path) -> tuple[Path, Path]:
@@ -42,6 +44,30 @@ def test_the_files_of_a_removed_brick_are_removed(tmp_path: Path) -> None:
     volume_files.write(own, place, {"info": "", "v.a.vol": "", "bricks/a": "", "bricks/b": ""})
     volume_files.write(own, place, {"info": "", "bricks/b": ""})
     assert {str(file.relative_to(own)) for file in own.rglob("*")} == {"info", "bricks", "bricks/b"}
+
+
+def test_a_pool_that_outgrows_the_limit_does_not_regenerate_its_own_volumes() -> None:
+    view = SimpleNamespace(
+        reader=SimpleNamespace(list=lambda _: range(keeper.SMALL_POOL_VOLUMES + 1)),
+        bricks_of=lambda _: SimpleNamespace(volumes={"own", "new"}),
+    )
+    context = SimpleNamespace(view=lambda: view, peer_id="a", has_glusterd_socket=False)
+    files = keeper.GlusterdFiles(SimpleNamespace(glusterdworkdir="/w"), context, None, lambda: None)
+    files._all_changed, files._peers_of = False, {"own": {"a"}, "foreign": {"b"}}
+
+    files.on_events([Event(1, "volumes/new", b"")])
+    files.on_events([Event(2, "volumes/another", b"")])
+    assert files._changed == {"new", "foreign"} and not files._all_changed
+
+
+def test_pid_links_are_added_corrected_and_removed(tmp_path: Path) -> None:
+    names = "vols/v/a.pid", "vols/v/b.pid", "shd/v/v-shd.pid", "bitd/bitd.pid"
+    kept, moved, gone, new = (f"{tmp_path}/{name}" for name in names)
+    pid_files.write(tmp_path, {kept: "/1", moved: "/2", gone: "/3"})
+    (tmp_path / "vols/not-a-directory").touch()
+
+    pid_files.write(tmp_path, links := {kept: "/1", moved: "/4", new: "/5"})
+    assert {str(place): os.readlink(place) for place in tmp_path.rglob("*.pid")} == links
 
 
 def test_a_glusterds_log_is_kept_until_ours_is_newer(tmp_path: Path) -> None:

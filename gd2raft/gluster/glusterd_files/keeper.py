@@ -18,6 +18,7 @@ from gd2raft.core.glusterd.workdir import LOGDIR, WORKDIR
 from gd2raft.core.kv import Event
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.glusterd_files import logs, peer_file, pid_files, service_files, volume_files
+from gd2raft.gluster.reconciler import BREATH_S
 from gd2raft.gluster.services import FeatureServices
 from gd2raft.process.command_line import GLUSTER_RUN
 from gd2raft.process.disk_calls import DISKS
@@ -102,7 +103,10 @@ class GlusterdFiles:
                 self._peer_changed(event.key.removeprefix(model.PEERS))
             else:
                 self._all_changed = True
-        self._all_changed |= events is None or (self._is_small_pool and not self._is_small_now())
+        self._all_changed |= events is None
+        if self._is_small_pool and not self._is_small_now():
+            self._is_small_pool = False
+            self._changed |= self._peers_of.keys() - self._own_volumes()
         if self._all_changed or self._changed:
             self._wake()
 
@@ -142,6 +146,8 @@ class GlusterdFiles:
     # Writing
 
     async def reconcile(self, context: FeatureContext) -> float | None:
+        if self._changed and not self._processes_changed:
+            await asyncio.sleep(BREATH_S)  # Generating volfiles would delay the command's answer.
         self._changed |= self._postponed
         self._postponed = set()
         await self._update()

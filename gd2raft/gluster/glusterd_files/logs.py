@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import glob
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -19,26 +20,25 @@ def link(own: Path, daemon_log: str, theirs: Path) -> None:
     with contextlib.suppress(FileNotFoundError):
         if own.samefile(theirs):
             return
-    for file in _logs(own):
-        name = str(file.relative_to(own))
-        _link(file, theirs / (DAEMON_LOG if name == daemon_log else name))
+    for name in _logs(own):
+        place = f"{theirs}/{DAEMON_LOG if name == daemon_log else name}"
+        if not os.path.islink(place):
+            _link(own / name, Path(place))
 
 
 def unlink(own: Path, theirs: Path) -> None:
     """Remove our links, so that a returning glusterd does not write through them."""
-    for place in _logs(theirs):
+    for place in map(theirs.joinpath, _logs(theirs)):
         if place.is_symlink() and place.readlink().is_relative_to(own):
             place.unlink()
 
 
-def _logs(directory: Path) -> Iterator[Path]:
+def _logs(directory: Path) -> Iterator[str]:
     for pattern in _PATTERNS:
-        yield from directory.glob(pattern)
+        yield from glob.glob(pattern, root_dir=directory, include_hidden=True)
 
 
 def _link(file: Path, place: Path) -> None:
-    if place.is_symlink():
-        return
     if place.exists():
         former = place.with_name(place.name + FORMER)
         # A process that was inherited from glusterd may still write to the file.

@@ -3,10 +3,13 @@
 Our pid files in glusterd's run directory are links to the processes' own pid files.
 They therefore cannot disagree with them, and they carry the lock by which GlusterFS tests whether a
 process is running.
+
+An update visits every process, so it uses strings for paths. Path objects would take most of its time.
 """
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -30,17 +33,21 @@ def brick_pid_file(volume: str, host: str, path: str, run: Path = RUN) -> Path:
     >>> str(brick_pid_file("v1", "node1", "/bricks/b1"))
     '/var/run/gluster/vols/v1/node1-bricks-b1.pid'
     """
-    return Path(run, "vols", volume, f"{host}-{path.strip('/').replace('/', '-')}.pid")
+    return Path(run, "vols", volume, _brick_file_name(host, path))
+
+
+def _brick_file_name(host: str, path: str) -> str:
+    return f"{host}-{path.strip('/').replace('/', '-')}.pid"
 
 
 def remove_pid_links(run: Path = RUN) -> None:
     """Remove our links, so that a returning glusterd does not write through them."""
     for place in _existing_pid_files(run):
-        if place.is_symlink():
-            place.unlink()
+        if os.path.islink(place):
+            os.unlink(place)
 
 
-def links(context: FeatureContext, run: Path) -> dict[Path, str]:
+def links(context: FeatureContext, run: Path) -> dict[str, str]:
     """Return the pid file of each running process, by the place where glusterd would have it."""
     processes = context.processes
     return {
@@ -50,44 +57,54 @@ def links(context: FeatureContext, run: Path) -> dict[Path, str]:
     }
 
 
-def _place_of(context: FeatureContext, key: str, run: Path) -> Path | None:
+def _place_of(context: FeatureContext, key: str, run: Path) -> str | None:
     kind, _, name = key.partition("/")
     if kind == "shd":
-        return Path(run, "shd", name, f"{name}-shd.pid")
+        return f"{run}/shd/{name}/{name}-shd.pid"
     if kind == "gluster" and name in _SERVICES:
-        return Path(run, name, f"{name}.pid")
+        return f"{run}/{name}/{name}.pid"
     view = context.view()
     claim = view.brick_claims(context.peer_id).get(key)
     if claim is None or (volume := view.volume(claim.volume)) is None:
         return None
     for brick in volume.with_joining().bricks():
         if (brick.peer_id, brick.path) == (context.peer_id, key):
-            place = brick_pid_file(volume.name, view.brick_host(brick), key, run)
-            return place if len(os.fsencode(place.name)) <= _NAME_BYTES_MAX else None
+            name = _brick_file_name(view.brick_host(brick), key)
+            fits = len(os.fsencode(name)) <= _NAME_BYTES_MAX
+            return f"{run}/vols/{volume.name}/{name}" if fits else None
     return None
 
 
-def write(run: Path, links: Mapping[Path, str]) -> None:
+def write(run: Path, links: Mapping[str, str]) -> None:
+    missing = dict(links)
     for place in _existing_pid_files(run):
-        if not _is_true(place, links.get(place)):
-            _clear(place, replaced=place in links)
-    for place, target in links.items():
-        if str(place) != target and not os.path.lexists(place):
-            place.parent.mkdir(parents=True, exist_ok=True)
-            place.symlink_to(target)
+        if _is_true(place, links.get(place)):
+            missing.pop(place, None)
+        else:
+            _clear(Path(place), replaced=place in links)
+    for place, target in missing.items():
+        if place != target and not os.path.lexists(place):
+            os.makedirs(os.path.dirname(place), exist_ok=True)
+            os.symlink(target, place)
 
 
-def _existing_pid_files(run: Path) -> Iterator[Path]:
-    for directory in (*run.glob("vols/*/"), *run.glob("shd/*/")):
-        yield from [path for path in directory.iterdir() if path.suffix == ".pid"]
-    yield from filter(os.path.lexists, (run / name / f"{name}.pid" for name in _SERVICES))
+def _existing_pid_files(run: Path) -> Iterator[str]:
+    for directory in (*_paths_in(f"{run}/vols"), *_paths_in(f"{run}/shd")):
+        yield from (path for path in _paths_in(directory) if path.endswith(".pid"))
+    yield from filter(os.path.lexists, (f"{run}/{name}/{name}.pid" for name in _SERVICES))
 
 
-def _is_true(place: Path, target: str | None) -> bool:
+def _paths_in(directory: str) -> list[str]:
+    with contextlib.suppress(FileNotFoundError, NotADirectoryError, PermissionError):
+        return [f"{directory}/{name}" for name in os.listdir(directory)]
+    return []
+
+
+def _is_true(place: str, target: str | None) -> bool:
     """Return whether this is the right link, or names a running process that glusterd started."""
-    if place.is_symlink():
+    if os.path.islink(place):
         return os.readlink(place) == target
-    line = procfs.command_line_of(procfs.read_pid_file(str(place)))
+    line = procfs.command_line_of(procfs.read_pid_file(place))
     return line is not None and line.pid_file.startswith(f"{GLUSTER_RUN}/")
 
 
