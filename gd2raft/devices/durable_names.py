@@ -6,7 +6,6 @@ A brick ignores a client's fsync of a directory, so its file system must not nee
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from pathlib import PurePosixPath
 
 from gd2raft.mount_table import Mount
 
@@ -31,9 +30,10 @@ def troubles(table: Sequence[Mount], bricks: Iterable[str]) -> Iterator[str]:
     """
     points, held = {mount.point: mount for mount in table}, set[str]()
     for brick in bricks:
-        above = (brick, *map(str, PurePosixPath(brick).parents))
-        point = next((path for path in above if path in points or path == SCRATCH), SCRATCH)
-        if point != SCRATCH:
+        point = brick
+        while point not in points and point not in (SCRATCH, "/"):
+            point = point.rpartition("/")[0] or "/"
+        if point in points and point != SCRATCH:
             held.add(point)
     for point in sorted(held):
         mount, subject = points[point], f"{point}, which holds bricks,"

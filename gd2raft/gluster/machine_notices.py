@@ -79,9 +79,8 @@ def look(
             for pid in dict.fromkeys(p.pid for p in processes if not os.path.lexists(p.socket))
         ],
         PROCESS_OUTDATED: [
-            f"{name} still runs GlusterFS {version}"
-            for pid, name in names.items()
-            if (version := installed.replaced_version(pid))
+            f"{names[pid]} still runs GlusterFS {version}"
+            for pid, version in installed.replaced_versions(names).items()
         ],
         HOOK_UNUSABLE: list(hooks.troubles(hooksdir)),
         NAMES_NOT_DURABLE: _undurable(volumes, processes),

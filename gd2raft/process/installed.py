@@ -6,6 +6,7 @@ import functools
 import os
 import re
 import subprocess
+from collections.abc import Iterable
 from glob import glob
 from pathlib import Path
 
@@ -67,13 +68,21 @@ def op_version() -> int:
     return max(model.OP_VERSION_MIN, min(highest, gluster_versions.NEWEST))
 
 
-def replaced_version(pid: int) -> str:
-    """Return a process's GlusterFS version if another one is installed now, or "". Blocks."""
+def replaced_versions(pids: Iterable[int]) -> dict[int, str]:
+    """Return the GlusterFS version of each process for which another is installed now. Blocks."""
     try:
-        programs = (f"/proc/{pid}/exe", find_program("glusterfsd"))
+        program = find_program("glusterfsd")
+    except Refusal:
+        return {}
+    return {pid: version for pid in pids if (version := _replaced_version(pid, program))}
+
+
+def _replaced_version(pid: int, installed: str) -> str:
+    try:
+        programs = (f"/proc/{pid}/exe", installed)
         if os.path.samefile(*programs):
             return ""
         runs, there = (_VERSION.search(Path(program).read_bytes()) for program in programs)
-    except (Refusal, OSError):
+    except OSError:
         return ""
     return runs[1].decode() if runs and there and runs[1] != there[1] else ""
