@@ -141,7 +141,7 @@ BENCHMARKS = {
     ),
     "volumes": (
         "bench.resources.many_volumes",
-        "Compare a pool of 2,000 volumes with a pool of 20.",
+        "Compare a pool of 2,000 volumes with a pool of 20, or 100 started volumes with 10.",
     ),
     "footprint": (
         "bench.resources.footprint",

@@ -162,7 +162,7 @@ def _run(options: argparse.Namespace, wanted: list[str]) -> int:
         return 0
     print(losses(measured))
     if options.write_docs:
-        write_docs(measured, _facts(options, time.monotonic() - began, load))
+        write_docs(measured, _facts(options, time.monotonic() - began, load), options.all)
     if options.json:
         print(json.dumps(result(measured, names)))
     return 0
@@ -184,8 +184,15 @@ def losses(measured: Comparison) -> str:
     return f"Slower than glusterd: {named or 'nothing'}."
 
 
-def write_docs(measured: Comparison, facts: list[str]) -> None:
-    """Write the manual's section, which has only the common commands."""
+def write_docs(measured: Comparison, facts: list[str], is_complete: bool) -> None:
+    """Write the manual's section, which has only the common commands.
+
+    A run of the basic commands has more rounds, and must not replace the table of all commands.
+    """
+    if not is_complete:
+        title, table = "Basic commands, against glusterd", report.markdown(measured.table())
+        report.write_section("commands-basic", title, facts, table)
+        return
     shown = [name for name in IN_THE_MANUAL if name in measured.operations]
     selection = dataclasses.replace(measured, operations=shown)
     report.write_docs("commands", "Commands, against glusterd", selection, facts)

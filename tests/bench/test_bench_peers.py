@@ -559,6 +559,15 @@ def test_the_pages_of_many_volumes_are_checked_and_timed(tmp_path: Path) -> None
     assert found["many_over_few"]["create"] == many / few
 
 
+@pytest.mark.real
+@pytest.mark.timeout(300)
+@long_only
+def test_commands_and_idle_daemons_are_measured_among_started_volumes(tmp_path: Path) -> None:
+    short = bench_with("resources.many_volumes", FEW_STARTED=1, LIVES=1, REST_S=0, HEALTH_CHECK_S=1)
+    found = measured(*short, "volumes", "--started", "--volumes", "2", "--folder", str(tmp_path))
+    assert min(found["idle_percent"], *found["stop, CPU ms"], *found["volume start, ms"]) > 0
+
+
 def bench_with(module: str, scripts: Path | None = None, **constants: float) -> list[str]:
     """Return a `python -m bench` command with fewer rounds and shorter pauses.
 
