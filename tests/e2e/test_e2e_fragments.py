@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import struct
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,7 @@ from kit.crashes import is_settled
 from kit.pool import MakePool
 from kit.waiting import until
 
+from bench.georep import machine
 from bench.integrity import disks
 from bench.integrity.cell import DAMAGED, Cell, Rendezvous
 from bench.integrity.pool import PEERS, Pool, pools
@@ -108,6 +110,58 @@ def test_no_fragment_is_outdated_on_the_word_of_a_brick_that_crashed_too(tmp_pat
         assert (files.outdated(), files.stale()) == ([], files.lost)
         pool.gluster("volume", "heal", files.volume, "enable")
         assert DAMAGED in {finding.code for finding in files.cell.settle(until=DAMAGED)}
+
+
+def test_unhealed_files_whose_renames_a_crash_undid_are_healed_before_their_directories(
+    tmp_path: Path,
+) -> None:
+    with pools(tmp_path, [PEERS], disks.XFS_WITHOUT_WSYNC) as (pool,):
+        pool.create(kind := TYPES["disperse21"], sets=1)
+        pool.stop_spinning(name := kind.name)
+        pool.gluster("volume", "set", name, "disperse.background-heals", "0")
+        pool.clients.until_connected(mount := pool.fresh_mount(name))
+        root, wanted = pool.client.path(mount), {n: os.urandom(5000) for n in range(12)}
+        directories = [f"{side}{number}" for number in wanted for side in ("old", "new")]
+        for directory in directories:
+            (root / directory).mkdir()
+        for number, content in wanted.items():
+            (root / f"old{number}/file").write_bytes(content)
+        pool.gluster("volume", "heal", name, "disable")
+        change = pool.bricks_of(name)[1], *pool.new_bricks(name, range(1, 2), "new")
+        pool.gluster("volume", "replace-brick", name, *change, "commit", "force")
+        pool.clients.unmount(mount)
+        pool.clients.until_connected(mount := pool.fresh_mount(name))
+        root = pool.client.path(mount)
+        crashed, new, _ = (
+            pool.hosts[at].path(p) for at, p in map(pool.locate, pool.bricks_of(name))
+        )
+        for directory in ("", *directories):
+            until(partial(os.getxattr, root / directory, "trusted.ec.heal"), "its names are healed")
+        assert [file.stat().st_size for file in new.glob("old*/file")] == [0] * len(wanted)
+        before = marks.fragment_version(last := str(new / directories[-1]))
+        machine.kill(pool.hosts[0], pool.daemon_pids(pool.hosts[0]))  # It would sync the disk.
+        pool.write_back([0], disks.BRICKS)
+        for number in wanted:
+            (root / f"old{number}/file").rename(root / f"new{number}/file")
+        until(lambda: marks.fragment_version(last) != before, "the client has stored the versions")
+        pool.clients.unmount(mount)
+        pool.cut_power([0])
+        pool.reset_connections(0)
+        pool.boot([0])
+        assert {marks.fragment_dirty(str(new / each)) for each in directories} == {(0, 0)}
+
+        pool.gluster("volume", "heal", name, "enable")
+        until(lambda: not list(crashed.glob("old*/file")), "the directories are healed", 90)
+        until(
+            lambda: {f.code for f in pool.problems(name)} <= {DAMAGED},
+            "it is checked",
+            120,
+            every=1,
+        )
+        pool.gd2("volume", "repair", name, "--wait")  # The check can precede the marks.
+        pool.clients.until_connected(mount := pool.fresh_mount(name))
+        root = pool.client.path(mount)
+        assert {number: (root / f"new{number}/file").read_bytes() for number in wanted} == wanted
 
 
 def rot(fragment: Path) -> None:

@@ -264,6 +264,19 @@ def test_after_any_outage_a_fragment_that_is_behind_is_listed_for_self_heal(tmp_
     assert (files.marked, work.listed, work.outdated) == ({gfid_with(1)}, 1, 0)
 
 
+@pytest.mark.usefixtures("by_handle")
+def test_after_a_crash_a_directory_is_listed_only_when_no_heal_needs_the_brick(tmp_path):
+    (files := Set(tmp_path)).add(1, stale=(), versions=(1, 1, 1, 1, 0, 0))
+    os.setxattr(files.bricks[1] / "1", marks.EC_DIRTY, struct.pack(">QQ", 1, 1))
+    for at, brick in enumerate(files.bricks):
+        register(brick, brick, ROOT_GFID)
+        os.setxattr(brick, marks.EC_VERSION, struct.pack(">QQ", 2 if at else 1, 1))
+    asyncio.run((work := files.examination()).after_crash(0))
+    assert not asyncio.run(work.list_directories()) and not files.marked
+    os.setxattr(files.bricks[4] / "1", marks.EC_VERSION, struct.pack(">QQ", 1, 1))
+    assert asyncio.run(work.list_directories()) and files.marked == {ROOT_GFID}
+
+
 def test_versions_decide_what_is_compared_and_what_is_listed() -> None:
     def judged(own: State, *others: State) -> tuple[Verdict, bool]:
         arguments = own, dict(enumerate(others, 1)), 2

@@ -41,6 +41,13 @@ class Wanted(msgspec.Struct, frozen=True):
     gfids: list[Gfid] = []
 
 
+class _Unfinished(dict[str, Examination]):
+    """By path, the examinations that may have directories to list. After a restart, the check finds them."""
+
+    def __init__(self, _: FeatureContext) -> None:
+        super().__init__()
+
+
 async def before_start(context: FeatureContext, path: str) -> None:
     """Examine a brick whose process is about to start. No failure keeps it offline."""
     if (local := context.instance(Gate).bricks.at(path)) and local.volume.kind == "disperse":
@@ -63,13 +70,34 @@ async def _examine(context: FeatureContext, local: LocalBrick) -> None:
         else:
             log.info("comparing a crashed brick with its set before it starts", brick=path)
             complete = await work.after_crash(since)
+            context.instance(_Unfinished)[path] = work
             log.info("compared a crashed brick", brick=path, outdated=work.outdated)
     if not (verified := complete or since is None):
         log.warning("a crashed brick starts unverified; wait for the automatic check", brick=path)
-    if count := work.outdated + work.listed:
+    _record(context, local, work.outdated + work.listed)
+    await local.note_examined(verified=verified)
+
+
+def _record(context: FeatureContext, local: LocalBrick | None, count: int) -> None:
+    if local and count:
         change = f"marked {counted(count, 'stale fragment')} for self-heal"
         assistance.record(context, local.volume, local.brick, change)
-    await local.note_examined(verified=verified)
+
+
+async def _reconcile(context: FeatureContext, key: Key) -> float | None:
+    pauses_s = await _list_directories(context, key.part), await _release_holds(context, key)
+    return max(filter(None, pauses_s), default=None)
+
+
+async def _list_directories(context: FeatureContext, path: str) -> float | None:
+    if work := context.instance(_Unfinished).get(path):
+        before = work.listed
+        with contextlib.suppress(TooFew, OSError):
+            if not await work.list_directories():
+                return LOOK_S
+        del context.instance(_Unfinished)[path]
+        _record(context, context.instance(Gate).bricks.at(path), work.listed - before)
+    return None
 
 
 async def _release_holds(context: FeatureContext, key: Key) -> float | None:
@@ -126,9 +154,9 @@ async def _fragments(
 VERSIONS = Query("fragment-versions", _fragments, arguments=Wanted, members_only=True)
 QUERIES = (VERSIONS, testimony.QUERY)
 CONTROLLER: KeyedController = KeyedController(
-    name="holds on unhealed fragments",
+    name="unhealed fragments",
     keys=_keys,
-    reconcile=_release_holds,
+    reconcile=_reconcile,
     watches_own_volumes=True,
     needs_current_state=False,
 )

@@ -7,6 +7,9 @@ A crash also undoes writes without a trace in the marks. It can undo their chang
 other bricks then search as well. A fragment is outdated only if sound ones contradict it, because
 self-heal then overwrites it. Whatever remains in doubt is left to the automatic check.
 
+Healing a directory deletes the old names that a crash has brought back, together with their
+fragments. Directories are therefore listed only when no heal needs a changed fragment any more.
+
 Every step can be repeated, so an interrupted examination simply starts again.
 """
 
@@ -26,7 +29,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.fragments import on_disk, testimony, verdicts
 from gd2raft.gluster.fragments.survivors import Survivors
 from gd2raft.gluster.fragments.testimony import Question, Testimony
-from gd2raft.gluster.fragments.verdicts import Verdict
+from gd2raft.gluster.fragments.verdicts import State, Verdict
 from gd2raft.tasks import loop_time
 
 T = TypeVar("T")
@@ -44,6 +47,8 @@ class Examination:
         self._doubtful: dict[str, tuple[int, list[int]]] = {}  # The length and the sources.
         self._holes_end: dict[str, int] = {}  # All bricks have a hole up to this offset.
         self._left_to_check = False
+        self._indispensable: set[str] = set()
+        self._directories: set[str] = set()  # They lack a mark after a crash.
         self.listed = self.outdated = 0
 
     async def after_stop(self, since: float) -> None:
@@ -54,10 +59,23 @@ class Examination:
         """Return whether every recent change has been found and compared."""
         await self._survivors.find()
         complete = await self._search(since, crashed=True)
+        await self.list_directories()
         await self._compare()
         if self.outdated:
             await self._context.disks.run(self._path, sync_file_system, self._path)
         return complete and not self._doubtful and not self._left_to_check
+
+    async def list_directories(self) -> bool:
+        """List the directories that are behind after a crash. Return False if it is too early."""
+        while self._directories and self._indispensable:
+            gfids = list(itertools.islice(self._indispensable, FILES_AT_ONCE))
+            for _, own, others in await self._states(gfids):
+                if verdicts.is_indispensable(own, others, self._survivors.needed):
+                    return False
+            self._indispensable.difference_update(gfids)
+        await self._list(self._directories)
+        self._directories.clear()
+        return True
 
     async def _search(self, since: float, *, crashed: bool) -> bool:
         searching = [self._survivors.own, *(self._survivors.bricks if crashed else ())]
@@ -69,26 +87,37 @@ class Examination:
             positions = {at: page.position for at, page in pages.items() if page.position}
             changed = {g for page in pages.values() for g in page.gfids if g not in self._doubtful}
             for gfids in _batches(changed, FILES_AT_ONCE):
-                found = await self._judge(gfids)
+                found = await self._judge(gfids, crashed=crashed)
                 if crashed:
                     await self._outdate([gfid for gfid in found if found[gfid] is Verdict.OUTDATE])
         return not positions
 
-    async def _judge(self, gfids: list[str]) -> dict[str, Verdict]:
+    async def _judge(self, gfids: list[str], *, crashed: bool) -> dict[str, Verdict]:
         """List the entries that are behind, and return what a crash would mean for each."""
-        answers, needed = await self._ask(Question(states=gfids)), self._survivors.needed
-        found, unmarked = {}, []
-        for gfid, own in answers.pop(self._survivors.own).states.items():
-            others = {at: each.states[gfid] for at, each in answers.items() if gfid in each.states}
+        found, unmarked, needed = {}, set[str](), self._survivors.needed
+        for gfid, own, others in await self._states(gfids):
             found[gfid] = verdicts.after_crash(own, others, needed)
             if found[gfid] is Verdict.COMPARE and own.length:
                 self._doubtful[gfid] = own.length, verdicts.sources(own, others, needed)
+            if verdicts.is_indispensable(own, others, needed):
+                self._indispensable.add(gfid)
             if verdicts.lacks_mark(own, others, needed):
-                unmarked.append(gfid)
-        if unmarked:
-            await self._ask(Question(mark=unmarked))
-            self.listed += len(unmarked)
+                (self._directories if crashed and own.kind == "directory" else unmarked).add(gfid)
+        await self._list(unmarked)
         return found
+
+    async def _states(self, gfids: list[str]) -> list[tuple[str, State, dict[int, State]]]:
+        """Return each gfid that this brick has, with its own state and those of the others."""
+        answers = await self._ask(Question(states=gfids))
+        return [
+            (gfid, own, {at: a.states[gfid] for at, a in answers.items() if gfid in a.states})
+            for gfid, own in answers.pop(self._survivors.own).states.items()
+        ]
+
+    async def _list(self, unmarked: set[str]) -> None:
+        for gfids in _batches(unmarked, FILES_AT_ONCE):
+            await self._ask(Question(mark=gfids))
+            self.listed += len(gfids)
 
     async def _compare(self) -> None:
         own, needed, deadline = self._survivors.own, self._survivors.needed, loop_time() + COMPARE_S

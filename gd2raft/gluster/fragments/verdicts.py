@@ -59,6 +59,12 @@ def lacks_mark(own: State, others: Mapping[int, State], needed: int) -> bool:
     return behind and len(others) >= needed and not any(any(s.dirty) for s in others.values())
 
 
+def is_indispensable(own: State, others: Mapping[int, State], needed: int) -> bool:
+    """Return whether the entry waits for a heal that is impossible without this fragment."""
+    current = [state for state in others.values() if state.version[0] >= own.version[0]]
+    return len(current) < needed and any(any(state.dirty) for state in current)
+
+
 def is_contradicted(own: int, sums: Mapping[int, str], needed: int) -> bool:
     """Return whether the others agree on data that `own` lacks. An unreadable range has no sum."""
     values = {at: int(text, 16) for at, text in sums.items() if text}
