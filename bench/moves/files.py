@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import stat
+import subprocess
+import tempfile
 import time
 import zlib
 from collections.abc import Callable, Iterator, Mapping
@@ -33,6 +36,19 @@ def write(path: str, data: bytes, how: str = "wb") -> None:
         if how != "wb":  # Only then does a change have to survive a power cut.
             file.flush()
             os.fsync(file.fileno())
+
+
+def write_image(path: str, data: bytes) -> None:
+    """Fill a sparse file with parallel direct writes, as a virtual machine does."""
+    write(path, b"")
+    os.truncate(path, len(data))
+    target = f"driver=raw,file.filename={path},file.aio=native,file.cache.direct=on"
+    with tempfile.NamedTemporaryFile() as source:
+        write(source.name, data)
+        command = ["qemu-img", "convert", "-nW", "-fraw", "-tnone", "--target-image-opts"]
+        done = subprocess.run([*command, source.name, target], capture_output=True, text=True)
+    if done.returncode:
+        raise OSError(errno.EIO, done.stderr.strip())
 
 
 class Files:

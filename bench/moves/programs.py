@@ -1,4 +1,7 @@
-"""The programs that use a volume while its files move. They need a process that starts no commands."""
+"""The programs that use a volume while its files move. They get a process of their own.
+
+Starting a command flushes their open files, so only the writer of images does that.
+"""
 
 from __future__ import annotations
 
@@ -72,7 +75,12 @@ class Programs:
             list(threads.map(create_one, paths))
 
     def fill(
-        self, directories: Sequence[str], size: int, share: float, bytes_per_s: float
+        self,
+        directories: Sequence[str],
+        size: int,
+        share: float,
+        writer: Callable[[str, bytes], None],
+        bytes_per_s: float,
     ) -> float:
         """Write new files until `df` shows this share in use, or many calls have failed."""
         filler, root = os.urandom(size), self._roots[0]
@@ -85,7 +93,7 @@ class Programs:
                 b"%8d" % number + filler[8:],
             )
             self._files.change(
-                "write", functools.partial(write, f"{root}/{path}", data), {path: version(data)}
+                "write", functools.partial(writer, f"{root}/{path}", data), {path: version(data)}
             )
             time.sleep(max(0.0, began + size / bytes_per_s - time.monotonic()))
         return 0.0

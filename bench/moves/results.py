@@ -78,8 +78,8 @@ def section(attempts: Sequence[Attempt]) -> str:
         *records.origin("moves", attempts),
         "[The method](../docs/design/migration.md#the-judge) explains the cells.",
         "An attempt has passed if it had none of the harms that its mover promises to prevent. "
-        "Nothing is promised in `working-directory`, or for GlusterFS's process in "
-        "`open-directory` and `touches`.",
+        "Nothing is promised in `fill-fast`, `fill-images` and `working-directory`, or for "
+        "GlusterFS's process in `open-directory` and `touches`.",
         "`passed` counts the attempts at all commits. Each other number is one attempt at the "
         "cell's latest commit, and each figure is the highest among those.",
         *(f"{each}." for each in violations(attempts)),

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from bench.integrity import second_site
 from bench.integrity.versus.scene import FEATURES
 from bench.moves import faults
-from bench.moves.files import CALLS, HARMS
+from bench.moves.files import CALLS, HARMS, write, write_image
 from bench.moves.scene import Scene
 from bench.rig.sides import NotDone
 
@@ -23,18 +23,19 @@ FULL, FILL_BYTES_PER_S = 0.85, 6e6
 TOUCHED_BYTES, AFTER_S, WORKING_S = 96 << 10, 5.0, 35.0
 
 
-def fill(scene: Scene, bytes_per_s: float = FILL_BYTES_PER_S) -> None:
+def fill(scene: Scene, bytes_per_s: float = FILL_BYTES_PER_S, *, images: bool = False) -> None:
     """Add a set to a full volume, and fill it again through the old directories."""
     scene.has_small_disks = True
     scene.create(1)
+    size, directories = (5 if scene.kind.sharded else 1) << 20, ["by-path", "kept-open"]
     scene.programs.start_saving(0, "by-path", None, 0.3)
     scene.programs.start_saving(1, "kept-open", os.O_RDONLY, 0.3)
-    write = partial(
-        scene.programs.fill, ["by-path", "kept-open"], (5 if scene.kind.sharded else 1) << 20, FULL
+    fill_up = partial(
+        scene.programs.fill, directories, size, FULL, write_image if images else write
     )
-    write(math.inf)
+    fill_up(math.inf)
     scene.add_set()
-    scene.figures["full, %"] = round(100 * write(bytes_per_s * (scene.kind.data_bricks or 1)))
+    scene.figures["full, %"] = round(100 * fill_up(bytes_per_s * (scene.kind.data_bricks or 1)))
     old = os.statvfs(scene.path_of(scene.sets[0][0]))
     scene.figures["old set, %"] = round(100 - 100 * old.f_bavail / old.f_blocks)
 
@@ -164,6 +165,7 @@ _STOCK, _CAREFUL = ("glusterd", "default"), ("careful",)
 ROWS = {
     "fill": Row(fill, ("replica2", "disperse21", "sharded"), _STOCK, HARMS),
     "fill-fast": Row(partial(fill, bytes_per_s=math.inf), movers=_STOCK),
+    "fill-images": Row(partial(fill, images=True), ("sharded",), _STOCK),
     "idle": Row(
         partial(tree, directories=6000, files=6000, is_idle=True), movers=_STOCK, forbidden=HARMS
     ),

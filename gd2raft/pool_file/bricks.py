@@ -24,7 +24,10 @@ from gd2raft.core.pool_file import Action, Invalid, located
 from gd2raft.core.wording import listed
 
 FLAGS = {"create-brick-dir": True}
-GROWN = "existing files stay where they are, and new files use the new space without a rebalance"
+GROWN = (
+    "existing files stay where they are, and new files use the new space without a rebalance; "
+    "a sharded volume needs one before an old brick is 90 % full"
+)
 AT = ("bricks",)
 IN_STEPS = "make one of these changes, apply the file, wait for self-heal, and then make the next"
 

@@ -22,6 +22,7 @@ def advice(
     kind: str = "REPLICATE",
     reserve: str = "",
     reason: str = "",
+    shard: str = "off",
     **roles: str,
 ) -> set[str]:
     """Return the commands that BRICK_FULL advises. Each letter is a brick on a peer of that name."""
@@ -45,7 +46,7 @@ def advice(
         username="",
         password="",
         subvols=subvols,
-        options=options,
+        options=options | {"features.shard": shard},
     )
     state = kv.KeyValueState()
     change = plan.put(plan.View(state), model.volume_key("v"), volume)
@@ -77,6 +78,10 @@ def test_a_set_may_rest_at_its_reserve_but_not_keep_filling(volume: dict[str, An
 )
 def test_no_rebalance_is_advised_if_no_other_set_can_help(volume: dict[str, Any]) -> None:
     assert advice({"a": 90}, **volume) == advice({"a": 99}, **volume) == {ADD}
+
+
+def test_a_set_of_a_sharded_volume_may_not_rest_at_its_reserve() -> None:
+    assert advice({"a": 90}, shard="enable") == {REBALANCE}
 
 
 def test_a_set_has_only_as_much_room_as_its_fullest_brick() -> None:

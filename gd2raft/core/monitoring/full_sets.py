@@ -26,6 +26,11 @@ def has_room_elsewhere(volume: model.Volume, facts: Facts, full: Condition) -> b
     )
 
 
+def is_sharded(volume: model.Volume) -> bool:
+    """Parallel writes to a new shard can fail if it has to go to another set than its own."""
+    return bool(option_values.truth(volume.options.get("features.shard", "off")))
+
+
 def is_at_reserve(volume: model.Volume, full: Condition) -> bool:
     """Return whether clients avoid the brick, and enough of its reserve is left.
 

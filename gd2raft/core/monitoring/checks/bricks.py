@@ -155,9 +155,12 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
                 and code == BRICK_FULL.name
                 and full_sets.has_room_elsewhere(owner, facts, condition)
             ):
-                if full_sets.is_at_reserve(owner, condition):
+                if full_sets.is_sharded(owner):
+                    advice = _advice_for_shards(volume)
+                elif full_sets.is_at_reserve(owner, condition):
                     continue
-                advice = _advice_for_uneven_sets(volume)
+                else:
+                    advice = _advice_for_uneven_sets(volume)
             yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since, *advice)
     for started in facts.started if facts.down else ():
         for offline in (brick for brick in started.bricks() if brick.id in facts.down):
@@ -171,6 +174,16 @@ def _advice_for_uneven_sets(volume: str) -> Advice:
         "are outside the brick's directory, and move them away. Otherwise enlarge the file system, "
         "or delete files through a mount. If the brick keeps filling, stop the programs that "
         f"change files, and run `gd2 volume rebalance {volume} start`.",
+        BRICK_FULL.command.format(volume=volume),
+    )
+
+
+def _advice_for_shards(volume: str) -> Advice:
+    return Advice(
+        "Another set has room, but the volume is sharded. While this set has less free space than "
+        "cluster.min-free-disk, a virtual machine can get write errors in the unused parts of its "
+        "image. Enlarge the file system, or stop the programs that change files and run "
+        f"`gd2 volume rebalance {volume} start`.",
         BRICK_FULL.command.format(volume=volume),
     )
 

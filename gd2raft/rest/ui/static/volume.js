@@ -157,7 +157,7 @@ function actions(volume) {
     }, "danger"));
 }
 
-const GROWN = "New files use the new space without a rebalance. Existing files stay where they are.";
+const GROWN = "New files use the new space without a rebalance. Existing files stay where they are. If the volume is sharded, rebalance it before an old brick is 90 % full.";
 
 const grow = (volume) =>
   volume.capacity
