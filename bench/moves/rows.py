@@ -6,6 +6,7 @@ import json
 import math
 import os
 import re
+import shutil
 import time
 from collections.abc import Callable
 from functools import partial
@@ -25,6 +26,8 @@ TOUCHED_BYTES, AFTER_S, WORKING_S = 96 << 10, 5.0, 35.0
 
 def fill(scene: Scene, bytes_per_s: float = FILL_BYTES_PER_S, *, images: bool = False) -> None:
     """Add a set to a full volume, and fill it again through the old directories."""
+    if images and not shutil.which("qemu-img"):
+        raise NotDone("qemu-img is missing; install qemu-utils")
     scene.has_small_disks = True
     scene.create(1)
     size, directories = (5 if scene.kind.sharded else 1) << 20, ["by-path", "kept-open"]

@@ -10,6 +10,7 @@ from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import Condition
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.volumes import option_values, room
+from gd2raft.core.volumes.option_effects import SHARD
 
 OVERRUN_PERCENT = 95
 """Half of the default reserve is left. The other half is for files that were still being written."""
@@ -28,7 +29,7 @@ def has_room_elsewhere(volume: model.Volume, facts: Facts, full: Condition) -> b
 
 def is_sharded(volume: model.Volume) -> bool:
     """Parallel writes to a new shard can fail if it has to go to another set than its own."""
-    return bool(option_values.truth(volume.options.get("features.shard", "off")))
+    return bool(option_values.truth(volume.options.get(SHARD, "off")))
 
 
 def is_at_reserve(volume: model.Volume, full: Condition) -> bool:
