@@ -9,7 +9,9 @@ from typing import Any
 
 import msgspec
 
+from gd2raft.core.transactions.effects import Preview
 from gd2raft.rest.body import INTEGER_DIGITS_MAX
+from gd2raft.rest.dry_run import DRY_RUN
 from gd2raft.rest.reply import JSON_TYPE
 from gd2raft.rest.routes import Endpoint
 from gd2raft.rest.schemas import ErrorBody
@@ -32,8 +34,12 @@ TEMPLATE = "#/components/schemas/{name}"
 
 def openapi(endpoints: Sequence[Endpoint], version: str) -> Json:
     types = [t for e in endpoints for t in (e.reply, e.request, e.plain_body) if t is not None]
-    schemas, components = msgspec.json.schema_components([ErrorBody, *types], ref_template=TEMPLATE)
-    schema_of = dict(zip([repr(t) for t in [ErrorBody, *types]], schemas, strict=True))
+    types += [ErrorBody, Preview]
+    schemas, components = msgspec.json.schema_components(types, ref_template=TEMPLATE)
+    schema_of = dict(zip(map(repr, types), schemas, strict=True))
+    # All fields are always sent. A generated client needs that to tell a preview from a result.
+    preview = components[schema_of[repr(Preview)]["$ref"].rpartition("/")[2]]
+    preview["required"] = list(preview["properties"])
     paths: Json = {}
     for endpoint in endpoints:
         paths.setdefault(endpoint.path, {})[endpoint.method.lower()] = _operation(
@@ -121,6 +127,9 @@ def _operation(endpoint: Endpoint, schema_of: Json, components: Json) -> Json:
             for status in (endpoint.status, *endpoint.statuses)
         },
     }
+    if DRY_RUN in endpoint.parameters:
+        responses = operation["responses"]
+        responses["200"] = _with_preview(responses.get("200"), schema_of[repr(Preview)])
     for status in errors_of(endpoint):
         operation["responses"][str(status)] = _error(status)
     if (
@@ -250,6 +259,24 @@ def _success(endpoint: Endpoint, status: int, schema_of: Json) -> Json:
         types = (each.partition(";")[0] for each in endpoint.media.split(","))
         response["content"] = {each: {"schema": {"type": "string"}} for each in types}
     return response
+
+
+def _with_preview(usual: Json | None, preview: Json) -> Json:
+    """Return the response 200 of a route that has a dry run, given its usual one, if any.
+
+    OpenAPI has no optional response body. An empty response therefore gets no schema, with which a
+    generated client would fail to parse it.
+    """
+    if usual is None:
+        return {
+            "description": "The result of a dry run.",
+            "headers": _reply_headers(),
+            "content": {"application/json": {"schema": preview}},
+        }
+    if (body := usual.get("content", {}).get("application/json")) is None:
+        return usual | {"description": "OK. Only a dry run has a JSON body, which is a Preview."}
+    either = {"anyOf": [preview, body["schema"]]}  # Generated clients take the first that fits.
+    return usual | {"content": usual["content"] | {"application/json": {"schema": either}}}
 
 
 def _error(status: int) -> Json:

@@ -24,6 +24,7 @@ from gd2raft import config
 
 ROOT = Path(__file__).parents[2]
 OPEN_PACKAGES = ("core", "commands")
+PREVIEW = {"$ref": "#/components/schemas/Preview"}
 Json = dict[str, Any]
 
 
@@ -86,9 +87,11 @@ def rest(document: Json) -> Iterator[str]:
 
 
 def _bodies(part: Json) -> Iterator[Json]:
+    """Yield each schema. A dry run's answer is a separate one, because it comes only on request."""
     for content in part.get("content", {}).values():
         if "schema" in content:
-            yield content["schema"]
+            options = content["schema"].get("anyOf", ())
+            yield from options if len(options) == 2 and PREVIEW in options else [content["schema"]]
 
 
 def _schemas_in(part: Any, schemas: Json) -> set[str]:

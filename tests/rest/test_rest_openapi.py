@@ -17,6 +17,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.core.plan import Failed as FailedError
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
 from gd2raft.rest.command_routes import REPLIES, endpoint_of
+from gd2raft.rest.dry_run import DRY_RUN
 from gd2raft.rest.server import RestServer
 
 pytestmark = pytest.mark.fast
@@ -430,3 +431,17 @@ def test_a_command_whose_route_names_no_field_of_it_stops_the_server_from_starti
 def test_a_dry_run_takes_the_list_that_its_route_takes(rest: Rest) -> None:
     path = "/v1/ssh-key/missing/push?dry-run=true"
     assert [rest.ask("POST", path, body).status for body in (b"[]", b"[1]")] == [404, 400]
+
+
+def test_a_dry_run_is_described_beside_the_usual_answer(rest: Rest) -> None:
+    document = document_of(rest)
+    rest.create("v1", "/b1", force=True)
+    preview = rest.ask("POST", "/v1/volumes/v1/statedump?dry-run=true").json
+    assert set(document["components"]["schemas"]["Preview"]["required"]) == set(preview)
+    for endpoint in (each for each in rest.server.endpoints if DRY_RUN in each.parameters):
+        described = document["paths"][endpoint.path][endpoint.method.lower()]["responses"]["200"]
+        if endpoint.status == 200 and endpoint.reply is None:
+            assert "content" not in described, endpoint.name
+        else:
+            schema = described["content"]["application/json"]["schema"]
+            assert complaints(preview, schema, document) == [], endpoint.name
