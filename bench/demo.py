@@ -250,6 +250,7 @@ class Demo:
         after = wait_for("the bricks are adopted", self.all_bricks, START_WAIT_S)
         if after != before:
             raise Failed(f"the pids of the bricks changed from {before} to {after}")
+        wait_for("the mount has the change", self.mount_has_switched, START_WAIT_S)
         self.gd2("volume", "info", "demo")
         say(
             f"    the same brick processes as before: {', '.join(map(str, sorted(after.values())))}"
@@ -258,6 +259,18 @@ class Demo:
     def change_known(self) -> bool:
         return bool(
             self.ask("volume", "info", "demo")["options"].get("performance.io-cache") == "on"
+        )
+
+    def mount_has_switched(self) -> bool:
+        """Return whether the mount's graph has the new xlator and has reached every brick.
+
+        The mount fetches that graph three seconds after it has lost its daemon. The graph asks the
+        daemons for the bricks' ports, so the mount fails if the user kills them all just then.
+        """
+        graph = self.mount_point / ".meta/graphs/active"
+        bricks = (graph / f"demo-client-{n}/private" for n in range(len(self.peers)))
+        return "demo-io-cache" in os.listdir(graph) and all(
+            "\nconnected = 1" in brick.read_text() for brick in bricks
         )
 
     def what_next(self) -> None:

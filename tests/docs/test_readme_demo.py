@@ -76,6 +76,7 @@ def test_the_suggested_commands_work_and_ctrl_c_leaves_nothing(terminal):
     terminal.lines_before("Try these commands")
     commands = terminal.lines_before("Ctrl-C here")
     (file,) = terminal.place.glob("*/mnt/hello")
+    assert "demo-io-cache" in os.listdir(file.parent / ".meta/graphs/active")
     written = file.read_bytes()
     with contextlib.closing(Shell(ROOT)) as shell:
         for command in commands:
