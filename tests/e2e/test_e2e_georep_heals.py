@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -10,6 +12,7 @@ from kit.georep import WAIT_S, session, until
 from bench.georep import machine
 from bench.georep.sessions import catch_up, with_token
 from bench.georep.sites import GD2RAFT, sites
+from gd2raft.core.volumes.brick_layout import HEAL_DIRECTORY
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -18,12 +21,13 @@ def files(root: Path) -> dict[str, str]:
     return {str(file.relative_to(root)): file.read_text() for file in root.glob("[ab]/*/*")}
 
 
-def test_a_directory_that_is_renamed_without_the_active_brick_moves_on_the_secondary() -> None:
+def test_directories_are_renamed_and_deleted_without_the_active_brick() -> None:
     with sites(GD2RAFT, GD2RAFT, peers=[3, 1]) as (primary, secondary):
         primary.volume("v")
         secondary.volume("w")
         mount, renames = primary.mount("v"), {"a/one": "b/new 100%", "b/two": "a/moved"}
-        for name in renames:
+        renames["a/gone 100%/saved"] = "b/saved"
+        for name in (*renames, "a/gone 100%/below"):
             (mount / name).mkdir(parents=True)
             (mount / name / "file").write_text(name)
         with_token(primary, secondary, "v", "w")
@@ -35,13 +39,23 @@ def test_a_directory_that_is_renamed_without_the_active_brick_moves_on_the_secon
         primary.client.run(["ss", "--kill", "--tcp", "dst", active.address])
         for old, new in renames.items():
             (mount / old).rename(mount / new)
+        shutil.rmtree(mount / "a/gone 100%")
         primary.client.run(["ip", "route", "del", "unreachable", active.address])
 
         def is_healed() -> bool:
             primary.gluster("volume", "heal", "v")
-            return all(active.path(f"{machine.BRICKS}/v/{n}").exists() for n in renames.values())
+            brick = active.path(f"{machine.BRICKS}/v")
+            left = [*brick.glob("a/one"), *brick.glob("b/two"), *brick.glob("a/gone*")]
+            left += brick.glob(f"{HEAL_DIRECTORY}*/*")
+            return not left and files(brick) == {f"{n}/file": old for old, n in renames.items()}
 
-        until("self-heal has renamed the directories", is_healed)
+        until("self-heal has renamed and deleted the directories", is_healed)
         (mount / "a/moved").rename(mount / "a/again")
         catch_up(primary, "v", WAIT_S)
-        assert files(secondary.mount("w")) == {"b/new 100%/file": "a/one", "a/again/file": "b/two"}
+        copy = secondary.mount("w")
+        until("the deleted directory is gone", lambda: os.listdir(copy / "a") == ["again"])
+        assert files(copy) == {
+            "b/new 100%/file": "a/one",
+            "a/again/file": "b/two",
+            "b/saved/file": "a/gone 100%/saved",
+        }

@@ -29,7 +29,7 @@ import pytest
 from gd2raft.features.georep import tools
 from gd2raft.features.georep.programs import patches
 from gd2raft.features.georep.programs.batch import Batch
-from gd2raft.features.georep.programs.brick_files import BY_GFID, ROOT, Brick
+from gd2raft.features.georep.programs.brick_files import BY_GFID, ROOT, Brick, gfid_of
 from gd2raft.features.georep.programs.session_files import Notes, session_file
 
 MODE = stat.S_IFREG | 0o644
@@ -73,6 +73,16 @@ class Server(Ignored):
             with self._sites.on_secondary(item.get("entry1") or item.get("entry", "")):
                 failures += getattr(self._real, method)([item])
         return failures
+
+    def entries(self, path: str) -> list[str]:
+        """List a directory. Only its path by gfid has contents here."""
+        with self._sites.on_secondary(path):
+            return self._real.entries(BY_GFID + gfid_of(path))
+
+    def lstat(self, path: str) -> Any:
+        """Return the number of a file's names, without its path by gfid."""
+        with self._sites.on_secondary(path):
+            return SimpleNamespace(st_nlink=self._real.lstat(path).st_nlink - 1)
 
     def purge(self, path: str) -> None:
         with self._sites.on_secondary(path):

@@ -16,6 +16,7 @@ from georep_workers_kit import History, Sites, two_sites
 from searches import LONG, draws
 
 from gd2raft.features.georep import tools
+from gd2raft.features.georep.programs import expunged, hints
 from gd2raft.features.georep.programs.brick_files import BY_GFID, ROOT
 from gd2raft.features.georep.programs.session_files import session_file
 
@@ -244,3 +245,39 @@ def test_a_repair_sends_missing_files_and_deletes_only_those_that_are_surely_gon
     there = sites.tree(sites.secondary)
     assert (there[A], B in there) == (sites.tree(sites.primary)[A], not is_complete)
     assert not list(requests.iterdir())
+
+
+@pytest.mark.parametrize("doubt", ["", "moved file", "moved directory", "offline set", "setting"])
+def test_a_directory_that_self_heal_has_deleted_stays_while_it_may_be_needed(
+    sites: Sites, monkeypatch: pytest.MonkeyPatch, doubt: str
+) -> None:
+    gfid, hidden, worker = sites.directory(), sites.directory(), sites.workers[0]
+    monkeypatch.setattr(hints, "heal_directories", lambda _: {hidden})
+    monkeypatch.setattr(expunged, "PAUSE_S", 0)
+    sites.make(sites.secondary, gfid, A, stat.S_IFDIR)
+    sites.create(file := f"{gfid}/file", 1)
+    sites.catch_up()
+    if doubt == "moved directory":
+        sites.make(sites.secondary, sites.directory(), f"{gfid}/below", stat.S_IFDIR)
+    if doubt == "moved file":
+        sites.link(file, B)
+    sites.delete(file)
+    sites.workers[1].open.pop()  # Self-heal does not record what was in the directory.
+    os.rmdir(BY_GFID + gfid)
+    sites.is_complete = doubt != "offline set"
+    sites.settings["ignore-deletes"] = doubt == "setting"
+
+    def left() -> set[bool]:
+        return {os.path.exists(f"{sites.secondary}/{BY_GFID}{name}") for name in (A, file)}
+
+    for record in (f"RENAME {A}", "RMDIR"):
+        assert left() == {True}
+        worker.open.append(f"E {gfid} {record} {hidden}/{gfid}")
+        worker.crawl()
+    assert left() == {bool(doubt)}
+    if doubt in ("moved file", "offline set"):
+        sites.is_complete = True
+        sites.workers[1].crawl()
+        worker.crawl()
+        assert left() == {False}
+        assert_equal(sites)

@@ -18,6 +18,7 @@ from .brick_files import gfid_of
 from .contested import Contested
 from .corrections import CACHE_S, Suspect, corrections
 from .delivery import Delivery, Entry, subject
+from .expunged import Expunged
 from .resend import Resend
 from .session_files import Notes
 from .unwritable import Unwritable, send_unfinished
@@ -30,6 +31,7 @@ class Batch:
         self._notes, self._brick = notes, notes.brick
         self.delivery = delivery = Delivery(notes.brick, notes, invited)
         self._contested = Contested(notes.brick, delivery)
+        self._expunged = Expunged(notes.brick, delivery)
         self._unwritable, self._resend = Unwritable(notes, delivery), Resend(notes.brick, delivery)
         self._gsyncd_process = patches.find("primary.GPrimaryChangelogMixin.process")
         self._is_sent, self._attempt = False, 0
@@ -57,10 +59,12 @@ class Batch:
         self._resend.run(partial(self._send, crawler))
         send_unfinished(self._notes, partial(self._send, crawler))
         crawl(crawler)
+        self._expunged.delete()
         self._notes.progressed()
 
     def _process(self, _: object, crawler: Any, files: list[str], moves_mark: int = 1) -> None:
         """Send a batch of changelogs, or of the lists of a full crawl."""
+        self._expunged.note(files)
         self._send(crawler, [f"D {gfid}" for gfid in self._contested.replaced(files)])
         self._start(crawler)
         self._run(crawler, files, moves_mark)

@@ -111,7 +111,6 @@ def _on_primary(names: Iterable[str]) -> dict[str, str]:
 
 def _renames(changelog: str) -> Iterator[tuple[str, str]]:
     """Yield the gfid and the new name of each renamed file."""
-    with open(changelog, "rb") as file:
-        for words in (os.fsdecode(line).removesuffix("\n").split(" ") for line in file):
-            if words[2:3] == ["RENAME"] and not (BY_GFID + words[4]).startswith(NO_PARENT):
-                yield words[1], BY_GFID + unquote(words[4])
+    for words in hints.entry_records(changelog, "RENAME"):
+        if not (BY_GFID + words[4]).startswith(NO_PARENT):
+            yield words[1], BY_GFID + unquote(words[4])

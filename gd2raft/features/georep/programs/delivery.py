@@ -8,9 +8,9 @@ import os
 import re
 import stat
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from . import attributes
 from .brick_files import BY_GFID, GFID, ROOT, SHARDS, Brick, gfid_of
@@ -24,6 +24,14 @@ IN_SHARDS = f"{BY_GFID}{SHARDS}/"
 
 Entry = dict[str, Any]
 """An operation of gsyncd's `entry_ops` or `meta_ops`."""
+
+
+class Found(NamedTuple):
+    """A name that the secondary has. `gfid` is "" if the name is unreadable."""
+
+    name: str
+    gfid: str
+    is_directory: bool = False
 
 
 class Delivery:
@@ -98,19 +106,25 @@ class Delivery:
             raise
 
     def files_named(self, names: list[str]) -> dict[str, str]:
-        """Return the secondary's gfid, or "", for each name that is readable and not a directory.
+        """Return the secondary's gfid, or "", for each readable name that is not a directory."""
+        found = dict.fromkeys(names, "")
+        for name, gfid, is_directory in self.look_up(names):
+            if gfid and not is_directory:
+                found[name] = gfid
+            else:
+                del found[name]
+        return found
+
+    def look_up(self, names: list[str]) -> Iterator[Found]:
+        """Yield those of the names that the secondary has.
 
         gsyncd has no query for that, but reports the gfid when it refuses to delete the wrong file.
         """
-        found = dict.fromkeys(names, "")
         probes = [{"op": "UNLINK", "gfid": ROOT, "entry": n, "skip_entry": False} for n in names]
         for start in range(0, len(probes), BATCH_MAX):
             for probe, _, facts in self._call("entry_ops", probes[start : start + BATCH_MAX]):
-                if facts.get("secondary_gfid") and not facts.get("secondary_isdir"):
-                    found[probe["entry"]] = facts["secondary_gfid"]
-                else:
-                    del found[probe["entry"]]
-        return found
+                gfid = facts.get("secondary_gfid") or ""
+                yield Found(probe["entry"], gfid, bool(facts.get("secondary_isdir")))
 
     def _apply_to_shards(self, entries: list[Entry]) -> list[Entry]:
         """Create and delete shards by name (see shards.py). Return the other operations."""
@@ -153,10 +167,14 @@ class Delivery:
                 self.skip(subject(items[0]), error.strerror or str(error))
             return []
 
-    def remove(self, gfid: str, entries: list[str]) -> None:
-        """Remove these names of a file from the secondary, although the primary has them."""
-        unlink = {"op": "UNLINK", "gfid": gfid, "skip_entry": False}
-        self._call("entry_ops", [unlink | {"entry": BY_GFID + entry} for entry in entries])
+    def remove(self, names: list[Found]) -> None:
+        """Remove these names from the secondary, whether or not the primary has them."""
+        operations = [
+            {"op": "RMDIR" if is_dir else "UNLINK", "gfid": gfid, "entry": n, "skip_entry": False}
+            for n, gfid, is_dir in names
+        ]
+        for start in range(0, len(operations), BATCH_MAX):
+            self._call("entry_ops", operations[start : start + BATCH_MAX])
 
     def purge(self, path: str) -> None:
         """Delete a path with everything below it, whatever its gfid is."""

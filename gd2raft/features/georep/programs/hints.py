@@ -48,6 +48,20 @@ def complete(brick: Brick, lines: Iterable[str], written: set[str]) -> list[str]
     return [*map(" ".join, records), *more]
 
 
+def entry_records(changelog: str, *operations: str) -> Iterator[list[str]]:
+    """Yield the fields of each record of these operations, as the brick has written it."""
+    with open(changelog, "rb") as file:
+        for words in (os.fsdecode(line).removesuffix("\n").split(" ") for line in file):
+            if words[0] == "E" and words[2] in operations:
+                yield words
+
+
+def heal_directories(brick: Brick) -> set[str]:
+    """Return the gfids of the hidden directories into which self-heal moves outdated names."""
+    names = (name for name in os.listdir(brick.path) if name.startswith(HEAL_DIRECTORY))
+    return set(map(brick.gfid_at, names))
+
+
 def is_file(gfid: str) -> bool:
     return os.path.isfile(BY_GFID + gfid) and not os.path.islink(BY_GFID + gfid)
 
@@ -62,8 +76,7 @@ def _ensure_exists(brick: Brick, gfid: str, status: os.stat_result) -> list[str]
 
 
 def _entries_for_secondary(brick: Brick, records: Iterable[list[str]]) -> Iterator[list[str]]:
-    names = (name for name in os.listdir(brick.path) if name.startswith(HEAL_DIRECTORY))
-    hidden = set(map(brick.gfid_at, names))
+    hidden = heal_directories(brick)
     for words in records:
         if words[0] != "E":
             yield from [] if words[1] in hidden else [words]

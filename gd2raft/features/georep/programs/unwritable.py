@@ -20,7 +20,7 @@ from typing import NoReturn
 
 from .brick_files import BY_GFID
 from .corrections import CACHE_S, Suspect
-from .delivery import Delivery
+from .delivery import Delivery, Found
 from .session_files import UNFINISHED_NOTES, Notes, printable, read_json, session_file
 
 REMEMBERED_MAX = 20
@@ -60,7 +60,8 @@ class Unwritable:
         self._notes.add_unfinished("removed", gfids)
         for gfid in gfids:
             logging.warning("replacing the damaged copy of %r", self._brick.path_of(gfid))
-            self._delivery.remove(gfid, self._brick.entries(gfid))
+            entries = self._brick.entries(gfid)
+            self._delivery.remove([Found(BY_GFID + entry, gfid) for entry in entries])
         time.sleep(CACHE_S)
         for gfid in gfids:
             names = [BY_GFID + entry for entry in self._brick.entries(gfid)]
