@@ -52,7 +52,7 @@ def entry_records(changelog: str, *operations: str) -> Iterator[list[str]]:
     """Yield the fields of each record of these operations, as the brick has written it."""
     with open(changelog, "rb") as file:
         for words in (os.fsdecode(line).removesuffix("\n").split(" ") for line in file):
-            if words[0] == "E" and words[2] in operations:
+            if words[0] == "E" and len(words) > 3 and words[2] in operations:
                 yield words
 
 
