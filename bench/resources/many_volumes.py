@@ -188,7 +188,8 @@ def _compare_started(options: argparse.Namespace) -> int:
     if options.write_docs:
         facts = [
             f"One pool of {PEERS} daemons grows from one size to the next. The volumes are replica 3, and all bricks are on one file system. Each size is left idle for {HEALTH_CHECK_S:g} s first.",
-            f"A time is the median of {LIVES} commands. A CPU time is their mean, for all daemons until {APART_S:g} s after the answer, so it includes their background work. It also includes all CPU time of a brick or self-heal daemon that exits meanwhile.",
+            f"A time is the median of {LIVES} commands. A CPU time is their mean, for all daemons until {APART_S:g} s after the answer, so it includes their background work. "
+            "It also includes all CPU time of a brick or self-heal daemon that exits meanwhile.",
             *verdicts,
         ]
         title = "Commands among many started volumes"
