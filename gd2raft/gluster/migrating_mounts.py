@@ -35,7 +35,7 @@ class MigratingMounts:
         return bool(job and jobs.preparer(view, job))
 
     def _look(self, name: str) -> None:
-        """Only the leader is told when a peer comes or goes."""
+        """Poll, because only the leader gets an event when a peer goes offline or returns."""
         if self._is_in_preparation(name) and self._served[name] == {self._membership.online()}:
             asyncio.get_running_loop().call_later(LOOK_S, self._look, name)
         else:

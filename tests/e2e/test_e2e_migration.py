@@ -105,7 +105,7 @@ def test_a_mount_caches_again_while_a_job_waits_for_a_killed_daemon(make_pool: M
     def then_caches_for(seconds):
         before = log.read_text().count("Volume file changed")
         yield
-        until(lambda: log.read_text().count("Volume file changed") > before, "the mount is told")
+        until(lambda: log.read_text().count("Volume file changed") > before, "the mount reloads")
         shown = pool[0].gd2_done("volume", "get", "v", "performance.md-cache-timeout").out
         assert str(seconds) in shown.split()
 

@@ -10,7 +10,6 @@ from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import Condition
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.volumes import option_values, room
-from gd2raft.core.volumes.option_effects import SHARD
 
 OVERRUN_PERCENT = 95
 """Half of the default reserve is left. The other half is for files that were still being written."""
@@ -25,11 +24,6 @@ def has_room_elsewhere(volume: model.Volume, facts: Facts, full: Condition) -> b
         not any(brick.id in unfit or brick.decommissioned for brick in bricks)
         for bricks in room.sets_of(volume)
     )
-
-
-def is_sharded(volume: model.Volume) -> bool:
-    """Parallel writes to a new shard can fail if it has to go to another set than its own."""
-    return bool(option_values.truth(volume.options.get(SHARD, "off")))
 
 
 def is_at_reserve(volume: model.Volume, full: Condition) -> bool:

@@ -27,6 +27,7 @@ from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.transactions import walks
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.volumes.heal_blockers import NO_ROOM_PERCENT
+from gd2raft.core.volumes.stored_format import format_of
 from gd2raft.core.volumes.volume_services import SELF_HEAL
 
 DISK_FAILED = Code(
@@ -155,7 +156,7 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
                 and code == BRICK_FULL.name
                 and full_sets.has_room_elsewhere(owner, facts, condition)
             ):
-                if full_sets.is_sharded(owner):
+                if format_of(owner).sharded:
                     advice = _advice_for_shards(volume)
                 elif full_sets.is_at_reserve(owner, condition):
                     continue
