@@ -274,6 +274,7 @@ def test_a_directory_that_self_heal_has_deleted_stays_while_it_may_be_needed(
         assert left() == {True}
         worker.open.append(f"E {gfid} {record} {hidden}/{gfid}")
         worker.crawl()
+        worker.start()  # A new process continues.
     assert left() == {bool(doubt)}
     if doubt in ("moved file", "offline set"):
         sites.is_complete = True
@@ -281,3 +282,23 @@ def test_a_directory_that_self_heal_has_deleted_stays_while_it_may_be_needed(
         worker.crawl()
         assert left() == {False}
         assert_equal(sites)
+
+
+def test_a_large_directory_that_self_heal_has_deleted_is_removed_in_parts(sites, monkeypatch):
+    gfid, hidden, worker = sites.directory(), sites.directory(), sites.workers[0]
+    monkeypatch.setattr(hints, "heal_directories", lambda _: {hidden})
+    monkeypatch.setattr(expunged, "PAUSE_S", 0)
+    monkeypatch.setattr(expunged, "NAMES_MAX", 2)
+    sites.make(sites.secondary, gfid, A, stat.S_IFDIR)
+    files = [f"{gfid}/{number}" for number in range(5)]
+    for file in files:
+        sites.create(file, 1)
+    sites.catch_up()
+    for file in files:
+        sites.delete(file)
+    sites.workers[1].open.clear()
+    os.rmdir(BY_GFID + gfid)
+    worker.open += [f"E {gfid} {record} {hidden}/{gfid}" for record in (f"RENAME {A}", "RMDIR")]
+    for left in (4, 2, 0):
+        worker.crawl()
+        assert sum(os.path.exists(f"{sites.secondary}/{BY_GFID}{n}") for n in (A, *files)) == left

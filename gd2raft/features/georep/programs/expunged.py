@@ -4,7 +4,7 @@ Self-heal moves such a directory into a hidden one, and later deletes it there w
 for the whole tree. Clients may have moved parts of that tree elsewhere first. Those moves can reach
 the secondary later, or from another set's worker, so the deletion waits for them.
 
-Nothing is stored. A worker that restarts meanwhile leaves the directory to a repair.
+The pending deletions are stored in expunged_BRICK.json, so that they outlast the worker.
 """
 
 from __future__ import annotations
@@ -13,23 +13,29 @@ import logging
 import os
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import islice
 from urllib.parse import unquote
 
 from . import hints, patches
 from .brick_files import BY_GFID, Brick, is_complete
 from .delivery import Delivery, Found
+from .session_files import read_json, session_file, write_json
 from .transfers import GONE
 
 PAUSE_S, PAUSE_MAX_S = 1.0, 3600.0
+NAMES_MAX = 200
+"""The size of one round. A worker that leaves other changes waiting counts as stalled."""
 
 
 class Expunged:
     def __init__(self, brick: Brick, delivery: Delivery) -> None:
         self._brick, self._delivery = brick, delivery
-        self._hidden: dict[str, str] = {}
+        self._path = session_file("expunged", brick.path, ".json")
+        stored = read_json(self._path)
+        self._hidden: dict[str, str] = stored.get("hidden", {})
         """The former name of each gfid that is in the hidden directory."""
-        self._deleted: dict[str, str] = {}
+        self._deleted: dict[str, str] = stored.get("deleted", {})
         """The former name of each directory that was deleted there."""
         self._pause_s, self._not_before = PAUSE_S, 0.0
 
@@ -42,6 +48,13 @@ class Expunged:
             elif (name := self._hidden.pop(gfid, "")) and operation == "RMDIR":
                 self._deleted[gfid] = name
                 self._pause_s, self._not_before = PAUSE_S, 0.0
+        self._store()
+
+    def _store(self) -> None:
+        if self._hidden or self._deleted:
+            write_json(self._path, {"hidden": self._hidden, "deleted": self._deleted})
+        else:
+            self._path.unlink(missing_ok=True)
 
     def delete(self) -> None:
         """Make the deletions that are safe now. The others are examined less and less often.
@@ -53,29 +66,42 @@ class Expunged:
             self._deleted.clear()
         if not self._deleted or time.monotonic() < self._not_before:
             return
+        removed = 0
         for gfid, name in list(self._deleted.items()):
-            try:
-                obstacle = self._obstacle(tree := self._tree(gfid, name))
-            except OSError as error:  # Nothing is deleted in doubt.
-                obstacle = str(error)
-            if obstacle:
-                logging.info("the deletion of %r is postponed: %s", name, obstacle)
-            elif tree:
-                self._delivery.remove(tree[::-1])  # The next round finds what has failed.
-                self._delivery.flush()
-            else:
-                del self._deleted[gfid]
-        self._pause_s = min(2 * self._pause_s, PAUSE_MAX_S)
+            if (removed := removed + self._delete_part(gfid, name)) >= NAMES_MAX:
+                break
+        self._store()
+        self._pause_s = PAUSE_S if removed else min(2 * self._pause_s, PAUSE_MAX_S)
         self._not_before = time.monotonic() + self._pause_s
 
-    def _tree(self, gfid: str, name: str) -> list[Found]:
-        """Return the secondary's copy of the directory and all below it, parents first."""
-        tree = [found for found in self._delivery.look_up([name]) if found.gfid == gfid]
-        for found in tree:
-            if found.is_directory:
-                names = self._delivery.server.entries(found.name)
-                tree += self._delivery.look_up([f"{BY_GFID}{found.gfid}/{each}" for each in names])
-        return tree
+    def _delete_part(self, gfid: str, name: str) -> int:
+        """Delete a part of the directory, and return its number of names if it is gone."""
+        try:
+            tops = [found for found in self._delivery.look_up([name]) if found.gfid == gfid]
+            entered: list[Found] = []
+            part = list(islice(self._children_first(tops, entered), NAMES_MAX))
+            obstacle = self._obstacle(entered)
+        except OSError as error:  # Nothing is deleted in doubt.
+            obstacle = str(error)
+        if obstacle:
+            logging.info("the deletion of %r is postponed: %s", name, obstacle)
+            return 0
+        if not part:
+            del self._deleted[gfid]
+            return 0
+        self._delivery.remove(part)  # The next round finds what has failed.
+        self._delivery.flush()
+        return 0 if part[-1] in self._delivery.look_up([part[-1].name]) else len(part)
+
+    def _children_first(self, tops: Iterable[Found], entered: list[Found]) -> Iterator[Found]:
+        """Walk the secondary's copy. `entered` also gets the directories that are not finished."""
+        for found in tops:
+            entered.append(found)
+            names = self._delivery.server.entries(found.name) if found.is_directory else []
+            for start in range(0, len(names), NAMES_MAX):
+                paths = [f"{BY_GFID}{found.gfid}/{n}" for n in names[start : start + NAMES_MAX]]
+                yield from self._children_first(self._delivery.look_up(paths), entered)
+            yield found
 
     def _obstacle(self, tree: list[Found]) -> str:
         """Return "" if the secondary has a name elsewhere for all that the primary still has."""

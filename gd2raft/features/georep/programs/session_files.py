@@ -63,7 +63,7 @@ def note_unsupported(text: str) -> None:
         path.unlink(missing_ok=True)
 
 
-def _write_json(path: Path, values: dict[str, Any]) -> None:
+def write_json(path: Path, values: dict[str, Any]) -> None:
     draft = path.with_suffix(".new")
     draft.write_text(json.dumps(values))
     draft.replace(path)
@@ -72,7 +72,7 @@ def _write_json(path: Path, values: dict[str, Any]) -> None:
 def reset_notes(brick: str) -> None:
     """Forget the process and the faults of a brick's earlier worker."""
     notes = read_json(path := session_file("worker", brick, ".json"))
-    _write_json(path, {name: notes[name] for name in LASTING_NOTES if name in notes})
+    write_json(path, {name: notes[name] for name in LASTING_NOTES if name in notes})
 
 
 @dataclass(frozen=True)
@@ -127,7 +127,7 @@ class Notes(logging.Handler):
     def update(self, **values: Any) -> None:
         with self._lock:
             self.state = replace(self.state, **values)
-            _write_json(self.path, vars(self.state))
+            write_json(self.path, vars(self.state))
 
     def add_unfinished(self, note: str, gfids: Iterable[str]) -> None:
         """Add files to one of the UNFINISHED_NOTES, and record the time and the progress mark."""
