@@ -23,7 +23,7 @@ from gd2raft.features.subdirectories.records import SHARDED, Mounted
 from gd2raft.gluster.descriptors import printable
 from gd2raft.gluster.evidence import open_files
 
-AGAIN_S, COMMIT_S, DISK_S = 45.0, 5.0, 10.0
+AGAIN_S, RETRY_S, COMMIT_S, DISK_S = 45.0, 10.0, 5.0, 10.0
 PATHS_MAX = 100
 
 
@@ -48,7 +48,7 @@ class Watch:
                 paths = (event.data[SUBDIRECTORY] for event in reported.values())
                 found = await _look(context, volume, {*stored.paths, *paths})
             except OSError:
-                return AGAIN_S
+                return RETRY_S
             await _store(context, volume, stored := found)
         self._examined[key] = old
         return AGAIN_S if stored.paths or reported.keys() - old else None
