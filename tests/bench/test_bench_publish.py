@@ -108,6 +108,7 @@ def test_a_resumed_run_does_not_repeat_a_failed_cell(
     page: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signal.signal", lambda *_: None)
+    monkeypatch.setattr("bench.rig.namespaces.why_not", lambda: "")  # The first tier has no `ip`.
     stored = cell("grow/arbiter", "FAILED", report.commit(), glusterfs=theirs.version())
     records.append(records.published("integrity"), [stored])
     assert entry.main(["integrity", "grow/arbiter", "--seed", "7", "--write-docs", "--json"]) == 1
