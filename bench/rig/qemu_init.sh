@@ -17,7 +17,6 @@ mount -t proc proc proc
 mount -t sysfs sysfs sys
 mount -t devtmpfs devtmpfs dev
 mount -t tmpfs tmpfs run
-mount -t tmpfs tmpfs tmp
 mkdir -p dev/shm run/lock run/exchange
 mount -t 9p -o trans=virtio,version=9p2000.L exchange run/exchange
 ln -s /proc/self/fd dev/fd

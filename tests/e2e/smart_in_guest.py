@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 GD2RAFT, GD2 = (Path(sys.executable).with_name(name) for name in ("gd2raft", "gd2"))
-LOG = Path("/tmp/daemon.log")
+LOG = Path("/run/daemon.log")
 WAIT_S = 600.0
 
 # $FAILING1 has a partition with LVM, and $MEMBER2 forms a RAID 1 with $HEALTHY3 that also holds
@@ -32,10 +32,10 @@ mdadm --create /dev/md0 --run --assume-clean --level 1 -n 2 /dev/$MEMBER2 /dev/$
 
 for pair in mapper/group-brick:lvm md0:raid sda:ata vda:virtual; do
   mkfs.ext4 -q /dev/${pair%:*}
-  mount --mkdir /dev/${pair%:*} /tmp/${pair#*:}
+  mount --mkdir /dev/${pair%:*} /mnt/${pair#*:}
 done
-mkdir /tmp/raid/state
-mount --mkdir --bind /tmp/raid/state /var/lib/gd2raft
+mkdir /mnt/raid/state
+mount --mkdir --bind /mnt/raid/state /var/lib/gd2raft
 for private in /var/lib/glusterd /var/log /etc/gd2raft; do mount --mkdir -t tmpfs tmpfs $private; done
 """
 
@@ -76,7 +76,7 @@ def main() -> None:
     while not is_ready():
         assert daemon.poll() is None and time.monotonic() < deadline, "the daemon does not answer"
         time.sleep(2)
-    bricks = " ".join(f"guest:/tmp/{each}/brick" for each in ("lvm", "raid", "ata", "virtual"))
+    bricks = " ".join(f"guest:/mnt/{each}/brick" for each in ("lvm", "raid", "ata", "virtual"))
     deadline = time.monotonic() + WAIT_S
     gd2(f"volume create data replica 4 {bricks} force")
 
@@ -87,9 +87,9 @@ def main() -> None:
     failing, member = (found.pop(f"guest:/dev/{names[each]}") for each in ("FAILING1", "MEMBER2"))
     assert not found, "the healthy NVMe, ATA and virtual disks raise nothing"
     assert "serial number FAILING1" in failing["what"] and "reliability" in failing["what"]
-    assert failing["what"].endswith("It holds brick guest:/tmp/lvm/brick of volume data")
-    assert "gd2 volume replace-brick data guest:/tmp/lvm/brick " in failing["do"]
-    assert "guest:/tmp/raid/brick" in member["what"] and "RAID /dev/md0" in member["do"]
+    assert failing["what"].endswith("It holds brick guest:/mnt/lvm/brick of volume data")
+    assert "gd2 volume replace-brick data guest:/mnt/lvm/brick " in failing["do"]
+    assert "guest:/mnt/raid/brick" in member["what"] and "RAID /dev/md0" in member["do"]
     print(gd2("peer disks"))
     (peer,) = json.loads(gd2("--json peer disks"))
     assert {each["serial"]: each["state"] for each in peer["disks"]} == {
