@@ -14,7 +14,7 @@ from searches import long_only
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 COMPACTS_OFTEN = (
-    "import gd2raft.store.raft.raft_store as r, functools; r.Settings = functools.partial("
+    "import gd2raft.peers.pool_switch as r, functools; r.Settings = functools.partial("
     "r.Settings, compact_entries=4, keep_entries=1, learner_keep_entries=1)"
 )
 

@@ -314,9 +314,10 @@ def test_a_peer_restored_from_an_old_copy_of_its_state_catches_up_and_is_reporte
 
 RARE_NOTIFICATIONS = """
 from functools import partial
-from gd2raft.store.raft import raft_core as guard, raft_store as node, settings
+from gd2raft.peers import pool_switch
+from gd2raft.store.raft import raft_core as guard, settings
 guard.BUSY_S = 3600.0
-node.Settings = partial(settings.Settings, heartbeat_s=600.0, election_min_s=3000.0, election_max_s=3600.0, commit_notice_s=600.0)
+pool_switch.Settings = partial(settings.Settings, heartbeat_s=600.0, election_min_s=3000.0, election_max_s=3600.0, commit_notice_s=600.0)
 """
 """Makes heartbeats and commit notices so rare that a request that waited for one would fail."""
 
