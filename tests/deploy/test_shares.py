@@ -770,7 +770,7 @@ class TestReplacement:
         old.cut_power()
         new.run("btrfs subvolume create /bricks/data && systemctl start gd2raft")
         until("the peer is offline", lambda: "PEER_OFFLINE" in str(site.json("health")))
-        follower = Follower(Console(site, new.name), lambda health: None)
+        follower = Follower(Console(site, new.name), lambda health: print(health["findings"]))
         follower.follow()
         assert follower.accepted == [f"peer replace {old.name} {new.name} force"]
         site.servers[1] = new
