@@ -16,7 +16,7 @@ from gd2raft.brick import marks
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 DEEP = "stacks/caf\u00e9 blog/data"
-SOON = "import gd2raft.features.subdirectories.sharded as m; m.AGAIN_S = 1"
+SOON = "import gd2raft.features.subdirectories.sharded as m; m.AGAIN_S = m.RETRY_S = 1"
 NO_LOOKUPS = "import gd2raft.features.subdirectories.lookups as m; m.CREATE_S = 0"
 
 

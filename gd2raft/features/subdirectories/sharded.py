@@ -51,7 +51,9 @@ class Watch:
                 return RETRY_S
             await _store(context, volume, stored := found)
         self._examined[key] = old
-        return AGAIN_S if stored.paths or reported.keys() - old else None
+        if stored.paths:
+            return AGAIN_S
+        return RETRY_S if reported.keys() - old else None
 
     def forget(self, key: Key) -> None:
         self._examined.pop(key, None)
