@@ -95,13 +95,22 @@ class Expunged:
 
     def _children_first(self, tops: Iterable[Found], entered: list[Found]) -> Iterator[Found]:
         """Walk the secondary's copy. `entered` also gets the directories that are not finished."""
-        for found in tops:
-            entered.append(found)
-            names = self._delivery.server.entries(found.name) if found.is_directory else []
-            for start in range(0, len(names), NAMES_MAX):
-                paths = [f"{BY_GFID}{found.gfid}/{n}" for n in names[start : start + NAMES_MAX]]
-                yield from self._children_first(self._delivery.look_up(paths), entered)
-            yield found
+        levels, path = [iter(tops)], list[Found]()  # A tree can be too deep for recursion.
+        while levels:
+            if found := next(levels[-1], None):
+                entered.append(found)
+                path.append(found)
+                levels.append(self._children(found))
+            else:
+                levels.pop()
+                if path:
+                    yield path.pop()
+
+    def _children(self, found: Found) -> Iterator[Found]:
+        names = self._delivery.server.entries(found.name) if found.is_directory else []
+        for start in range(0, len(names), NAMES_MAX):
+            paths = [f"{BY_GFID}{found.gfid}/{n}" for n in names[start : start + NAMES_MAX]]
+            yield from self._delivery.look_up(paths)
 
     def _obstacle(self, tree: list[Found]) -> str:
         """Return "" if the secondary has a name elsewhere for all that the primary still has."""
