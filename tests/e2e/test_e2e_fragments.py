@@ -112,20 +112,22 @@ def test_no_fragment_is_outdated_on_the_word_of_a_brick_that_crashed_too(tmp_pat
         assert DAMAGED in {finding.code for finding in files.cell.settle(until=DAMAGED)}
 
 
+@pytest.mark.parametrize("size", [5000, pytest.param(0, marks=pytest.mark.long)])
 def test_unhealed_files_whose_renames_a_crash_undid_are_healed_before_their_directories(
-    tmp_path: Path,
+    tmp_path: Path, size: int
 ) -> None:
     with pools(tmp_path, [PEERS], disks.XFS_WITHOUT_WSYNC) as (pool,):
         pool.create(kind := TYPES["disperse21"], sets=1)
         pool.stop_spinning(name := kind.name)
         pool.gluster("volume", "set", name, "disperse.background-heals", "0")
         pool.clients.until_connected(mount := pool.fresh_mount(name))
-        root, wanted = pool.client.path(mount), {n: os.urandom(5000) for n in range(12)}
+        root, wanted = pool.client.path(mount), {n: os.urandom(size) for n in range(12)}
         directories = [f"{side}{number}" for number in wanted for side in ("old", "new")]
         for directory in directories:
             (root / directory).mkdir()
         for number, content in wanted.items():
             (root / f"old{number}/file").write_bytes(content)
+            os.chown(root / f"old{number}/file", 1000, 1000)
         pool.gluster("volume", "heal", name, "disable")
         change = pool.bricks_of(name)[1], *pool.new_bricks(name, range(1, 2), "new")
         pool.gluster("volume", "replace-brick", name, *change, "commit", "force")
@@ -162,6 +164,7 @@ def test_unhealed_files_whose_renames_a_crash_undid_are_healed_before_their_dire
         pool.clients.until_connected(mount := pool.fresh_mount(name))
         root = pool.client.path(mount)
         assert {number: (root / f"new{number}/file").read_bytes() for number in wanted} == wanted
+        assert [file.stat().st_uid for file in root.glob("new*/file")] == [1000] * len(wanted)
 
 
 def rot(fragment: Path) -> None:

@@ -277,6 +277,24 @@ def test_after_a_crash_a_directory_is_listed_only_when_no_heal_needs_the_brick(t
     assert asyncio.run(work.list_directories()) and files.marked == {ROOT_GFID}
 
 
+@pytest.mark.parametrize(
+    ("version", "on_new_brick", "dirty", "expected"),
+    [
+        ((1, 2), (0, 0), 1, True),
+        ((1, 2), (1, 0), 1, True),  # Self-heal copies the data before the metadata.
+        ((0, 1), (0, 0), 1, True),
+        ((0, 0), (0, 0), 1, True),
+        ((0, 0), (0, 0), 0, False),
+        ((1, 2), (1, 2), 1, False),  # A client is writing the file.
+    ],
+)
+def test_a_fragment_is_needed_until_data_and_metadata_are_healed(
+    version, on_new_brick, dirty, expected
+):
+    others = {1: State("file", on_new_brick), 2: State("file", version, (0, dirty))}
+    assert verdicts.is_indispensable(State("file", version), others, 2) is expected
+
+
 def test_versions_decide_what_is_compared_and_what_is_listed() -> None:
     def judged(own: State, *others: State) -> tuple[Verdict, bool]:
         arguments = own, dict(enumerate(others, 1)), 2

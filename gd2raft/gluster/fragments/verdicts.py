@@ -60,9 +60,15 @@ def lacks_mark(own: State, others: Mapping[int, State], needed: int) -> bool:
 
 
 def is_indispensable(own: State, others: Mapping[int, State], needed: int) -> bool:
-    """Return whether the entry waits for a heal that is impossible without this fragment."""
-    current = [state for state in others.values() if state.version[0] >= own.version[0]]
-    return len(current) < needed and any(any(state.dirty) for state in current)
+    """Return whether the entry waits for a heal that is impossible without this fragment.
+
+    Self-heal creates a name without versions, and then copies the data and the metadata.
+    """
+    current = sum(
+        any(state.version) and all(state.version[n] >= own.version[n] for n in (0, 1))
+        for state in others.values()
+    )
+    return current < needed and any(any(state.dirty) for state in others.values())
 
 
 def is_contradicted(own: int, sums: Mapping[int, str], needed: int) -> bool:
