@@ -172,7 +172,10 @@ def _lost_with_entry(found: SetEvidence, kept: File | None, at: int) -> Loss:
 
 def _cost_of_overwriting(found: SetEvidence, file: File, action: Verdict) -> Cost:
     digests = sorted(file.contents.digests.items()) if file.contents else None
-    basis = digests, sorted(file.vote.differing)
+    basis: object = digests, sorted(file.vote.differing)
+    if found.shape.is_dispersed and action.kind == "bad-file":
+        # Whether a corrupted fragment is compared depends on the others' versions and signatures.
+        basis = [_state(found.looks[at]) for at in action.bad]
     if risk := _risk_of_overwriting(found, file, action):
         return Cost("version", risk, basis)
     if action.chosen and not _are_equal_replicas(found, file, action):
