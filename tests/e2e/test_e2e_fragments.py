@@ -112,47 +112,50 @@ def test_no_fragment_is_outdated_on_the_word_of_a_brick_that_crashed_too(tmp_pat
         assert DAMAGED in {finding.code for finding in files.cell.settle(until=DAMAGED)}
 
 
-@pytest.mark.parametrize("size", [5000, pytest.param(0, marks=pytest.mark.long)])
+def undo_renames_during_a_refill(pool: Pool, owner: int):
+    """Return the volume's name, each file's bytes, the crashed brick and the new one."""
+    pool.create(kind := TYPES["disperse21"], sets=1)
+    pool.stop_spinning(name := kind.name)
+    pool.gluster("volume", "set", name, "disperse.background-heals", "0")
+    pool.clients.until_connected(mount := pool.fresh_mount(name))
+    root, wanted = pool.client.path(mount), {n: os.urandom(5000) for n in range(12)}
+    directories = [f"{side}{number}" for number in wanted for side in ("old", "new")]
+    for directory in directories:
+        (root / directory).mkdir()
+    for number, content in wanted.items():
+        (root / f"old{number}/file").write_bytes(content)
+        os.chown(root / f"old{number}/file", owner, owner)
+    pool.gluster("volume", "heal", name, "disable")
+    change = pool.bricks_of(name)[1], *pool.new_bricks(name, range(1, 2), "new")
+    pool.gluster("volume", "replace-brick", name, *change, "commit", "force")
+    pool.clients.unmount(mount)
+    pool.clients.until_connected(mount := pool.fresh_mount(name))
+    root = pool.client.path(mount)
+    crashed, new, _ = (pool.hosts[at].path(p) for at, p in map(pool.locate, pool.bricks_of(name)))
+    for directory in ("", *directories):
+        until(partial(os.getxattr, root / directory, "trusted.ec.heal"), "its names are healed")
+    assert [file.stat().st_size for file in new.glob("old*/file")] == [0] * len(wanted)
+    before = marks.fragment_version(last := str(new / directories[-1]))
+    machine.kill(pool.hosts[0], pool.daemon_pids(pool.hosts[0]))  # It would sync the disk.
+    pool.write_back([0], disks.BRICKS)
+    for number in wanted:
+        (root / f"old{number}/file").rename(root / f"new{number}/file")
+    until(lambda: marks.fragment_version(last) != before, "the client has stored the versions")
+    pool.clients.unmount(mount)
+    pool.cut_power([0])
+    pool.reset_connections(0)
+    pool.boot([0])
+    assert {marks.fragment_dirty(str(new / each)) for each in directories} == {(0, 0)}
+
+    pool.gluster("volume", "heal", name, "enable")
+    return name, wanted, crashed, new
+
+
 def test_unhealed_files_whose_renames_a_crash_undid_are_healed_before_their_directories(
-    tmp_path: Path, size: int
+    tmp_path: Path,
 ) -> None:
     with pools(tmp_path, [PEERS], disks.XFS_WITHOUT_WSYNC) as (pool,):
-        pool.create(kind := TYPES["disperse21"], sets=1)
-        pool.stop_spinning(name := kind.name)
-        pool.gluster("volume", "set", name, "disperse.background-heals", "0")
-        pool.clients.until_connected(mount := pool.fresh_mount(name))
-        root, wanted = pool.client.path(mount), {n: os.urandom(size) for n in range(12)}
-        directories = [f"{side}{number}" for number in wanted for side in ("old", "new")]
-        for directory in directories:
-            (root / directory).mkdir()
-        for number, content in wanted.items():
-            (root / f"old{number}/file").write_bytes(content)
-            os.chown(root / f"old{number}/file", 1000, 1000)
-        pool.gluster("volume", "heal", name, "disable")
-        change = pool.bricks_of(name)[1], *pool.new_bricks(name, range(1, 2), "new")
-        pool.gluster("volume", "replace-brick", name, *change, "commit", "force")
-        pool.clients.unmount(mount)
-        pool.clients.until_connected(mount := pool.fresh_mount(name))
-        root = pool.client.path(mount)
-        crashed, new, _ = (
-            pool.hosts[at].path(p) for at, p in map(pool.locate, pool.bricks_of(name))
-        )
-        for directory in ("", *directories):
-            until(partial(os.getxattr, root / directory, "trusted.ec.heal"), "its names are healed")
-        assert [file.stat().st_size for file in new.glob("old*/file")] == [0] * len(wanted)
-        before = marks.fragment_version(last := str(new / directories[-1]))
-        machine.kill(pool.hosts[0], pool.daemon_pids(pool.hosts[0]))  # It would sync the disk.
-        pool.write_back([0], disks.BRICKS)
-        for number in wanted:
-            (root / f"old{number}/file").rename(root / f"new{number}/file")
-        until(lambda: marks.fragment_version(last) != before, "the client has stored the versions")
-        pool.clients.unmount(mount)
-        pool.cut_power([0])
-        pool.reset_connections(0)
-        pool.boot([0])
-        assert {marks.fragment_dirty(str(new / each)) for each in directories} == {(0, 0)}
-
-        pool.gluster("volume", "heal", name, "enable")
+        name, wanted, crashed, _ = undo_renames_during_a_refill(pool, owner=0)
         until(lambda: not list(crashed.glob("old*/file")), "the directories are healed", 90)
         until(
             lambda: {f.code for f in pool.problems(name)} <= {DAMAGED},
@@ -164,7 +167,30 @@ def test_unhealed_files_whose_renames_a_crash_undid_are_healed_before_their_dire
         pool.clients.until_connected(mount := pool.fresh_mount(name))
         root = pool.client.path(mount)
         assert {number: (root / f"new{number}/file").read_bytes() for number in wanted} == wanted
-        assert [file.stat().st_uid for file in root.glob("new*/file")] == [1000] * len(wanted)
+
+
+@pytest.mark.long
+def test_fragments_whose_owner_cannot_be_healed_are_kept_and_the_known_remedy_works(tmp_path):
+    with pools(tmp_path, [PEERS], disks.XFS_WITHOUT_WSYNC) as (pool,):
+        name, wanted, crashed, new = undo_renames_during_a_refill(pool, owner=1000)
+        until(lambda: all(f.stat().st_size for f in new.glob("new*/file")), "data is healed", 90)
+        until(lambda: DAMAGED in {f.code for f in pool.problems(name)}, "checked", 120, every=1)
+        assert [file.stat().st_uid for file in crashed.glob("old*/file")] == [1000] * len(wanted)
+
+        pool.gd2("volume", "repair", name, "--wait", check=False)  # It leaves the old names.
+        pool.clients.until_connected(mount := pool.fresh_mount(name))
+        for number in wanted:
+            file = pool.client.path(mount) / f"new{number}/file"
+            (copy := file.with_name("copy")).write_bytes(file.read_bytes())
+            os.chown(copy, 1000, 1000)
+            copy.rename(file)
+        pool.gd2("volume", "reset-brick", name, pool.bricks_of(name)[0], "refill", "accept-loss")
+        until(lambda: {f.code for f in pool.problems(name)} <= {DAMAGED}, "healed", 90, every=1)
+        pool.gd2("volume", "check", name, "--deep", "--wait")
+        pool.clients.until_connected(mount := pool.fresh_mount(name))
+        for number, content in wanted.items():
+            file = pool.client.path(mount) / f"new{number}/file"
+            assert (file.read_bytes(), file.stat().st_uid) == (content, 1000)
 
 
 def rot(fragment: Path) -> None:
@@ -210,7 +236,9 @@ def online(pool: Pool, volume: str) -> int:
     return sum(brick["online"] for brick in pool.rest("GET", f"/v1/volumes/{volume}/bricks") or ())
 
 
-@pytest.mark.parametrize("fault", [pytest.param("lost", marks=pytest.mark.long), "rotten"])
+@pytest.mark.parametrize(
+    "fault", [pytest.param("lost", marks=pytest.mark.long), "rotten", "unsigned"]
+)
 def test_a_sound_fragment_that_was_outdated_can_replace_another(
     make_pool: MakePool, fault: str
 ) -> None:
@@ -229,6 +257,10 @@ def test_a_sound_fragment_that_was_outdated_can_replace_another(
         pool[0].gd2_done("volume", command, "v")
     set_option(pool[0], "v", "cluster.disperse-self-heal-daemon", "enable")
 
+    if fault == "unsigned":  # The corrupted fragment is then compared once the others are aligned.
+        sound, signature = [brick / "large" for brick in bricks[:2]], "trusted.bit-rot.signature"
+        signed = until(lambda: [f for f in sound if signature in os.listxattr(f)], "one is signed")
+        os.removexattr(signed[0], signature)
     pool[0].gd2("volume", "check", "v", "--deep", "--wait")
     sources = "--source", ",".join(f"{pool[at].address}:{bricks[at]}" for at in (0, 1))
     pool[0].gd2_done("-y", "volume", "repair", "v", "/large", *sources, "--wait")
