@@ -90,6 +90,20 @@ def test_a_peer_with_a_damaged_log_is_replaced_as_the_message_advises(
     healed(lost.brick_directory("v1"), mount)
 
 
+def test_a_refused_replacement_can_be_repeated_at_once(make_pool: MakePool) -> None:
+    pool = make_pool(3).start().form()
+    pool.made("v1", peers=(0, 1, 2), replica=3)
+    lost = pool[2]
+    path, body = f"/v1/peers/{lost.id}/replace", {"addresses": [lost.address]}
+    kill_machine(lost)
+    shutil.rmtree(lost.brick_directory("v1"))
+    restart_wiped(pool, lost, 1)
+    for _ in range(3):
+        assert "does not exist" in pool[0].call("POST", path, body).message
+    pool[0].must("POST", path, {**body, "force": True})
+    pool.online("v1")
+
+
 def test_a_wiped_voter_that_runs_again_is_reported_as_waiting_for_replacement(
     make_pool: MakePool,
     tmp_path: Path,

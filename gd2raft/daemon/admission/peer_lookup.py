@@ -32,12 +32,14 @@ from gd2raft.peers.joining.probe import Prober
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.names import Names
 from gd2raft.store.interface import StoreError
+from gd2raft.tasks import loop_time
 from gd2raft.timeouts import scaled
 from gd2raft.transaction.initiator import QUORUM_GRACE_S, RETRY_EVERY_S
 from gd2raft.transaction.results import unavailable
 
 ASKED_AT_ONCE = 16
 """How many addresses of new peers are contacted at the same time."""
+LEAVES_S, LEAVES_EVERY_S = 5.0, 0.1
 ONLINE_S, ONLINE_EVERY_S = 2.0, 0.01
 
 
@@ -162,7 +164,7 @@ class PeerLookup:
 
     async def _inspect(self, context: FeatureContext, addresses: Sequence[str]) -> FoundPeer:
         """Return the daemon at these addresses without changing it. A clone's new id is assumed."""
-        found = await self._prober.find(addresses)
+        found = await self._probe(addresses)
         if not self._is_clone(context.view(), found):
             return found
         return msgspec.structs.replace(found, id=str(uuid.uuid4()))
@@ -177,13 +179,27 @@ class PeerLookup:
 
     async def _find(self, addresses: Sequence[str]) -> FoundPeer:
         """Return the daemon at these addresses. A clone of a peer is first given a new id."""
-        found = await self._prober.find(addresses)
+        found = await self._probe(addresses)
         view = self._pool.view()
         if self._is_clone(view, found):
             return await self._prober.renew(found)
         if found.id != self._pool.peer_id and (known := view.peer(found.id)) is not None:
             await self._movers.check_no_copy(known, found.address, found.instance)
         return found
+
+    async def _probe(self, addresses: Sequence[str]) -> FoundPeer:
+        """Return the daemon at these addresses, and wait if it is about to leave this pool.
+
+        After an undone `peer replace`, it still has the pool's volumes until it notices that its
+        record is gone. The undo does not dismiss it, because a late undo could hit a real member.
+        """
+        deadline = loop_time() + LEAVES_S
+        while True:
+            found = await self._prober.find(addresses)
+            leaves = found.pool == self._pool.pool_id and self._pool.is_guest(found.id)
+            if not leaves or loop_time() >= deadline:
+                return found
+            await asyncio.sleep(LEAVES_EVERY_S)
 
     def _is_clone(self, view: model.View, found: FoundPeer) -> bool:
         if found.id == self._pool.peer_id:
