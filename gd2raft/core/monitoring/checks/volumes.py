@@ -64,8 +64,10 @@ FORMAT_MISMATCH = Code(
     "A volume's settings do not fit the files on its bricks, so clients read wrong data. It has "
     "shards but no sharding, or its bricks come from a volume of another type "
     "([settings that files depend on](../operate/stored-format.md)).",
-    "Stop all writers. Then stop and delete the volume, and create it again with `--reuse-bricks`, "
-    "the former type and the bricks in their former order.",
+    "Stop all writers. If only sharding is missing, turn `features.shard` on again. Otherwise, "
+    "stop and delete the volume, and create it again with `--reuse-bricks`, the former type and "
+    "the bricks in their former order. Do not delete a volume that was created by size, because "
+    "that destroys its bricks.",
     "gd2 volume info {volume}",
     state=Serving.DAMAGED,
     followed=True,
