@@ -51,7 +51,6 @@ def impatient(monkeypatch):
         "wire.ASK_AGAIN_S": 0.1,
         "client.OTHERS_S": 0.5,
         "client.ALONE_S": 1.5,
-        "client.SENT_S": 1.5,
     }.items():
         monkeypatch.setattr(f"gd2cli.transport.{name}", seconds)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import signal
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 from kit.peer import BIN, REST_PORT, Peer, Ran
@@ -51,3 +52,14 @@ def test_a_stopped_daemon_is_skipped_or_reported_as_hanging(
             assert "the daemon hangs" in ran.err
     assert answers.volumes()["v1"]["state"] == "Started", "the stop was not done late"
     pool.remove("v1", by=pool.peers.index(answers))
+
+
+def test_the_only_endpoint_is_waited_for_while_its_daemon_gets_no_processor(
+    make_pool: MakePool,
+) -> None:
+    peer = make_pool(1).start().form()[0]
+    with ThreadPoolExecutor() as threads, stopped(peer):
+        command = threads.submit(asked, [peer], "volume", "create", "v1", peer.brick("v1"), "force")
+        wait([command], timeout=8)
+    assert command.result().code == 0, command.result().err
+    assert "v1" in peer.volumes()

@@ -56,11 +56,11 @@ PATIENCE_S = 60.0
 """How long a command that is under way tolerates a silent daemon or brick, as during a restart."""
 RESTART_S = 600.0
 """How long the daemons may be silent while a command walks a brick, which survives their restart."""
-OTHERS_S, ALONE_S, SENT_S = 2.0, 4.0, 10.0
+OTHERS_S, ALONE_S = 2.0, 20.0
 """How long a liveness check may go unanswered.
 
-OTHERS_S applies when another endpoint is available, and ALONE_S when none is. SENT_S applies when
-none is and a write was already sent, because giving up would leave its outcome unknown.
+OTHERS_S applies when another endpoint is available, and ALONE_S when none is. Giving up then
+fails the command, and a daemon on an overloaded machine needs several seconds for each connection.
 """
 
 
@@ -255,7 +255,6 @@ class _Attempt:
                 alive_by = min(deadline, time.monotonic() + patience_s)
                 if unreachable := look_alive(endpoint, self.settings.tls, alive_by):
                     raise NotSent(unreachable)
-                patience_s = SENT_S if alone else OTHERS_S
             way, tls = to_https.way_for(self.protected_as, endpoint, self.settings)
             guarded = (way.fallback and self.write) or (self.has_secret and not way.typed)
             if guarded and to_https.exposes(self.protected_as, way):

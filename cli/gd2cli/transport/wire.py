@@ -208,9 +208,22 @@ def connect(
         raise NotSent(
             "this endpoint was not tried, because the time limit (--timeout) had already passed"
         )
-    connection = _connection(endpoint, tls, min(limit_s, left_s))
+    timeout_s = min(limit_s, left_s)
+    # The kernel accepts a connection however busy the daemon is. Only the handshake can be slow.
+    connection = http.client.HTTPConnection(
+        endpoint.host, endpoint.port, timeout=min(CONNECT_S, timeout_s)
+    )
+    context = None
+    if endpoint.scheme == "https":
+        connection.default_port = http.client.HTTPS_PORT
+        context = _context(tls, tuple(map(_changed_at, (tls.cacert, tls.pool_ca))))
     try:
         connection.connect()
+        connection.sock.settimeout(timeout_s)
+        if context:
+            # "localhost" requests the pool's certificate, even if the peer has another one too.
+            name = "localhost" if tls.proved_ca else endpoint.host
+            connection.sock = context.wrap_socket(connection.sock, server_hostname=name)
     except ssl.SSLCertVerificationError as error:
         connection.close()
         raise Untrusted(tls_problems.untrusted(error, endpoint.host)) from None
@@ -218,29 +231,6 @@ def connect(
         connection.close()
         raise NotSent(reason_of(error), isinstance(error, TimeoutError)) from None
     return connection
-
-
-def _connection(endpoint: Endpoint, tls: Tls, timeout_s: float) -> http.client.HTTPConnection:
-    if endpoint.scheme == "http":
-        return http.client.HTTPConnection(endpoint.host, endpoint.port, timeout=timeout_s)
-    context = _context(tls, tuple(map(_changed_at, (tls.cacert, tls.pool_ca))))
-    if tls.proved_ca:
-        return _PoolConnection(endpoint, timeout_s, context)
-    return http.client.HTTPSConnection(
-        endpoint.host, endpoint.port, timeout=timeout_s, context=context
-    )
-
-
-class _PoolConnection(http.client.HTTPConnection):
-    """Requests the pool's certificate, even if the peer also has the administrator's own."""
-
-    def __init__(self, endpoint: Endpoint, timeout_s: float, context: ssl.SSLContext) -> None:
-        super().__init__(endpoint.host, endpoint.port, timeout=timeout_s)
-        self._tls = context
-
-    def connect(self) -> None:
-        super().connect()
-        self.sock = self._tls.wrap_socket(self.sock, server_hostname="localhost")
 
 
 @functools.cache
