@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime
-import http.client
 import io
 import ipaddress
 import socket
@@ -413,7 +412,7 @@ def test_a_failed_handshake_is_explained_in_words(gd2, peer, monkeypatch):
         def fail(connection, raised=raised):
             raise raised
 
-        monkeypatch.setattr(http.client.HTTPSConnection, "connect", fail)
+        monkeypatch.setattr(ssl.SSLSocket, "do_handshake", fail)
         result = gd2("volume", "list", peers=where)
         assert result.code == 1 and why in result.err and "()" not in result.err
 
@@ -431,7 +430,7 @@ def test_a_daemon_without_https_is_queried_in_clear_text_but_is_sent_no_secret(
     def turned_down(connection):
         raise ssl.SSLEOFError
 
-    monkeypatch.setattr(http.client.HTTPSConnection, "connect", turned_down)
+    monkeypatch.setattr(ssl.SSLSocket, "do_handshake", turned_down)
     peer.answers["GET /v1/volumes"] = (200, [volume_info()])
     where = peer.url.removeprefix("http://")
     assert gd2("volume", "list", "--insecure", peers=where) == (0, "v1\n", "")
@@ -494,7 +493,7 @@ def test_falling_back_to_clear_text_after_a_bad_certificate_prints_a_warning(
         refused.verify_code, refused.verify_message = code, "no"
         raise refused
 
-    monkeypatch.setattr(http.client.HTTPSConnection, "connect", untrusted)
+    monkeypatch.setattr(ssl.SSLSocket, "do_handshake", untrusted)
     where = peer.url.removeprefix("http://")
     for answer, exit_code in (((200, []), 0), ((403, error("no plain HTTP")), 1)):
         peer.answers["GET /v1/volumes"] = answer
