@@ -141,6 +141,7 @@ class Set:
         self.context: Any = SimpleNamespace(disks=DISKS)
         self.answers: dict[int, Answered] = {}
         self.marked: set[str] = set()
+        self.online: set[str] = set()
         self.before = lambda question: None
 
     def add(
@@ -158,7 +159,7 @@ class Set:
         bricks = [SimpleNamespace(id=str(at), peer_id=str(at)) for at in range(6)]
         subvol: Any = SimpleNamespace(bricks=bricks, data_count=4)
         stamp = Stamp(brick="0", seen={"2": Generation(number=7)})
-        return Survivors(self._ask, "v", subvol, stamp, patience_s)
+        return Survivors(self._ask, "v", subvol, stamp, patience_s, lambda: self.online)
 
     def examination(self) -> examination.Examination:
         return examination.Examination(self.context, str(self.bricks[0]), self.survivors())
@@ -469,6 +470,26 @@ def test_two_crashed_bricks_need_all_four_others(tmp_path: Path, answer: Answere
         files.outdated()
     files.answers[2] = Answered(value={"unverified": {"number": 6}})  # That was an earlier crash.
     assert files.outdated() == [1]
+
+
+@pytest.mark.parametrize(
+    ("answer", "online", "waits_s"),
+    [
+        (Answered(error="no answer in time"), {"2"}, 60),
+        (Answered(error="no answer in time"), set(), 10),
+        (Answered(value={"online": False}), {"2"}, 10),
+    ],
+    ids=["slow daemon", "offline peer", "offline brick"],
+)
+def test_only_a_slow_daemon_is_waited_for_longer(tmp_path, monkeypatch, answer, online, waits_s):
+    files, clock = Set(tmp_path), iter(range(0, 100, 10))
+    files.add(1, stale=(0, 1))
+    files.answers, files.online = {1: Answered(value={"crashed": True}), 2: answer}, online
+    monkeypatch.setattr("gd2raft.gluster.fragments.survivors.loop_time", lambda: next(clock))
+    monkeypatch.setattr("gd2raft.gluster.fragments.survivors.AGAIN_S", 0)
+    with pytest.raises(TooFew, match="3 of 4 bricks answered"):
+        asyncio.run(files.survivors(patience_s=10).find())
+    assert next(clock) == waits_s + 10
 
 
 def test_a_crash_is_remembered_until_the_brick_has_been_examined() -> None:

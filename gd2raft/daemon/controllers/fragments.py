@@ -63,8 +63,9 @@ async def _examine(context: FeatureContext, local: LocalBrick) -> None:
     since = await testimony.lost_since(context, stamp)
     subvol = next(subvol for subvol in local.volume.subvols if local.brick in subvol.bricks)
     ask, patience_s = context.instance(Gate).exchange.ask_peer, 0 if since is None else PATIENCE_S
-    work = Examination(context, path, Survivors(ask, local.volume.name, subvol, stamp, patience_s))
-    with contextlib.suppress(TooFew, OSError):
+    survivors = Survivors(ask, local.volume.name, subvol, stamp, patience_s, context.online)
+    work, why = Examination(context, path, survivors), "some files could not be compared"
+    try:
         if since is None:
             await work.after_stop(stamp.ended.at - DELAYED_S)
         else:
@@ -72,8 +73,12 @@ async def _examine(context: FeatureContext, local: LocalBrick) -> None:
             complete = await work.after_crash(since)
             context.instance(_Unfinished)[path] = work
             log.info("compared a crashed brick", brick=path, outdated=work.outdated)
+    except (TooFew, OSError) as error:
+        why = str(error)
     if not (verified := complete or since is None):
-        log.warning("a crashed brick starts unverified; wait for the automatic check", brick=path)
+        log.warning(
+            "a crashed brick starts unverified; wait for the automatic check", brick=path, why=why
+        )
     _record(context, local, work.outdated + work.listed)
     await local.note_examined(verified=verified)
 

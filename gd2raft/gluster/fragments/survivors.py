@@ -6,7 +6,7 @@ This needs no quorum. A brick that fails to answer is left out for good, unless 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Container
 
 import msgspec
 from msgspec.structs import replace
@@ -18,6 +18,8 @@ from gd2raft.gluster.generations.exchange import AskPeer
 from gd2raft.tasks import loop_time
 
 GREETING_S, QUERY_S, AGAIN_S = 3.0, 20.0, 0.3
+SLOW_FACTOR = 6
+"""Daemons that are online get this much more patience, because their bricks probably still serve."""
 
 
 class TooFew(Exception):
@@ -34,7 +36,10 @@ class Survivors:
         subvol: model.Subvolume,
         stamp: Stamp,
         patience_s: float,
+        online: Callable[[], Container[str]],
     ) -> None:
+        self._online = online
+        self._silent: dict[int, bool] = {}  # Whether the last query got no reply from the daemon.
         self._ask_peer, self._volume, self._stamp = ask_peer, volume, stamp
         self._patience_s, self.needed = patience_s, subvol.data_count
         self.own = [brick.id for brick in subvol.bricks].index(stamp.brick)
@@ -47,7 +52,7 @@ class Survivors:
         self, question: Callable[[int], Question], timeout_s: float = QUERY_S
     ) -> dict[int, Testimony]:
         """Return the answers of enough bricks, or raise TooFew."""
-        found, deadline = dict[int, Testimony](), loop_time() + self._patience_s
+        found, began = dict[int, Testimony](), loop_time()
         while True:
             asked = sorted(self.bricks.keys() - found.keys())
             answers = await asyncio.gather(
@@ -61,8 +66,11 @@ class Survivors:
             if len(found) >= self.needed:
                 self.bricks = {at: self.bricks[at] for at in found}
                 return found
-            if len(self.bricks) < self.needed or loop_time() >= deadline:
-                raise TooFew
+            online = self._online()
+            slow = sum(self._silent[at] and b.peer_id in online for at, b in self.bricks.items())
+            factor = SLOW_FACTOR if len(found) + slow >= self.needed else 1
+            if len(self.bricks) < self.needed or loop_time() >= began + factor * self._patience_s:
+                raise TooFew(f"{len(found)} of {self.needed} bricks answered, and {slow} were slow")
             await asyncio.sleep(AGAIN_S)
 
     async def _one(self, at: int, question: Question, timeout_s: float) -> Testimony | None:
@@ -70,6 +78,7 @@ class Survivors:
         brick = self.bricks[at]
         sent = msgspec.to_builtins(replace(question, brick=brick.id))
         answer = await self._ask_peer(brick.peer_id, self._volume, QUERY.name, sent, timeout_s)
+        self._silent[at] = bool(answer.error)
         found = QUERY.decode({brick.peer_id: answer}).values.get(brick.peer_id, Testimony())
         survived = not found.crashed and self._stamp.outlived(brick.id, found.unverified)
         return found if survived and not answer.unsupported else None
