@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import re
-import shlex
+import subprocess
 import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -66,6 +67,16 @@ class Rendezvous:
         with self._state:
             self._parties -= 1
             self._state.notify_all()
+
+
+def _words(command: str) -> list[str]:
+    r"""Split a printed command with bash, because shlex does not know its quoting of line breaks.
+
+    >>> _words(r"gd2 $'/new\x0aline' 'a b'")
+    ['gd2', '/new\nline', 'a b']
+    """
+    printed = subprocess.check_output(["bash", "-c", rf"printf '%s\0' {command}"])
+    return os.fsdecode(printed).split("\0")[:-1]
 
 
 def _named_repairs(pool: Pool, finding: Finding, fragments: str) -> list[str]:
@@ -251,7 +262,7 @@ class Cell:
         fragments = ",".join(pool.bricks_of(finding.subject)[:count])
         while command:
             commands.append(command)
-            pool.gd2(*shlex.split(command)[1:], check=False)  # Health shows what it has left.
+            pool.gd2(*_words(command)[1:], check=False)  # Health shows what it has left.
             named = _named_repairs(pool, finding, fragments)
             command = next((c for c in named if c not in commands), "")
         self.limits_met[limits.ADVISED_REPAIR] = f"{finding.what}; ran {'; '.join(commands)}"
