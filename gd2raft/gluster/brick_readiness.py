@@ -51,6 +51,7 @@ class BrickReadiness:
         self._changed = changed
         self._reconnect_s = reconnect_s
         self._waits: dict[str, _Wait] = {}  # by volume
+        self._turn = asyncio.Lock()
 
     async def close(self) -> None:
         await cancel_tasks(*(wait.task for wait in self._waits.values()))
@@ -91,8 +92,8 @@ class BrickReadiness:
     async def _ask(self, volume: str) -> bool:
         """Poll until all bricks answer, and return whether any was missing."""
         wait, now = self._waits[volume], asyncio.get_running_loop().time
-        warn_at = now() + WARN_S
-        while missing := await _not_found(wait.missing) or await _not_found(wait.bricks):
+        warn_at, began = now() + WARN_S, now()
+        while missing := await _not_found(wait.missing) or await self._ask_all(wait.bricks):
             wait.missing = missing
             if now() > warn_at:
                 warn_at = math.inf
@@ -101,9 +102,19 @@ class BrickReadiness:
                     volume=volume,
                     bricks=missing,
                 )
-            await asyncio.sleep(AGAIN_S)
+            await asyncio.sleep(AGAIN_S + min(now() - began, ANSWER_S))  # Let slow daemons recover.
+            began = now()
         were_missing, wait.missing = wait.missing, ()
         return bool(were_missing)
+
+    async def _ask_all(self, bricks: Sequence[Where]) -> list[Where]:
+        """Ask for one volume at a time.
+
+        A daemon surveys a replica's set before it reveals the port. On busy peers, the questions of
+        several volumes would make each other late for as long as they are repeated.
+        """
+        async with self._turn:
+            return await _not_found(bricks)
 
 
 async def _not_found(bricks: Sequence[Where]) -> list[Where]:

@@ -88,3 +88,26 @@ def test_clients_get_time_to_reconnect_only_if_a_brick_was_missing(ports) -> Non
         await until(lambda: patient.complete("v", "job", BRICKS))
 
     asyncio.run(main())
+
+
+def test_many_volumes_do_not_keep_a_slow_daemon_from_answering(monkeypatch) -> None:
+    asked = []
+
+    async def port_of_brick(host, path, timeout_s):
+        asked.append(path)
+        await asyncio.sleep(0)
+        is_late = len(asked) > len(BRICKS)
+        await asyncio.sleep(0)
+        asked.pop()
+        return 0 if is_late else 49152
+
+    monkeypatch.setattr(brick_readiness, "port_of_brick", port_of_brick)
+
+    async def main() -> None:
+        begun: list[str] = []
+        made = BrickReadiness(begun.append, 3600.0)
+        for volume in "abcdefgh":
+            made.complete(volume, "job", BRICKS)
+        await until(lambda: len(begun) == 8)
+
+    asyncio.run(main())
