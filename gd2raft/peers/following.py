@@ -11,7 +11,7 @@ from typing import Protocol
 
 from gd2raft.core import model
 from gd2raft.core.pool.membership import upstreams
-from gd2raft.log_shipping.follower import OPEN_TIMEOUT_S, Follower, Upstream
+from gd2raft.log_shipping.follower import Follower, Upstream
 from gd2raft.log_shipping.null_log import NoLog
 from gd2raft.log_shipping.snapshot_transfer import fetch_snapshot
 from gd2raft.membership import Membership
@@ -127,7 +127,6 @@ class Following:
         connection = await self._connections.dial(
             address,
             expect_peer_id=peer_id or None,
-            timeout_s=OPEN_TIMEOUT_S,
             on_close=lambda _: self.follower.wake(),
         )
         if not peer_id:

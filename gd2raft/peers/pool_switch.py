@@ -447,9 +447,7 @@ class PoolSwitch:
         self._spawn(leave())
 
     async def _dial_voter(self, address: str, peer_id: str) -> Connection:
-        return await self._dependencies.connections.dial(
-            address, expect_peer_id=peer_id, timeout_s=2.0
-        )
+        return await self._dependencies.connections.dial(address, expect_peer_id=peer_id)
 
 
 def can_wait(events: Sequence[Event], members: Callable[[], Sized]) -> bool:
