@@ -13,7 +13,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from pathlib import Path
 
 from gd2raft.brick import marks
@@ -59,10 +59,10 @@ def _names(directory: str) -> Iterator[str]:
         yield from (entry.name for entry in entries)
 
 
-def pending(path: str, members: frozenset[str]) -> Iterator[str]:
+def pending(path: str, members: frozenset[str], skipped: Container[str] = ()) -> Iterator[str]:
     """Yield the gfids of the files that a member of the set may lack. Raises OSError."""
     for number, gfid in enumerate(listed(path) if members else ()):
-        if number >= EXAMINED_MAX or not is_obsolete(path, gfid, members):
+        if gfid not in skipped and (number >= EXAMINED_MAX or not is_obsolete(path, gfid, members)):
             yield gfid
 
 
@@ -131,6 +131,17 @@ def is_marked(path: str, gfid: str, attributes: set[str]) -> bool:
 def file_of(path: str, gfid: str) -> str:
     """Return a path to the file with this gfid. Use it without following links. Raises OSError."""
     handle = f"{path}/{handle_of(gfid)}"
-    # A directory's handle is a symbolic link through its parent's handle, and the chain may be
-    # longer than the kernel follows. All other handles are hard links.
-    return os.path.realpath(handle) if os.lstat(handle).st_nlink == 1 else handle
+    # A directory's handle is a symbolic link through its parent's handle. The others are hard links.
+    return _resolved(handle) if os.lstat(handle).st_nlink == 1 else handle
+
+
+def _resolved(link: str) -> str:
+    """Let the kernel follow the chain, because each system call competes with the event loop."""
+    try:
+        descriptor = os.open(link, os.O_PATH | os.O_DIRECTORY)
+        try:
+            return os.readlink(f"/proc/self/fd/{descriptor}")
+        finally:
+            os.close(descriptor)
+    except OSError:  # The chain may be longer than the kernel follows.
+        return os.path.realpath(link)

@@ -36,6 +36,7 @@ WRITTEN_S = 0.5
 """Minimum interval between checks of a disk or index that is being written."""
 SHARE_MAX = 0.05
 """Maximum share of a core that is used while disks or indices change constantly."""
+REST_FACTOR, REST_MAX_S = 5, 5.0
 CALL_CPU_S = 0.0002
 """An allowance for the CPU time that it takes to pass one call to a thread."""
 WATCH = Budget("disk watch", 2)
@@ -123,7 +124,10 @@ class DiskWatch:
         self.disks[path] = disk
         if before is None or disk._replace(due={}) != before._replace(due={}):
             self._on_change()
-        await asyncio.sleep(PAUSE_S)
+        # An overloaded machine may give the whole daemon less than SHARE_MAX, so also rest by the
+        # clock once a heal has been reported.
+        took_s = time.monotonic() - began if disk.heals else 0.0
+        await asyncio.sleep(min(max(PAUSE_S, REST_FACTOR * took_s), REST_MAX_S))
         return _next_look(brick, disk, began) - time.monotonic()
 
     def _read(self, brick: WatchedBrick, before: Disk) -> tuple[Disk, float]:

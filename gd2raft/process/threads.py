@@ -15,7 +15,8 @@ from concurrent.futures import Future
 from typing import Any, TypeVar
 
 T = TypeVar("T")
-SPARE_MAX = 2
+SPARE_MAX, LINGER_S = 2, 2.0
+"""Further threads end after this idle time. Starting one blocks the caller until it is scheduled."""
 
 
 class Threads:
@@ -46,15 +47,20 @@ class Threads:
             self._spare += 1
 
     def _serve(self) -> None:
-        while True:
-            _call(*self._take())
+        while call := self._take():
+            _call(*call)
+            del call  # An idle thread must not keep the result alive.
             with self._changed:
-                if self._spare >= SPARE_MAX:
-                    return
                 self._spare += 1
 
-    def _take(self) -> tuple[Future[Any], Callable[[], Any]]:
+    def _take(self) -> tuple[Future[Any], Callable[[], Any]] | None:
+        """Wait for a call, or return None if this thread is no longer needed."""
         with self._changed:
+            if self._spare > SPARE_MAX:
+                self._changed.wait_for(lambda: self._calls, LINGER_S)
+            if self._spare > SPARE_MAX and not self._calls:
+                self._spare -= 1
+                return None
             self._changed.wait_for(lambda: self._calls)
             call = self._calls.popleft()
             self._spare -= 1

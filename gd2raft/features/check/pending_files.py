@@ -39,8 +39,9 @@ def _keys(context: FeatureContext, name: str) -> list[Key]:
 
 def unnoted(path: str, members: frozenset[str], noted: Sequence[str]) -> list[str]:
     """Return further gfids of a brick's heal index. Half the room is reserved for directories."""
-    index = itertools.islice(heal_index.pending(path, members), heal_index.EXAMINED_MAX)
-    new = set(index).difference(noted)
+    new = set(
+        itertools.islice(heal_index.pending(path, members, set(noted)), heal_index.EXAMINED_MAX)
+    )
     directories = {gfid for gfid in new if os.path.islink(f"{path}/{handle_of(gfid)}")}
     room = max(0, PENDING_FILES_MAX - len(noted) - len(directories))
     return sorted(directories) + sorted(new - directories)[:room]
