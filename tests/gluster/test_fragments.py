@@ -102,6 +102,7 @@ def test_the_search_finds_only_the_recent_changes_of_its_own_brick(
         assert position.isdigit() == ("xfs" in request.node.name)
         pages.append(changed_files.page(str(brick), since, position))
     assert len(pages) > 2
+    assert max(len(page.gfids) for page in pages) == 1, "a page ends as soon as its time is up"
     assert {g for page in pages for g in page.gfids} == {ROOT_GFID, gfid_with(1), gfid_with(3)}
 
 

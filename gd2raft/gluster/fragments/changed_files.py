@@ -73,9 +73,12 @@ def _by_inode(brick: str, since: int, first: int) -> Iterator[Page]:
             if not count:
                 return
             inodes = _INODE.iter_unpack(buffer.raw[_REQUEST.size :][: count * _INODE.size])
-            gfids = {_gfid(root, inode, gen) for inode, changed, gen in inodes if changed >= since}
-            # Other bricks may share the file system.
-            yield Page([g for g in gfids if g and _has_changed(brick, g, since)], str(first))
+            for inode, changed, generation in inodes:
+                if changed >= since:
+                    gfid = _gfid(root, inode, generation)  # Other bricks may share the file system.
+                    is_own = gfid and _has_changed(brick, gfid, since)
+                    yield Page([gfid] if is_own else [], str(inode + 1))
+            yield Page([], str(first))
     finally:
         os.close(root)
 
