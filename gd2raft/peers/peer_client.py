@@ -273,13 +273,17 @@ class PeerClient:
         """Return whether the peer's daemon answers.
 
         After a network break, TCP can take as long again to revive the shared connection. A new
-        connection is therefore tried too if the answer is late.
+        connection is therefore tried too if that one is silent. A daemon that is merely late is
+        spared the handshakes, which would keep it late.
         """
         shared = asyncio.create_task(self._try(peer_id, methods.JOIN_ASK, methods.Empty(), PING_S))
         try:
             await asyncio.wait([shared], timeout=PING_LATE_S)
             if shared.done() and shared.result() is not None:
                 return True
+            silent_s = self._connections.silent_s(self._membership.address_of(peer_id))
+            if not shared.done() and silent_s < ALIVE_S:
+                return await shared is not None
             peer = self._membership.view().peer(peer_id)
             return (peer is not None and await self.answers(peer)) or await shared is not None
         finally:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import math
 import random
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
@@ -100,6 +101,10 @@ class ConnectionPool:
 
     def __contains__(self, address: str) -> bool:
         return address in self._open
+
+    def silent_s(self, address: str) -> float:
+        """Return how long ago the shared connection received anything, or infinity without one."""
+        return connection.silent_s if (connection := self._open.get(address)) else math.inf
 
     def serve(self, handlers: Handlers) -> None:
         """Add handlers for the connections that this pool dials."""
