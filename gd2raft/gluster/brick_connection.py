@@ -19,8 +19,9 @@ from gd2raft.gluster import tls_files
 from gd2raft.sunrpc import brick_locks
 from gd2raft.sunrpc.brick_access import Login
 from gd2raft.sunrpc.brick_locks import BrickLocks
+from gd2raft.timeouts import scaled
 
-CONNECT_S = 5.0
+CONNECT_S = 10.0
 TIMER = """
 import select, socket, sys
 select.select([0], [], [], float(sys.argv[2]))
@@ -34,7 +35,7 @@ async def connected(
 ) -> AsyncIterator[BrickLocks]:
     """Yield a connection that ends after `lifetime_s` at the latest. Raises OSError."""
     async with contextlib.AsyncExitStack() as stack:
-        async with asyncio.timeout(CONNECT_S):
+        async with asyncio.timeout(scaled(CONNECT_S)):
             login = await login_of(context, volume, brick)
             connection = stack.enter_context(await brick_locks.connect(login))
             await stack.enter_async_context(_timer(connection, lifetime_s))

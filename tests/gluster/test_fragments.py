@@ -421,6 +421,13 @@ def test_a_witness_marks_and_locks_through_its_brick_despite_a_dead_client(brick
     assert witness.answer(states=gfids).online
 
 
+def test_a_witness_whose_login_is_slow_does_not_claim_to_be_offline(brick, monkeypatch):
+    witness = Witness(brick, monkeypatch)
+    monkeypatch.setattr(testimony.brick_connection, "connected", Mock(side_effect=TimeoutError))
+    with pytest.raises(testimony.QueryFailed, match="is slow"):
+        witness.answer(states=[ROOT_GFID])
+
+
 def sign(file: Path) -> None:
     signature = bitrot.SIGNATURE.pack(1, 2, hashlib.sha256(file.read_bytes()).digest())
     os.setxattr(file, "trusted.bit-rot.signature", signature)

@@ -15,7 +15,7 @@ from gd2raft.core.volumes.generations import Generation, Stamp
 from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection, crash_note
-from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.gluster.fragments import changed_files, on_disk
 from gd2raft.gluster.fragments.changed_files import Page
 from gd2raft.gluster.fragments.verdicts import State
@@ -100,7 +100,9 @@ async def _answer(context: FeatureContext, volume: model.Volume, question: Quest
         await _mark(context, local, question.mark)
         await _end_delayed_updates(context, local, question.states)
         found = await read(context, local.brick.path, question)
-    except OSError:  # Health reports a disk that fails or hangs.
+    except TimeoutError as error:  # It may well be serving clients, so it is worth waiting for.
+        raise QueryFailed(f"brick {local.brick.path} is slow; check its peer's load") from error
+    except OSError:  # Health reports a disk that fails.
         return Testimony()
     return msgspec.structs.replace(found, online=True, unverified=stamp.unverified)
 
