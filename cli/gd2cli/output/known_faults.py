@@ -1,6 +1,6 @@
 """Notes about the faults of GlusterFS that can lose a change and that gd2raft cannot prevent.
 
-A command prints a note when it exposes data to the fault. docs/operate/known-issues.md describes
+A command prints a note when it exposes data to the fault. docs/operate/known-issues.md leads to
 every fault, and bench/integrity/limits.py defines the ones that the benchmark meets.
 """
 
