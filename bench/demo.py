@@ -273,18 +273,54 @@ class Demo:
             "\nconnected = 1" in brick.read_text() for brick in bricks
         )
 
+    def create_token(self) -> Path:
+        """Create a user with an API token for curl, and return the file that holds the token."""
+        self.ask("user", "add", "demo", "role", "admin")
+        file = self.directory / "token"
+        file.touch(mode=0o600)
+        file.write_text(self.ask("token", "create", "demo")["token"])
+        return file
+
     def what_next(self) -> None:
-        first, second, third = self.peers
+        token_file = self.create_token()
+        say(f"\nThe pool is ready for you. Its logs are in {self.directory}/peer*/daemon.log.")
+        self.suggest_commands()
+        self.show_login()
+        self.suggest_curl(token_file)
         say(
-            f"\nThe pool is ready for you. Try these commands as root in another terminal, in {Path.cwd()}:\n"
-            f'    export GD2_ENDPOINTS={first.url},{second.url},{third.url} GD2_AUTH_SECRET="$(cat {first.secret})"\n'
+            "\nCtrl-C here stops everything and removes the directory. If this demo is killed "
+            "instead, run ./dev clean."
+        )
+
+    def suggest_commands(self) -> None:
+        endpoints = ",".join(peer.url for peer in self.peers)
+        say(
+            f"\nTry these commands as root in another terminal, in {Path.cwd()}:\n"
+            f'    export GD2_ENDPOINTS={endpoints} GD2_AUTH_SECRET="$(cat {self.peers[0].secret})"\n'
+            f"    .venv/bin/gd2 status\n"
             f"    .venv/bin/gd2 cluster status\n"
             f"    .venv/bin/gd2 volume status demo        # then kill -9 a brick by its pid, and look again\n"
-            f"    .venv/bin/gd2 volume get demo all\n"
             f"    kill -9 $(cat {self.directory}/peer*/daemon.pid); ls -l {self.mount_point}    # no daemon at all: the volume keeps working\n"
-            f"    for p in {self.directory}/peer*; do .venv/bin/gd2raft --config $p/gd2raft.toml 2>> $p/daemon.log & echo $! > $p/daemon.pid; done    # start the daemons again\n"
-            f"The logs are in {self.directory}/peer*/daemon.log. Ctrl-C here stops everything and removes the directory.\n"
-            "If this demo is killed instead, run ./dev clean."
+            f"    for p in {self.directory}/peer*; do .venv/bin/gd2raft --config $p/gd2raft.toml 2>> $p/daemon.log & echo $! > $p/daemon.pid; done    # start the daemons again"
+        )
+
+    def show_login(self) -> None:
+        first = self.peers[0]
+        say(
+            "\nOpen the dashboard in a browser on this machine:\n"
+            f"    Address: {first.url}/ui\n"
+            "    User:    gd2\n"
+            f"    Secret:  {first.secret.read_text().strip()}"
+        )
+
+    def suggest_curl(self, token_file: Path) -> None:
+        bricks = [f"{peer.address}:{peer.directory}/bricks/web" for peer in self.peers]
+        body = json.dumps({"name": "web", "replica": 3, "bricks": bricks, "force": True})
+        say(
+            "\nCreate a second volume through the REST API, as root:\n"
+            f"    curl -sS {self.peers[0].url}/v1/volumes \\\n"
+            f'      -H "Authorization: Bearer $(cat {token_file})" \\\n'
+            f"      --json {shlex.quote(body)}"
         )
 
 

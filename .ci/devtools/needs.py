@@ -66,6 +66,6 @@ class Needs(NamedTuple):
     packages: tuple[str, ...] = ()  # Debian packages that have no program to look for.
 
 
-DEMO = Needs(GLUSTERFS)
+DEMO = Needs(GLUSTERFS | {"curl": "curl"})  # The demo ends by suggesting a curl command.
 FIRST_TIER = Needs(FOR_FIRST_TIER, "test")
 EVERYTHING = Needs(FOR_SYSTEM_TIER, "dev", FOR_SERVERS)

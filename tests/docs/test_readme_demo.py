@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import shutil
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from urllib.request import Request
 
 import psutil
 import pytest
@@ -16,7 +18,7 @@ from docs_console import ROOT
 from docs_shell import Shell
 from kit.waiting import until
 
-from bench import clean
+from bench import clean, demo
 
 pytestmark = pytest.mark.real
 
@@ -72,13 +74,25 @@ def terminal():
     shutil.rmtree(opened.place)
 
 
+def log_in(address, user, secret):
+    body = json.dumps({"user": user, "secret": secret}).encode()
+    request = Request(f"{address}/session", body, {"Content-Type": "application/json"})
+    with demo.HTTP.open(request, timeout=STOP_S) as answer:
+        return json.load(answer)
+
+
 def test_the_suggested_commands_work_and_ctrl_c_leaves_nothing(terminal):
     terminal.lines_before("Try these commands")
-    commands = terminal.lines_before("Ctrl-C here")
+    commands = filter(None, terminal.lines_before("Open the dashboard"))
+    login = dict(line.split() for line in terminal.lines_before("Create a second volume") if line)
+    curl = "\n".join(terminal.lines_before("Ctrl-C here")).strip()
+    assert log_in(login["Address:"], login["User:"], login["Secret:"])["role"] == "admin"
     (file,) = terminal.place.glob("*/mnt/hello")
     assert "demo-io-cache" in os.listdir(file.parent / ".meta/graphs/active")
     written = file.read_bytes()
     with contextlib.closing(Shell(ROOT)) as shell:
+        (answer,) = shell.run(f"{curl}; echo").lines
+        assert json.loads(answer)["name"] == "web"
         for command in commands:
             output = shell.run(command)
             assert output.code == 0, f"$ {command}\n{output.lines}"
