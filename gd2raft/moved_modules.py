@@ -53,6 +53,7 @@ MOVED = {
     "gd2raft.core.liveness": "gd2raft.core.pool.liveness",
     "gd2raft.core.lost_state": "gd2raft.core.pool.lost_state",
     "gd2raft.core.membership": "gd2raft.core.pool.membership",
+    "gd2raft.core.monitoring.ways_on": "gd2raft.core.monitoring.recovery_advice",
     "gd2raft.core.mutes": "gd2raft.core.monitoring.mutes",
     "gd2raft.core.option_conflicts": "gd2raft.core.volumes.option_conflicts",
     "gd2raft.core.option_values": "gd2raft.core.volumes.option_values",

@@ -21,7 +21,7 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
-from gd2raft.core.monitoring import ways_on
+from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.pool.feature_levels import level_of
 from gd2raft.core.volumes import generations, jobs, known_damage, suspect_copies
@@ -100,7 +100,7 @@ def regain_sources(view: View, volume: model.Volume, position: Position) -> str:
             f"{reset_commit(view, volume, away[0])}"
         )
     offline = [b.peer_id for b in position.others if b.peer_id not in view.online]
-    ways = (ways_on.in_brief(view.glance, peer_id) for peer_id in offline[:1])
+    ways = (recovery_advice.lost_peer_hint(view.glance, peer_id) for peer_id in offline[:1])
     return ". ".join(("start the daemons on the offline peers (`gd2 peer status`) first", *ways))
 
 

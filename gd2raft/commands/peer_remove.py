@@ -10,7 +10,7 @@ from typing import Annotated
 from gd2raft.commands import lookup
 from gd2raft.commands.step_kinds import DISMISS_PEER, DismissPeer
 from gd2raft.core import model, plan
-from gd2raft.core.monitoring import conditions, ways_on
+from gd2raft.core.monitoring import conditions, recovery_advice
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import former_peers, secret_rotation
 from gd2raft.core.storage import devices
@@ -76,7 +76,7 @@ def check_removable(view: View, peer: model.Peer, force: bool) -> None:
             f"{'volume' if len(volumes) == 1 else 'volumes'} {some(volumes, 5)}",
             hint="delete these volumes or replace the bricks first"
             if peer.id in view.online
-            else f"bring the peer back if you can. {ways_on.for_peer(view.glance, peer.id, view.online)}",
+            else f"bring the peer back if you can. {recovery_advice.advise_on_lost_peer(view.glance, peer.id, view.online)}",
             code="has-bricks",
             http=403,
         )

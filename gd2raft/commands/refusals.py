@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from gd2raft.core.monitoring import ways_on
+from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.volumes import options
 
@@ -22,7 +22,7 @@ def already_so(message: str) -> Refused:
 def check_online(view: View, peer_id: str, who: str, hint: str = "start its daemon first") -> None:
     """Raise Refused if the peer is offline. `who` describes the peer and starts the message."""
     if peer_id not in view.online:
-        hint = f"{hint}. {ways_on.in_brief(view.glance, peer_id)}"
+        hint = f"{hint}. {recovery_advice.lost_peer_hint(view.glance, peer_id)}"
         raise Refused(f"{who} is not online", hint=hint, code="peer-offline", http=500)
 
 

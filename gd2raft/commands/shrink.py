@@ -15,7 +15,7 @@ from gd2raft.commands.new_bricks import normalise
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume
-from gd2raft.core.monitoring import ways_on
+from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import Conflict, Refused, View
 from gd2raft.core.volumes import jobs
@@ -277,6 +277,6 @@ def check_online(
         names = ", ".join(f"{peer.hostname} ({p})" if (peer := view.peer(p)) else p for p in down)
         raise Refused(
             f"{what} on peers that are down: {names}",
-            hint=f"{hint}. {ways_on.in_brief(view.glance, down[0])}",
+            hint=f"{hint}. {recovery_advice.lost_peer_hint(view.glance, down[0])}",
             code="peer-offline",
         )

@@ -9,7 +9,7 @@ from pool_kit import Pool, peer_id
 from snapshot_kit import started, volume
 
 from bench.advice.follower import commands_in
-from gd2raft.core.monitoring import health_checks, ways_on
+from gd2raft.core.monitoring import health_checks, recovery_advice
 from gd2raft.core.monitoring.conditions import COPY_BEHIND, POOL, Condition, Conditions, key_of
 from gd2raft.core.volumes import heal_blockers
 
@@ -30,7 +30,9 @@ DISPERSED = {"disperse": 3, "disperse_redundancy": 1}
 def test_replacing_comes_before_giving_up(
     shape: dict[str, Any], online: tuple[int, ...], command: str
 ) -> None:
-    text = ways_on.for_peer(started(**shape).view(), LOST, set(map(peer_id, online)))
+    text = recovery_advice.advise_on_lost_peer(
+        started(**shape).view(), LOST, set(map(peer_id, online))
+    )
     wanted = ["peer replace node1 NEWHOST", f"volume {command}", "peer detach node1 force"]
     assert commands_in(text) == wanted
     assert ("gives up the only copy" in text) == (not shape)

@@ -18,7 +18,7 @@ from gd2raft.core.findings import (
     Severity,
     brick_name,
 )
-from gd2raft.core.monitoring import ways_on
+from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes import availability, generations, rating, suspect_copies
@@ -231,7 +231,7 @@ def replace_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> 
         (each for each in devices.all_devices(view) if each.id == brick.device), None
     ):
         if device.state is devices.State.FAILED:
-            return ways_on.for_failed_device(view, device)
+            return recovery_advice.advise_on_failed_device(view, device)
         return (
             "Mark the brick's device as failed, so that its bricks move to other devices: "
             + shlex.join(

@@ -28,7 +28,7 @@ from gd2raft.commands.webhook_add import URL, WebhookAdd
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.findings import brick_name, catalog
-from gd2raft.core.monitoring import ways_on
+from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.security import exposure, removed_acls, volume_tls
 from gd2raft.core.storage import devices
 from gd2raft.core.unknown import at_least
@@ -102,7 +102,7 @@ async def _after_replace(context: FeatureContext, request: PeerReplace) -> list[
     view = context.view()
     inherited = devices.of_peer(view, request.found.id) if request.found else []
     lost = (
-        f"the disk of device {each.path} is missing. {ways_on.for_failed_device(view, each)}".strip()
+        f"the disk of device {each.path} is missing. {recovery_advice.advise_on_failed_device(view, each)}".strip()
         for each in inherited
         if each.lost
     )

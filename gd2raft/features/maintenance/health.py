@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
-from gd2raft.core.monitoring import conditions, ways_on
+from gd2raft.core.monitoring import conditions, recovery_advice
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.wording import some
@@ -32,7 +32,9 @@ def _find(view: model.View) -> Iterator[Finding]:
             found = Finding(CODE.name, what, About.PEER, peer.name, peer.id, since=since)
             offline = {each.name for each in conditions.stored(view, conditions.POOL).found}
             if peer.id in offline:  # Its PEER_OFFLINE is muted.
-                ways = ways_on.for_peer(view, peer.id, {p.id for p in view.peers()} - offline)
+                ways = recovery_advice.advise_on_lost_peer(
+                    view, peer.id, {p.id for p in view.peers()} - offline
+                )
                 do = f"{CODE.do.removesuffix('.')} with the command below. {ways}"
                 found = found._replace(do=do, run=found.command)
             yield found

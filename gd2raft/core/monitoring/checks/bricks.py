@@ -17,7 +17,7 @@ from gd2raft.core.findings import (
     Severity,
     brick_name,
 )
-from gd2raft.core.monitoring import full_sets, redundancy, ways_on
+from gd2raft.core.monitoring import full_sets, recovery_advice, redundancy
 from gd2raft.core.monitoring.checks.operations import advice_for_running
 from gd2raft.core.monitoring.conditions import COPY_BEHIND, LINKS_BROKEN, Condition, Reason
 from gd2raft.core.monitoring.observations import Facts
@@ -272,7 +272,7 @@ def _advice_without_disk(view: model.View, volume: model.Volume, brick: model.Br
     name = brick_name(view, brick)
     mount = "Mount the brick's disk, and the brick starts automatically."
     if volume.kind == "distribute":
-        give_up = ways_on.giving_up(view, volume, [brick])
+        give_up = recovery_advice.advise_giving_up(view, volume, [brick])
         return Advice(f"{mount} If the disk and its files are lost for good, {give_up}.")
     if disk_copies.is_mounted_by_daemon(view, brick):
         renew = redundancy.replace_disk(view, volume, brick)

@@ -17,7 +17,7 @@ from gd2raft.core.findings import (
     Severity,
 )
 from gd2raft.core.glusterd import takeover
-from gd2raft.core.monitoring import ways_on
+from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.observations import Facts, PoolObservation, peer_name
 
 ADVISED_MAX = 2
@@ -204,6 +204,6 @@ def _of_peers(view: model.View, seen: PoolObservation) -> Iterator[Finding]:
             )
             if seen.quorum and (len(offline) <= ADVISED_MAX or peer is offline[0]):
                 restart = f"{PEER_OFFLINE.do.removesuffix('.')} with the command below."
-                do = f"{restart} {ways_on.for_peer(view, peer.id, seen.online)}"
+                do = f"{restart} {recovery_advice.advise_on_lost_peer(view, peer.id, seen.online)}"
                 found = found._replace(do=do, run=found.command)
             yield found

@@ -11,7 +11,7 @@ from gd2raft.core.findings import (
     Finding,
     Severity,
 )
-from gd2raft.core.monitoring import ways_on
+from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.placement import shown
@@ -126,6 +126,6 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
                 found = found._replace(caused_by=("PEER_OFFLINE",))
             elif code is DEVICE_FAILED:
                 found = found._replace(
-                    do=ways_on.for_failed_device(view, device), run=found.command
+                    do=recovery_advice.advise_on_failed_device(view, device), run=found.command
                 )
             yield found

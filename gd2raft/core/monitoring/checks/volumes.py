@@ -15,7 +15,7 @@ from gd2raft.core.findings import (
     Serving,
     Severity,
 )
-from gd2raft.core.monitoring import redundancy, ways_on
+from gd2raft.core.monitoring import recovery_advice, redundancy
 from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.volumes import heal_blockers, rating, stopped_heals, stored_evidence, tcp_timeouts
@@ -168,10 +168,10 @@ def _of_stopped_heal(
     lost = next((brick.peer_id for brick in heal.absent if brick.peer_id not in online), "")
     if not lost or not facts.seen.quorum:
         return found._replace(caused_by=("NO_QUORUM", "BRICK_OFFLINE"))
-    do = f"Bring {view.host(lost)} back if you can. {ways_on.replacing(view, lost)} "
+    do = f"Bring {view.host(lost)} back if you can. {recovery_advice.advise_peer_replacement(view, lost)} "
     if heal.complete < heal.subvol.data_count:
         return found._replace(do=f"{do}Without its disk, the data that was not healed is lost.")
-    without = ways_on.without_peer(view, volume, lost, online)
+    without = recovery_advice.advise_volume_without_peer(view, volume, lost, online)
     return found._replace(do=f"{do}To heal without a new machine, {without}.")
 
 
