@@ -52,7 +52,7 @@ def plan_create(view: View, request: OptionGroupCreate, ids: Ids) -> Plan:
             f"option group {request.name} already exists",
             hint="delete it first",
             code="group-exists",
-            http=500,
+            http=400,  # With 409, gd2 would exit with another code than it has so far.
         )
     if not 0 < len(request.options) <= OPTIONS_MAX:
         raise Refused(

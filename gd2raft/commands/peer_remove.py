@@ -94,7 +94,6 @@ def check_removable(view: View, peer: model.Peer, force: bool) -> None:
             hint="start its daemon, or detach it with force; the peer is then notified when it "
             "returns",
             code="peer-offline",
-            http=500,
         )
 
 

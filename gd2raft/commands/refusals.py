@@ -23,7 +23,7 @@ def check_online(view: View, peer_id: str, who: str, hint: str = "start its daem
     """Raise Refused if the peer is offline. `who` describes the peer and starts the message."""
     if peer_id not in view.online:
         hint = f"{hint}. {recovery_advice.lost_peer_hint(view.glance, peer_id)}"
-        raise Refused(f"{who} is not online", hint=hint, code="peer-offline", http=500)
+        raise Refused(f"{who} is not online", hint=hint, code="peer-offline")
 
 
 @contextlib.contextmanager

@@ -83,7 +83,10 @@ class Conflict(Refused):
 
 
 class Failed(CommandError):
-    """A step failed on a peer. `fields` contains peer-id, step and error."""
+    """A step failed on a peer. `fields` contains peer-id, step and error.
+
+    The status is 400 instead of 500 if the step found that a precondition does not hold.
+    """
 
     http = 500
     code = "step-failed"

@@ -160,7 +160,9 @@ class PeerRpc:
         if problem is None:
             return methods.StepReply(facts, "", "")
         error, hint, path = cut(problem.error), cut(problem.hint), cut(problem.path)
-        return methods.StepReply(facts, error, hint, problem.away, problem.kind[:255], path)
+        return methods.StepReply(
+            facts, error, hint, problem.away, problem.kind[:255], path, problem.refused
+        )
 
     async def on_state(self, connection: Connection, request: methods.Empty) -> methods.PeerState:
         """Return this peer's state. A joining peer first waits for it, to save the caller polling."""

@@ -27,7 +27,7 @@ from gd2raft.process.mount import MountFailed, MountPlace
 from gd2raft.queries.kind import Answered
 from gd2raft.rpc import methods
 from gd2raft.steps import calling
-from gd2raft.steps.step import DiskAway, RunningBrick, StepCode, StepFailed
+from gd2raft.steps.step import DiskAway, RunningBrick, StepCode, StepFailed, StepRefused
 from gd2raft.sunrpc.brickop import BrickOpFailed
 from gd2raft.transaction.step_runner import StepError
 
@@ -58,9 +58,13 @@ class StepDependencies:
                 self.steps[name], DaemonStepContext(self, transaction), arguments, undo=undo
             )
         except StepFailed as error:
-            away = isinstance(error, DiskAway)
             raise StepError(
-                str(error), error.hint, away=away, kind=error.kind, path=error.path
+                str(error),
+                error.hint,
+                away=isinstance(error, DiskAway),
+                refused=isinstance(error, StepRefused),
+                kind=error.kind,
+                path=error.path,
             ) from error
 
 

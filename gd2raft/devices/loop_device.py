@@ -29,7 +29,7 @@ from gd2raft.core.paths import overlap
 from gd2raft.core.storage.devices import LOOP_EXTENT
 from gd2raft.core.storage.placement import shown
 from gd2raft.devices import command_lines, mounts
-from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, TimedOut, run
+from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, ProvisionRefused, TimedOut, run
 from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import is_mounted
 from gd2raft.process.disk_calls import DISKS
@@ -132,7 +132,7 @@ class Loop:
             and mark.device != wanted.device
             and not (mark.peer == self._peer_id and mark.device not in self._known)
         ):
-            raise ProvisionFailed(
+            raise ProvisionRefused(
                 f"directory {directory} belongs to device {mark.device} of peer {mark.peer}",
                 hint=f"if that device no longer exists, remove {directory}/{MARK}",
             )
@@ -140,17 +140,17 @@ class Loop:
         free = found.f_bavail * found.f_frsize // LOOP_EXTENT * LOOP_EXTENT
         size = wanted.size // LOOP_EXTENT * LOOP_EXTENT if wanted.size else free
         if free < SIZE_MIN:
-            raise ProvisionFailed(
+            raise ProvisionRefused(
                 f"{directory} can't be a device: {shown(free)} are free there, at least {shown(SIZE_MIN)} are needed",
                 hint="use a directory on a disk with more free space",
             )
         if size < SIZE_MIN:
-            raise ProvisionFailed(
+            raise ProvisionRefused(
                 f"a device of {shown(wanted.size)} is too small: the minimum is {shown(SIZE_MIN)}",
                 hint="give a larger size, or omit the size to use all free space",
             )
         if size > free:
-            raise ProvisionFailed(
+            raise ProvisionRefused(
                 f"a device of {shown(wanted.size)} is not possible in {directory}: only {shown(free)} are free there",
                 hint="omit the size to use all free space",
             )
@@ -179,14 +179,14 @@ class Loop:
         try:
             found = os.lstat(directory)
         except OSError as error:
-            raise ProvisionFailed(
+            raise ProvisionRefused(
                 f"directory {directory} can't be used: {error.strerror}",
                 hint=f"check that its disk is mounted; for a new device, run: mkdir -p {directory}"
                 if error.errno == errno.ENOENT
                 else "use a directory that the daemon can access",
             ) from error
         if not stat.S_ISDIR(found.st_mode):
-            raise ProvisionFailed(
+            raise ProvisionRefused(
                 f"{directory} is not a directory",
                 hint=f"it is a symbolic link: use {os.path.realpath(directory)}"
                 if stat.S_ISLNK(found.st_mode)
@@ -196,7 +196,7 @@ class Loop:
         real = os.path.realpath(directory)
         for own in map(os.path.realpath, self._forbidden):
             if overlap(real, own):
-                raise ProvisionFailed(
+                raise ProvisionRefused(
                     f"{directory} is inside the daemon's own directory {own} or contains it",
                     hint="use a directory elsewhere",
                 )

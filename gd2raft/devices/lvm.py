@@ -22,7 +22,14 @@ from gd2raft.core.storage.placement import shown
 from gd2raft.core.wording import some
 from gd2raft.devices import command_lines, lvm_report, mounts
 from gd2raft.devices.lvm_report import Disk
-from gd2raft.devices.run_command import DeviceAway, NotInstalled, ProvisionFailed, run, run_all
+from gd2raft.devices.run_command import (
+    DeviceAway,
+    NotInstalled,
+    ProvisionFailed,
+    ProvisionRefused,
+    run,
+    run_all,
+)
 from gd2raft.mount_table import is_mounted
 from gd2raft.process.disk_calls import DISKS
 
@@ -69,7 +76,7 @@ class Lvm:
         if not lvm_report.is_complete(disks):
             return
         if disks[0].lv_count:
-            raise ProvisionFailed(
+            raise ProvisionRefused(
                 f"volume group {disks[0].vg_name} was kept, because it still has logical volumes",
                 hint=f"if they are not needed, run: vgremove {disks[0].vg_name}",
             )
@@ -154,7 +161,7 @@ def check_size(path: str) -> None:
             hint="check that the disk is connected, and see dmesg for its errors",
         ) from error
     if size < SIZE_MIN:
-        raise ProvisionFailed(
+        raise ProvisionRefused(
             f"{path} can't be a device: it has {shown(size)}, at least {shown(SIZE_MIN)} are needed",
             hint="use a larger disk",
         )
@@ -164,7 +171,7 @@ def check_disk(path: str) -> None:
     try:
         found = os.stat(path)
     except OSError as error:
-        raise ProvisionFailed(
+        raise ProvisionRefused(
             f"disk {path} can't be used: {error.strerror}",
             hint="run lsblk to list the disks; to use a directory, add `provisioner loop`",
         ) from error
@@ -174,7 +181,7 @@ def check_disk(path: str) -> None:
             if stat.S_ISDIR(found.st_mode)
             else "run lsblk to list the disks"
         )
-        raise ProvisionFailed(
+        raise ProvisionRefused(
             f"{path} is {'a directory' if stat.S_ISDIR(found.st_mode) else 'a file'}, not a block "
             "device: lvm needs a disk",
             hint=hint,

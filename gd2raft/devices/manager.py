@@ -36,7 +36,7 @@ from gd2raft.devices.lvm import Lvm, PoolInUse
 from gd2raft.devices.lvm_watch import LvmWatch
 from gd2raft.devices.mounter import Mounter, Placed
 from gd2raft.devices.pause import Pauses
-from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
+from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, ProvisionRefused
 from gd2raft.devices.snapshots.keeper import Keeper
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
@@ -223,7 +223,7 @@ class Storage:
         finally:
             self._lvm.check_now()
         if size < wanted.held:
-            raise ProvisionFailed(
+            raise ProvisionRefused(
                 f"device {wanted.path} now has {size} bytes, but {wanted.held} are allocated to "
                 "bricks",
                 hint=f"enlarge the device, or run `gd2 device set {wanted.device} failed` to move "
@@ -237,7 +237,7 @@ class Storage:
             return {"mounts": str(self._mounts_directory)}
         if wanted.may_be_lost:
             return {"state": devices.State.FAILED.value, "lost": True}
-        raise ProvisionFailed(
+        raise ProvisionRefused(
             f"the new machine does not have the disk of device {wanted.path}",
             hint=f"{'connect' if wanted.provisioner == 'lvm' else 'mount'} that disk and repeat "
             "the command. If the disk is lost too, add force, and `gd2 health` then shows how to "
@@ -434,7 +434,7 @@ class Storage:
             return Loop(self._membership.peer_id, self._mine, self._forbidden)
         if name == "lvm":
             return Lvm()
-        raise ProvisionFailed(
+        raise ProvisionRefused(
             f"this peer's daemon does not support the provisioner {name!r}",
             hint="upgrade gd2raft on that peer",
         )

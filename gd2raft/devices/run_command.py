@@ -32,7 +32,11 @@ class ProvisionFailed(Exception):
         self.hint = hint
 
 
-class NotInstalled(ProvisionFailed):
+class ProvisionRefused(ProvisionFailed):
+    """The disk or the peer does not meet a precondition of the request. Nothing has gone wrong."""
+
+
+class NotInstalled(ProvisionRefused):
     """The program is not installed, so it cannot have changed anything."""
 
 

@@ -211,6 +211,7 @@ class PeerClient:
                 away=reply.away,
                 kind=reply.kind,
                 path=reply.path,
+                refused=reply.refused,
             )
         return StepOutcome(problem=problem)
 

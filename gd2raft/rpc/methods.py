@@ -274,7 +274,7 @@ class StepMessage(Message, frozen=True, array_like=True):
 class StepReply(Message, frozen=True, array_like=True):
     """The outcome of a step. `facts` is JSON. `error` is empty on success. `away` is true if the
     work to undo is on a disk that is offline. `kind` is a symbol for the cause, and `path` is the
-    directory at fault. Both may be empty.
+    directory at fault. Both may be empty. `refused` is true if a precondition does not hold.
     """
 
     facts: Payload
@@ -283,6 +283,7 @@ class StepReply(Message, frozen=True, array_like=True):
     away: bool = False
     kind: Name = ""
     path: Text = ""
+    refused: bool = False
 
 
 class AskReply(Message, frozen=True, array_like=True):

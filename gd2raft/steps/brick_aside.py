@@ -18,7 +18,7 @@ from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY
 from gd2raft.durable_files import sync_directory
 from gd2raft.gluster.generations.gate import Gate
 from gd2raft.steps import brick_contents, brick_paths, notes
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepRefused
 from gd2raft.steps.threads import in_thread
 
 INTERNAL = ".glusterfs"
@@ -37,7 +37,7 @@ async def do(context: StepContext, arguments: SetAside) -> Facts:
     async with local.lock:  # No stamp may be written meanwhile.
         with brick_paths.explained(arguments.path):
             if await local.read() is None:
-                raise StepFailed(
+                raise StepRefused(
                     f"{arguments.path} is not marked as a brick of volume {arguments.volume}",
                     hint="mount the brick's disk; for a new disk, use reset-brick start and commit",
                 )

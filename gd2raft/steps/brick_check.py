@@ -14,7 +14,14 @@ from gd2raft.process import disk_errors
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps import brick_paths
 from gd2raft.steps.brick_prepare import INDICES
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import (
+    Facts,
+    StepCode,
+    StepContext,
+    StepFailed,
+    StepRefused,
+    nothing_to_undo,
+)
 from gd2raft.steps.threads import in_thread
 
 FORCED_S = 2.0
@@ -66,7 +73,7 @@ def _check_mark(arguments: CheckBrick) -> bytes | None:
     path = arguments.path
     found = brick_paths.volume_id_of(path)
     if found is not None and found != uuid.UUID(arguments.volume_id).bytes:
-        raise StepFailed(
+        raise StepRefused(
             f"brick {path} belongs to another volume "
             f"({uuid.UUID(bytes=found) if len(found) == 16 else found.hex()}), "
             f"not to {arguments.volume}",
@@ -86,12 +93,12 @@ def _check(arguments: CheckBrick, advice: str) -> None:
     found = _check_mark(arguments)
     if not os.path.isdir(path):
         what = "is not a directory" if os.path.lexists(path) else "does not exist"
-        raise StepFailed(
+        raise StepRefused(
             f"brick {path} of volume {arguments.volume} {what}",
             hint=f"{MOUNTED} {advice}",
         )
     if found is None:
-        raise StepFailed(
+        raise StepRefused(
             f"brick {path} has no mark of volume {arguments.volume}: its directory lacks the "
             f"extended attribute {brick_paths.VOLUME_ID}",
             hint=f"{MOUNTED} {advice}",
@@ -102,7 +109,7 @@ def _check(arguments: CheckBrick, advice: str) -> None:
 
 def _check_tls(options: Mapping[str, str]) -> None:
     if trouble := tls_files.trouble(options):
-        raise StepFailed(
+        raise StepRefused(
             f"this peer cannot use TLS, so no client could use the volume: {trouble}",
             hint="install the TLS files, with unexpired certificates, on every peer and client, "
             "or turn client.ssl and server.ssl off; use force to start the bricks anyway",
@@ -111,7 +118,7 @@ def _check_tls(options: Mapping[str, str]) -> None:
 
 def _check_xlators(volume: str, names: Iterable[str]) -> None:
     if trouble := user_xlators.trouble(names):
-        raise StepFailed(
+        raise StepRefused(
             trouble,
             hint=f"install the xlator, or remove its option with: gd2 volume reset {volume} OPTION",
         )

@@ -26,7 +26,7 @@ from gd2raft.core.volumes import copy_comparison
 from gd2raft.core.volumes.copy_comparison import Difference, Listing, Listings, Member
 from gd2raft.gluster.evidence import brick_listing
 from gd2raft.healing.marking import REPLICA_ROOT, Marking
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, StepRefused
 from gd2raft.steps.walking import Pieces, Progress, Walker
 
 CONFIRM_PATHS_MAX = 100
@@ -231,7 +231,7 @@ def _refusal(arguments: CompareBricks, difference: Difference) -> StepFailed:
     path = difference.path.encode("latin-1").decode(errors="replace")
     one, other = difference.returning.name, difference.other.name
     stale = f"one of {one} and {other}" if difference.other.returning else f"brick {one}"
-    return StepFailed(
+    return StepRefused(
         f"{stale} holds a stale copy of volume {arguments.volume}: {path!r} differs between {one} "
         f"and {other}, and self-heal has no record of that, so clients would read old data",
         hint=f"{arguments.remedy}; force does not skip this check",

@@ -12,7 +12,7 @@ from pathlib import Path
 from gd2raft.brick.marks import AFR, EC
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.steps.brick_paths import explained, mark_of
-from gd2raft.steps.step import StepFailed
+from gd2raft.steps.step import StepFailed, StepRefused
 
 HISTORY = (AFR, EC, "trusted.glusterfs.dht", "trusted.glusterfs.quota.")
 """Prefixes of the attributes that describe a brick's place in its former set and volume."""
@@ -101,7 +101,7 @@ def _names(path: str) -> list[str]:
 
 def _not_empty(path: str, found: str, danger: str, hint: str) -> StepFailed:
     former = "is already part of a volume and " if mark_of(path) else ""
-    return StepFailed(
+    return StepRefused(
         f"brick path {path} {former}is not empty (it contains {found!r}), and {danger}",
         hint=hint,
         kind="in-use-not-empty" if former else "not-empty",

@@ -11,7 +11,13 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.gluster.generations.gate import Gate
 from gd2raft.steps import brick_contents
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import (
+    Facts,
+    StepCode,
+    StepContext,
+    StepRefused,
+    nothing_to_undo,
+)
 from gd2raft.steps.threads import in_thread
 
 
@@ -22,7 +28,7 @@ async def do(context: StepContext, arguments: HoldBrick) -> Facts:
     has_files = await in_thread(brick_contents.user_entry, arguments.path)
     if has_files and await gate.is_stale(local.volume, local.brick):
         view = context.view()
-        raise StepFailed(
+        raise StepRefused(
             f"brick {brick_name(view, local.brick)} holds a stale copy, because either the brick "
             "or the rest of its set was restored",
             hint="set its files aside and fill it from the other bricks: "

@@ -23,7 +23,7 @@ from gd2raft.core import model
 from gd2raft.core.volumes import jobs
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps.brick_paths import explained
-from gd2raft.steps.step import StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import StepCode, StepContext, StepFailed, StepRefused, nothing_to_undo
 from gd2raft.steps.threads import in_thread
 from gd2raft.steps.walking import Pieces, Progress, Walker
 
@@ -55,7 +55,7 @@ async def _judge(context: StepContext, arguments: BrickEmptied, piece: Piece) ->
     if found is None and piece.debris:
         found = await _first_only_here(context, arguments, piece.debris)
     if found is not None:
-        raise StepFailed(
+        raise StepRefused(
             f"brick {arguments.path} still holds files, for example {found}",
             hint="if the volume is replicated, this copy may not have caught up with the "
             f"migration, so run `gd2 volume heal {arguments.volume}` and try again; otherwise "

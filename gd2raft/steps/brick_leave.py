@@ -21,19 +21,26 @@ from gd2raft.commands.step_kinds import (
 from gd2raft.core import model
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps.brick_paths import explained
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import (
+    Facts,
+    StepCode,
+    StepContext,
+    StepFailed,
+    StepRefused,
+    nothing_to_undo,
+)
 
 HEALED_S, HEALED_POLL_S = 4.0, 0.5
 
 
 async def online(context: StepContext, arguments: BrickOnline) -> Facts:
     if not await context.brick_online(arguments.path, BRICK_ONLINE.timeout_s - 5):
-        raise StepFailed(
+        raise StepRefused(
             f"brick {arguments.path} of volume {arguments.volume} is down",
             hint=_how_to_start(context, arguments),
         )
     if arguments.healed and (waiting := await _unhealed(context, arguments)):
-        raise StepFailed(
+        raise StepRefused(
             f"entries of brick {arguments.path} ({waiting}) are waiting to be healed on other "
             f"copies of volume {arguments.volume}",
             hint=f"with all bricks online, run `gd2 volume heal {arguments.volume}` and wait "

@@ -13,7 +13,13 @@ from gd2raft.core.security import exposure
 from gd2raft.core.security.peer_access import is_squashed
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.core.wording import some
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import (
+    Facts,
+    StepCode,
+    StepContext,
+    StepRefused,
+    nothing_to_undo,
+)
 
 
 async def do(context: StepContext, arguments: BrickPassword) -> Facts:
@@ -26,7 +32,7 @@ async def do(context: StepContext, arguments: BrickPassword) -> Facts:
         return {}
     peers = {canonical(host) for peer in view.peers() for host in hosts_of(peer)}
     if held := [host for host in needing if host in peers or is_loopback(host)]:
-        raise StepFailed(
+        raise StepRefused(
             f"mounts of {volume.name} on these peers depend on its current password: {some(held)}",
             hint=_remedy(volume),
         )

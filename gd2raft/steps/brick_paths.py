@@ -22,7 +22,7 @@ from gd2raft.core.volumes.peer_bricks import BrickIndex
 from gd2raft.mount_table import mount_points, mounts
 from gd2raft.process import container_storage
 from gd2raft.process.disk_calls import DISKS
-from gd2raft.steps.step import DiskAway, StepFailed
+from gd2raft.steps.step import DiskAway, StepFailed, StepRefused
 
 VOLUME_ID = "trusted.glusterfs.volume-id"
 GFID = "trusted.gfid"
@@ -34,6 +34,17 @@ STATE_DIRECTORIES = ((("peer.json", "auth"), "gd2raft"), (("glusterd.info", "pee
 """The files that identify a daemon's state directory from its first start, and that daemon's
 name.
 """
+UNSUITABLE_PATH = (
+    errno.EROFS,
+    errno.ENOSPC,
+    errno.EDQUOT,
+    errno.EACCES,
+    errno.EPERM,
+    errno.ENAMETOOLONG,
+    errno.ENOTDIR,
+    errno.ELOOP,
+)
+"""The errors which mean that the path cannot hold a brick, and not that its disk has failed."""
 
 
 def explain(path: str, error: OSError) -> StepFailed:
@@ -52,7 +63,8 @@ def explain(path: str, error: OSError) -> StepFailed:
         errno.EIO: "has an input/output error; check the disk",
         errno.ESTALE: "is on a stale mount; mount that file system again",
     }.get(error.errno or 0, f"cannot be used: {error.strerror}")
-    return StepFailed(f"brick path {path} {what}")
+    failed = StepRefused if error.errno in UNSUITABLE_PATH else StepFailed
+    return failed(f"brick path {path} {what}")
 
 
 @contextlib.contextmanager
@@ -73,12 +85,12 @@ def check_place(path: str, forbidden: Iterable[Path], claimed: Iterable[str]) ->
     for directory in forbidden:
         own = os.path.realpath(directory)
         if overlap(real, own):
-            raise StepFailed(
+            raise StepRefused(
                 f"brick path {path} is inside or contains the daemon's own directory {directory}",
                 hint="use a directory elsewhere",
             )
     if (other := overlapped(path, (c for c in claimed if c != path))) is not None:
-        raise StepFailed(
+        raise StepRefused(
             f"brick path {path} is inside or contains the existing brick {other}",
             hint="use a directory outside that brick",
         )
@@ -90,7 +102,7 @@ def check_no_device(path: str, devices: Iterable[str]) -> None:
     A device's recorded free space is reserved for bricks that are placed by size.
     """
     if (device := overlapped(path, devices)) is not None:
-        raise StepFailed(
+        raise StepRefused(
             f"brick path {path} is inside or contains device {device} of this peer",
             hint="use a directory outside that device, or have the brick placed on the device: "
             "volume create NAME size SIZE",
@@ -214,7 +226,7 @@ def check_no_state(path: str) -> None:
     for directory in _upwards(path):
         for files, daemon in STATE_DIRECTORIES:
             if all(os.path.exists(directory / name) for name in files):
-                raise StepFailed(
+                raise StepRefused(
                     f"brick path {path} is inside {directory}, where a {daemon} daemon keeps its "
                     "state",
                     hint="use a directory elsewhere",
@@ -259,7 +271,7 @@ def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: b
     try:
         above = os.stat(parent)
     except FileNotFoundError:
-        raise StepFailed(
+        raise StepRefused(
             f"brick path {path}: its parent directory {parent} does not exist",
             hint=f"mount the brick's disk first; if it is mounted, run: mkdir -p {shlex.quote(parent)}",
             kind="no-parent",
@@ -271,7 +283,7 @@ def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: b
         found = os.lstat(path)
     except FileNotFoundError:
         if not create:
-            raise StepFailed(
+            raise StepRefused(
                 f"brick path {path} does not exist",
                 hint="create the directory, or add force (over REST: the flag create-brick-dir "
                 "also works)",
@@ -282,12 +294,12 @@ def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: b
     except OSError as error:
         raise explain(path, error) from error
     if stat.S_ISLNK(found.st_mode):
-        raise StepFailed(
+        raise StepRefused(
             f"brick path {path} is a symbolic link (to {os.path.realpath(path)})",
             hint="specify the directory that the link points to",
         )
     if not stat.S_ISDIR(found.st_mode):
-        raise StepFailed(
+        raise StepRefused(
             f"brick path {path} is not a directory",
             hint="specify a directory",
             kind="not-a-directory",
@@ -296,7 +308,7 @@ def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: b
     if not allow_root:
         _check_root(path, found.st_dev)
     if not allow_mount and found.st_dev != above.st_dev:
-        raise StepFailed(
+        raise StepRefused(
             f"brick path {path} is a mount point. Please create a sub-directory under it",
             hint="use a subdirectory, or add force to use the mount point anyway",
             kind="mount-point",
@@ -307,7 +319,7 @@ def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: b
 
 def check_persistent(path: str) -> None:
     if container_storage.would_disappear(path):
-        raise StepFailed(
+        raise StepRefused(
             f"brick path {path} is not on a persistent volume, so its files would be lost with "
             "this peer's container",
             hint="start the container with a volume for the bricks, as in --volume=/bricks:/bricks",
@@ -316,7 +328,7 @@ def check_persistent(path: str) -> None:
 
 def _check_root(path: str, device: int) -> None:
     if device == os.stat("/").st_dev:
-        raise StepFailed(
+        raise StepRefused(
             f"brick path {path} is on the root partition, so a full brick would stop the machine",
             hint="use a separate file system, or add force; create and add-brick also accept "
             "--allow-root-dir (over REST: the flag allow-root-dir)",
@@ -331,7 +343,7 @@ def check_free(path: str) -> None:
         if (mark := mark_of(str(directory))) is not None:
             itself = str(directory) == path
             where = f"brick path {path}" if itself else f"parent directory {directory}"
-            raise StepFailed(
+            raise StepRefused(
                 f"{where} is already part of a volume ({mark})",
                 hint="use a new directory, or to reuse this one add force, or --reuse-bricks "
                 "with create and add-brick (over REST: the flag reuse-bricks). For reset-brick, "
@@ -379,7 +391,7 @@ def check_xattrs(path: str) -> None:
         os.removexattr(path, PROBE)
     except OSError as error:
         if error.errno in (errno.EOPNOTSUPP, errno.EPERM):
-            raise StepFailed(
+            raise StepRefused(
                 f"brick path {path}: its file system does not support trusted extended attributes "
                 f"({error.strerror})",
                 hint="use XFS or ext4, and run the daemon as root (in a container, with SYS_ADMIN)",

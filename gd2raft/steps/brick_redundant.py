@@ -25,7 +25,14 @@ from gd2raft.core.volumes.removal import Need
 from gd2raft.gluster.marks_search import MarksSearch
 from gd2raft.healing.passes import hurry
 from gd2raft.queries.built_in import HEAL_MARKS, MarksWanted
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import (
+    Facts,
+    StepCode,
+    StepContext,
+    StepFailed,
+    StepRefused,
+    nothing_to_undo,
+)
 from gd2raft.tasks import loop_time
 
 HEAL_S, POLL_S = 10.0, 0.5
@@ -113,7 +120,7 @@ def _refusal_for_damage(
         risk = "leave too few good copies to outvote the wrong data, which self-heal can copy"
     repairs = ", ".join(dict.fromkeys(damage.do for damage in need.damage.values()))
     accept = _accept(volume.name, with_peer=isinstance(arguments, BrickRecoverable))
-    return StepFailed(
+    return StepRefused(
         f"volume {volume.name} still needs {', '.join(names[b] for b in arguments.leaving)}, "
         f"because {causes}",
         hint=f"with all bricks online, {repairs}, and then repeat this command. Going ahead now "
@@ -161,7 +168,7 @@ def _refusal(
         f"`gd2 volume heal {name} info` lists nothing"
     )
     reasons = "".join(f"; {named(b)} {why}" for b in behind if (why := _reason(need, b, found)))
-    return StepFailed(
+    return StepRefused(
         f"volume {name} still needs {', '.join(map(named, leaving))}, because some of that data "
         f"may be missing on {', '.join(map(named, behind))}{reasons}",
         hint=f"{'; '.join(first)}. If the disk has failed permanently, the data that only it had "

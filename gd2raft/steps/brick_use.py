@@ -27,7 +27,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.paths import overlap
 from gd2raft.steps import brick_paths
-from gd2raft.steps.step import RunningBrick, StepFailed
+from gd2raft.steps.step import RunningBrick, StepFailed, StepRefused
 
 ALONE_S = 8.0
 LOCK_WAIT_S = 20.0
@@ -90,7 +90,7 @@ def check_unserved(path: str, running: Iterable[RunningBrick]) -> None:
     for process in running:
         # Resolve the path through the process's root, because it may have a different mount table.
         if brick_paths.meet(mine, brick_paths.names(f"/proc/{process.pid}/root{process.brick}")):
-            raise StepFailed(
+            raise StepRefused(
                 f"brick path {path} is in use: glusterfsd with pid {process.pid} serves "
                 f"{process.brick} ({process.volfile_id})",
                 hint="use another directory, or stop that volume first, even if it belongs to "
@@ -112,7 +112,7 @@ def check_not_elsewhere(path: str, others: Iterable[Elsewhere]) -> None:
                 other.fsid,
                 other.inode,
             ):
-                raise StepFailed(
+                raise StepRefused(
                     f"brick path {path} is in use: {other.path} is a brick of volume "
                     f"{other.volume} on peer {other.host}, "
                     "which sees the same file system",
@@ -122,7 +122,7 @@ def check_not_elsewhere(path: str, others: Iterable[Elsewhere]) -> None:
 
 def same_directory(path: str) -> StepFailed:
     """Return the error for a new volume's mark that another peer has just put on the directory."""
-    return StepFailed(
+    return StepRefused(
         f"brick path {path} has just become a brick of the same volume on another peer, because "
         "both peers see the same file system",
         hint="specify a separate directory for each peer",

@@ -13,8 +13,8 @@ import msgspec
 import structlog
 
 from gd2raft.core.plan import Arguments
-from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
-from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
+from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, ProvisionRefused
+from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed, StepRefused
 
 TEXT_CHARS_MAX = 1000
 """Length limit for a message or hint. The transaction stores several copies, for every peer."""
@@ -40,8 +40,7 @@ async def call(
     try:
         facts = await function(context, arguments)
     except (StepFailed, ProvisionFailed) as error:
-        # Do not reuse the exception's class, whose constructor may take other arguments.
-        failed = DiskAway if isinstance(error, DiskAway | DeviceAway) else StepFailed
+        failed = _class_of(error)
         kind, path = (printable(str(getattr(error, field, ""))) for field in ("kind", "path"))
         raise failed(
             printable(str(error)), hint=printable(error.hint), kind=kind, path=path
@@ -72,6 +71,15 @@ async def call(
             facts=reprlib.repr(facts),
         )
         raise
+
+
+def _class_of(error: StepFailed | ProvisionFailed) -> type[StepFailed]:
+    """Return the class to raise. The error's own class may take other arguments."""
+    if isinstance(error, DiskAway | DeviceAway):
+        return DiskAway
+    if isinstance(error, StepRefused | ProvisionRefused):
+        return StepRefused
+    return StepFailed
 
 
 def _broke(name: str, context: StepContext, error: BaseException) -> StepFailed:

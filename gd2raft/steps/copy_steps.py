@@ -20,7 +20,13 @@ from gd2raft.devices.snapshots import backends, mounting, restore
 from gd2raft.devices.snapshots.backend import Unsuitable, name_of
 from gd2raft.gluster.brick_drain import Drains
 from gd2raft.steps import notes
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import (
+    Facts,
+    StepCode,
+    StepContext,
+    StepRefused,
+    nothing_to_undo,
+)
 from gd2raft.steps.threads import in_thread
 
 FLUSH_S = 60.0
@@ -50,7 +56,7 @@ async def prepare(context: StepContext, wanted: MakeCopy) -> Facts:
     except Unsuitable as error:
         context.storage.copies.watch.check_soon()
         brick = f"{context.view().host(context.peer_id)}:{copy.source}"
-        raise StepFailed(
+        raise StepRefused(
             f"brick {brick} cannot be copied for {copy.owner}: {error}", hint=error.hint
         ) from error
     await in_thread(notes.write, context, copy.id, Note(source, target, mount))
@@ -133,14 +139,14 @@ async def unattach(context: StepContext, wanted: AttachCopy) -> Facts:
 
 def _prepared(context: StepContext, wanted: MakeCopy) -> Note:
     if (note := notes.read(context, wanted.copy.id, Note)) is None:
-        raise StepFailed(f"the copy of brick {wanted.copy.source} was abandoned", hint="try again")
+        raise StepRefused(f"the copy of brick {wanted.copy.source} was abandoned", hint="try again")
     return note
 
 
 async def restore_brick(context: StepContext, wanted: RestoreBrick) -> Facts:
     await unrestore_brick(context, wanted)  # In case this step runs a second time.
     if await context.brick_online(wanted.path, 0):
-        raise StepFailed(
+        raise StepRefused(
             f"brick {wanted.path} is still running", hint="stop its volume, and try again"
         )
     name, scratch = name_of(context.peer_id, wanted.replaced), context.rundir / "restore"

@@ -17,7 +17,14 @@ from gd2raft.commands.disk_copies import DrainedBrick, DrainVolume, MakeCopy
 from gd2raft.core import model
 from gd2raft.gluster import brick_drain
 from gd2raft.gluster.brick_drain import DRAIN_S, Action, BrickDrain, Drains, Order, State
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import (
+    Facts,
+    StepCode,
+    StepContext,
+    StepFailed,
+    StepRefused,
+    nothing_to_undo,
+)
 
 PATIENCE_S, PATIENCE_MAX_S = 0.3, 5.0
 QUERY_S = 15.0
@@ -41,7 +48,7 @@ async def drain(context: StepContext, wanted: DrainVolume) -> Facts:
     """Return when all bricks are paused and settled."""
     volume = lookup.volume(context.view(), wanted.volume)
     if not kinds.marks_all_changes(volume):
-        raise StepFailed(
+        raise StepRefused(
             f"changes in flight cannot be found while {kinds.OPTIMISTIC} is on",
             hint=f"run `gd2 volume set {volume.name} {kinds.OPTIMISTIC} off`, and try again",
         )

@@ -26,7 +26,7 @@ from gd2raft.core.pool import feature_levels
 from gd2raft.healing import marking
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps import brick_contents
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, StepRefused
 from gd2raft.steps.threads import in_thread
 
 REPLACED = "trusted.replace-brick"
@@ -68,7 +68,7 @@ async def _others_serve(root: Path, arguments: MarkPendingHeal) -> None:
                     return
                 await asyncio.sleep(POLL_S)
     except TimeoutError:
-        raise StepFailed(
+        raise StepRefused(
             f"{found} of the other bricks of {arguments.subvolume} are online, and healing the "
             f"new brick requires {arguments.others_min}",
             hint=f"bring the other bricks online first; see: gd2 volume status {arguments.volume}",

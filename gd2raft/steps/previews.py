@@ -16,7 +16,7 @@ from gd2raft.devices import lvm
 from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.gluster.diagnostics.query import DiskQuery
 from gd2raft.steps import brick_contents, brick_paths, copy_steps
-from gd2raft.steps.step import Facts, StepFailed
+from gd2raft.steps.step import Facts, StepFailed, StepRefused
 from gd2raft.steps.threads import in_thread
 
 
@@ -55,7 +55,9 @@ def _device(device: SetUpDevice) -> Facts:
         with open(device.path, "rb", buffering=0) as disk:
             return {"size": disk.seek(0, os.SEEK_END)}
     if not os.path.isdir(device.path):
-        raise StepFailed(f"{device.path} is not a directory", hint="create it, or correct the path")
+        raise StepRefused(
+            f"{device.path} is not a directory", hint="create it, or correct the path"
+        )
     found = os.statvfs(device.path)
     return {"size": device.size or found.f_bavail * found.f_frsize}
 

@@ -44,6 +44,14 @@ class StepFailed(Exception):
         self.path = path
 
 
+class StepRefused(StepFailed):
+    """A step found that a precondition of its command does not hold on this peer.
+
+    Examples are a brick path that is in use, or a file system that has no snapshots. If this undoes
+    the command, the REST status is 400 instead of 500.
+    """
+
+
 class DiskAway(StepFailed):
     """An undo cannot run, because the disk that it applies to is unavailable.
 

@@ -21,7 +21,14 @@ from gd2raft.commands.step_kinds import (
 from gd2raft.core.storage import devices
 from gd2raft.devices.manager import Storage
 from gd2raft.steps import brick_paths
-from gd2raft.steps.step import Code, Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import (
+    Code,
+    Facts,
+    StepCode,
+    StepContext,
+    StepRefused,
+    nothing_to_undo,
+)
 from gd2raft.steps.threads import in_thread
 
 
@@ -41,12 +48,12 @@ async def set_up(context: StepContext, arguments: SetUpDevice) -> Facts:
 def check_place(path: str, others: list[str], bricks: list[str]) -> None:
     """Raise StepFailed if the path overlaps another device or a brick here, under any name."""
     if (other := brick_paths.overlapped(path, others)) is not None:
-        raise StepFailed(
+        raise StepRefused(
             f"{path} overlaps device {other} of this peer, so its space would be counted twice",
             hint="use a directory outside that device, on another disk",
         )
     if (brick := brick_paths.overlapped(path, bricks)) is not None:
-        raise StepFailed(
+        raise StepRefused(
             f"{path} overlaps brick {brick} of this peer",
             hint="use a directory outside that brick",
         )

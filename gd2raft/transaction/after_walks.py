@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 
-from gd2raft.core.plan import CommandError, Plan
+from gd2raft.core.plan import CommandError, Plan, Refused
 from gd2raft.core.transactions import walks
 from gd2raft.core.transactions.phases import StepProblem, Transaction
 from gd2raft.core.transactions.transaction import Instruction, TransactionMachine, steps_of
@@ -50,6 +50,12 @@ async def wake(
     except CommandError as error:
         if error.code in PASSING:
             return None
-        refusal = StepProblem(peer_id="", step="", error=error.message, hint=error.hint)
+        refusal = StepProblem(
+            peer_id="",
+            step="",
+            error=error.message,
+            hint=error.hint,
+            refused=isinstance(error, Refused),
+        )
         return old, old.undo_after_walks(revision, [refusal])
     return machine, machine.repeat_after_walks(revision, risks)

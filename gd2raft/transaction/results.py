@@ -50,6 +50,8 @@ def answer_of(ended: Remembered, revision: int, identity: str) -> Done:
     raise Failed(
         message,
         hint=error.get("hint", ""),
+        # Not 409 or 412, to which every released gd2 responds with another exit code.
+        http=Refused.http if error.get("refused") else Failed.http,
         fields=fields | {"transaction": identity, "all": list(ended.warnings)},
         revision=revision,
     )

@@ -31,15 +31,23 @@ Do = Callable[[str, str, Any, bool], Any]
 class StepError(Exception):
     """A step failed. `away` is True if an undo needs a disk that is unavailable.
 
-    `kind` and `path` are those of StepFailed.
+    `refused` is True for a StepRefused. `kind` and `path` are those of StepFailed.
     """
 
     def __init__(
-        self, message: str, hint: str = "", *, away: bool = False, kind: str = "", path: str = ""
+        self,
+        message: str,
+        hint: str = "",
+        *,
+        away: bool = False,
+        refused: bool = False,
+        kind: str = "",
+        path: str = "",
     ) -> None:
         super().__init__(message)
         self.hint = hint
         self.away = away
+        self.refused = refused
         self.kind = kind
         self.path = path
 
@@ -139,7 +147,13 @@ class StepRunner:
         except StepError as error:
             away = error.away and call.undo
             return self._problem(
-                call, str(error), hint=error.hint, away=away, kind=error.kind, path=error.path
+                call,
+                str(error),
+                hint=error.hint,
+                away=away,
+                refused=error.refused,
+                kind=error.kind,
+                path=error.path,
             )
         except TimeoutError:
             return self._problem(

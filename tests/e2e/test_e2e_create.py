@@ -165,15 +165,15 @@ def test_a_path_that_cannot_be_a_brick_is_refused_even_with_force(
     file.write_text("data")
     directory.mkdir()
     link.symlink_to(directory)
-    refused(pool, answer := place(pool, file), 500, str(file), "is not a directory")
+    refused(pool, answer := place(pool, file), 400, str(file), "is not a directory")
     fields = answer.body["errors"][0]["fields"]
     assert (fields["kind"], fields["brick-path"]) == ("not-a-directory", str(file))
-    refused(pool, place(pool, link), 500, str(link), "symbolic link")
-    refused(pool, place(pool, file / "below"), 500, str(file))
-    refused(pool, place(pool, peer.bricks / "no" / "parent"), 500, "parent directory", "mkdir -p")
-    refused(pool, place(pool, peer.state), 500, "daemon's own directory")
-    refused(pool, place(pool, peer.state / "raft" / "brick"), 500, "daemon's own directory")
-    refused(pool, place(pool, peer.run_directory / "brick"), 500, "daemon's own directory")
+    refused(pool, place(pool, link), 400, str(link), "symbolic link")
+    refused(pool, place(pool, file / "below"), 400, str(file))
+    refused(pool, place(pool, peer.bricks / "no" / "parent"), 400, "parent directory", "mkdir -p")
+    refused(pool, place(pool, peer.state), 400, "daemon's own directory")
+    refused(pool, place(pool, peer.state / "raft" / "brick"), 400, "daemon's own directory")
+    refused(pool, place(pool, peer.run_directory / "brick"), 400, "daemon's own directory")
     refused(pool, place(pool, "relative/path"), 400, "PEER:/path")
     assert file.read_text() == "data"
     assert not directory.exists() or not list(directory.iterdir())
@@ -182,7 +182,7 @@ def test_a_path_that_cannot_be_a_brick_is_refused_even_with_force(
 @pytest.mark.usefixtures("clean")
 def test_a_brick_on_a_read_only_file_system_is_refused(pool: Pool, tmp_path: Path) -> None:
     with tmpfs(pool[1].machine, tmp_path / "ro", "ro,size=1m") as mounted:
-        refused(pool, place(pool, mounted / "brick"), 500, str(mounted), "read-only file system")
+        refused(pool, place(pool, mounted / "brick"), 400, str(mounted), "read-only file system")
 
 
 @pytest.mark.usefixtures("clean")
@@ -193,7 +193,7 @@ def test_without_force_a_missing_directory_a_root_partition_and_a_mount_point_ar
         refused(
             pool,
             place(pool, mounted / "missing", force=False, flags={"allow-root-dir": True}),
-            500,
+            400,
             "does not exist",
         )
         refused(
@@ -201,14 +201,14 @@ def test_without_force_a_missing_directory_a_root_partition_and_a_mount_point_ar
             place(
                 pool, mounted, force=False, flags={"allow-root-dir": True, "create-brick-dir": True}
             ),
-            500,
+            400,
             "mount point",
         )
         if os.stat(pool[0].bricks).st_dev == os.stat("/").st_dev:
             refused(
                 pool,
                 place(pool, mounted, force=False, flags={"create-brick-dir": True}),
-                500,
+                400,
                 "root partition",
             )
         pool[1].machine.seen(mounted / "there").mkdir()
@@ -216,7 +216,7 @@ def test_without_force_a_missing_directory_a_root_partition_and_a_mount_point_ar
         assert place(pool, mounted / "there", force=False, flags=flags).status == 201
         pool.remove("v")
         reused = place(pool, mounted / "there", force=False, flags=flags)
-        assert reused.status == 500
+        assert reused.status == 400
         assert "already part of a volume" in reused.message
         assert (
             place(pool, mounted / "there", force=False, flags=flags | {"reuse-bricks": True}).status
@@ -235,7 +235,7 @@ def test_a_brick_in_or_of_another_volume_is_refused_and_that_volume_is_unchanged
     before = mark_of(held)
     for path in (held, held / "sub", held.parent, f"{held}/", f"/{held}"):
         answer = place(pool, path)
-        assert answer.status in (400, 409, 500), answer.message
+        assert answer.status in (400, 409), answer.message
         assert "holder" in answer.message
         assert set(pool.settled()) == {"holder"}
     assert mark_of(held) == before
@@ -251,7 +251,7 @@ def test_a_directory_shared_by_two_peers_is_never_two_bricks_even_with_force(poo
     directory = pool[0].brick_directory("shared")
     both = [f"{peer.address}:{directory}" for peer in (pool[0], pool[1])]
     answer = pool[0].call("POST", "/v1/volumes", {"name": "v", "force": True, "bricks": both})
-    refused(pool, answer, 500, "both peers see the same file system")
+    refused(pool, answer, 400, "both peers see the same file system")
     assert not directory.exists()
     pool[0].must("POST", "/v1/volumes", {"name": "holder", "force": True, "bricks": both[:1]})
     before = mark_of(directory)
@@ -264,7 +264,7 @@ def test_a_directory_shared_by_two_peers_is_never_two_bricks_even_with_force(poo
         answer = pool[0].call(
             "POST", "/v1/volumes", {"name": "v", "force": True, "bricks": both[1:]}
         )
-        assert answer.status == 500 and says in answer.message, answer.message
+        assert answer.status == 400 and says in answer.message, answer.message
         assert set(pool.settled()) == {"holder"} and mark_of(directory) == before
     pool.remove("holder")
     pool[0].must("POST", "/v1/volumes", {"name": "v", "force": True, "bricks": both[1:]})
@@ -308,7 +308,7 @@ def test_a_brick_on_a_peer_that_is_down_is_refused_with_its_name(pool: Pool) -> 
             "the peer is seen as offline",
         )
         answer = pool.create("v", replica=3)
-        assert answer.status == 500
+        assert answer.status == 400
         assert down.address in answer.message
         assert "not online" in answer.message
         assert "v" not in pool[1].volumes()

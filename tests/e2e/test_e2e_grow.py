@@ -136,7 +136,7 @@ def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(unmounted: Pool) 
     forgotten = pool[0].brick_directory("v-2") / "forgotten"
     forgotten.write_bytes(b"precious")
     refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": [third]})
-    assert refused.status == 500 and "forgotten" in refused.message, refused.message
+    assert refused.status == 400 and "forgotten" in refused.message, refused.message
     assert len(pool.online("v")) == 3
     forgotten.unlink()
     # A killed rebalance process leaves the source of a move, or a link file with a size.
@@ -149,7 +149,7 @@ def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(unmounted: Pool) 
     os.setxattr(new, "trusted.glusterfs.dht.linkto", b"v-client-2\0")
     new.chmod(0o1000)
     refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": [third]})
-    assert refused.status == 500 and "not-arrived" in refused.message, refused.message
+    assert refused.status == 400 and "not-arrived" in refused.message, refused.message
     new.chmod(0o644)
     pool[0].must("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": [third]})
     assert len(pool.online("v")) == 2
@@ -193,7 +193,7 @@ def test_with_a_brick_down_nothing_is_drained_and_a_rebalance_waits(
     pool[0].kill_process(pids[second])
     until(lambda: not all(b["online"] for b in pool.brick_status("v")), "the brick is down")
     refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/start", {"bricks": [second]})
-    assert refused.status == 500 and "is down" in refused.message, refused.message
+    assert refused.status == 400 and "is down" in refused.message, refused.message
     assert pool[0].get("/v1/jobs") == []
     for _ in range(2):  # A paused job can be stopped, so that the brick can be replaced.
         pool[0].must("POST", "/v1/volumes/v/rebalance/start")

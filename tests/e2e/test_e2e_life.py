@@ -58,7 +58,7 @@ def test_a_lost_brick_directory_is_named_and_the_volume_stays_stopped(pool: Pool
     lost = pool[1].brick_directory("v")
     shutil.rmtree(lost)
     start = pool[0].call("POST", "/v1/volumes/v/start")
-    assert start.status == 500
+    assert start.status == 400
     assert str(lost) in start.message
     assert "does not exist" in start.message
     assert pool.settled()["v"]["state"] == "Stopped"
@@ -67,7 +67,7 @@ def test_a_lost_brick_directory_is_named_and_the_volume_stays_stopped(pool: Pool
 
     lost.mkdir()  # The disk is not mounted, so there is an empty directory instead.
     start = pool[0].call("POST", "/v1/volumes/v/start")
-    assert start.status == 500
+    assert start.status == 400
     assert "no mark" in start.message
     assert mark_of(lost) is None
 

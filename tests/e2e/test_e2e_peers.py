@@ -247,7 +247,7 @@ def test_a_peer_that_is_down_is_detached_with_force_and_learns_of_it_when_it_ret
     gone_id = gone.id
     gone.kill()
     answer = stays.call("DELETE", f"/v1/peers/{gone_id}")
-    assert answer.status == 500
+    assert answer.status == 400
     assert "down" in answer.message
     assert "force" in answer.message
 

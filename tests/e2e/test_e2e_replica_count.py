@@ -78,7 +78,7 @@ def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
             "force": True,
         }
         refused = pool[0].call("POST", "/v1/volumes/v/expand", arbiters)
-        assert refused.status == 500 and "waiting to be healed on other copies of volume v" in str(
+        assert refused.status == 400 and "waiting to be healed on other copies of volume v" in str(
             refused.body
         ), refused
         assert (

@@ -5,6 +5,7 @@ running.
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 from collections.abc import Callable
 from types import SimpleNamespace
@@ -14,8 +15,11 @@ import pytest
 from structlog.testing import capture_logs
 
 from gd2raft.core.plan import Arguments, StepKind
+from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.devices.snapshots.backend import Unsuitable
+from gd2raft.steps.brick_paths import explain
 from gd2raft.steps.calling import FACTS_BYTES_MAX, TEXT_CHARS_MAX, call
-from gd2raft.steps.step import DiskAway, StepCode, StepFailed
+from gd2raft.steps.step import DiskAway, StepCode, StepFailed, StepRefused
 from gd2raft.steps.threads import in_thread
 
 pytestmark = pytest.mark.fast
@@ -110,3 +114,18 @@ def test_facts_that_are_not_a_small_map_are_refused_with_the_steps_name(facts: A
 
 def test_facts_are_the_same_on_the_leaders_peer_as_on_another() -> None:
     assert result_of(lambda: {"a": (1, 2)}) == {"a": [1, 2]}
+
+
+@pytest.mark.parametrize(
+    ("error", "refused"),
+    [
+        (StepRefused("the path is in use"), True),
+        (Unsuitable("ext4 has no snapshots"), True),
+        (explain("/b", OSError(errno.EROFS, "Read-only file system")), True),
+        (explain("/b", OSError(errno.EIO, "Input/output error")), False),
+        (ProvisionFailed("lvcreate failed"), False),
+        (KeyError("x"), False),
+    ],
+)
+def test_only_an_unmet_precondition_counts_as_a_refusal(error: Exception, refused: bool) -> None:
+    assert isinstance(failure_of(error), StepRefused) == refused

@@ -805,13 +805,13 @@ static bool complete_step_reply(struct gd2_step_reply *m, bool strict)
 	if (gd2_characters(&m->hint) > 8192)
 		return false;
 	if (!m->away_present) {
-		if (strict && (m->kind_present || m->path_present || m->unknown_count))
+		if (strict && (m->kind_present || m->path_present || m->refused_present || m->unknown_count))
 			return false;
 		m->away = false;
 		m->away_present = true;
 	}
 	if (!m->kind_present) {
-		if (strict && (m->path_present || m->unknown_count))
+		if (strict && (m->path_present || m->refused_present || m->unknown_count))
 			return false;
 		m->kind = gd2_text("");
 		m->kind_present = true;
@@ -819,12 +819,18 @@ static bool complete_step_reply(struct gd2_step_reply *m, bool strict)
 		return false;
 	}
 	if (!m->path_present) {
-		if (strict && (m->unknown_count))
+		if (strict && (m->refused_present || m->unknown_count))
 			return false;
 		m->path = gd2_text("");
 		m->path_present = true;
 	} else if (gd2_characters(&m->path) > 8192) {
 		return false;
+	}
+	if (!m->refused_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->refused = false;
+		m->refused_present = true;
 	}
 	(void)strict;
 	m->unknown_count = 0;

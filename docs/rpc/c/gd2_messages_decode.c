@@ -1775,6 +1775,7 @@ static bool decode_gd2_step_reply(
 	&& ((*result).away_present = ((zcbor_bool_decode(state, (&(*result).away)))), 1)
 	&& zcbor_present_decode(&((*result).kind_present), (zcbor_decoder_t *)decode_repeated_gd2_step_reply_kind, state, (&(*result).kind))
 	&& zcbor_present_decode(&((*result).path_present), (zcbor_decoder_t *)decode_repeated_gd2_step_reply_path, state, (&(*result).path))
+	&& ((*result).refused_present = ((zcbor_bool_decode(state, (&(*result).refused)))), 1)
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {

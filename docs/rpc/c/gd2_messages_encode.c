@@ -1441,7 +1441,7 @@ static bool encode_gd2_step_reply(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 70) && (((((((*input).facts.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 71) && (((((((*input).facts.len >= 0)
 	&& ((*input).facts.len <= 3932160)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_bstr_encode(state, (&(*input).facts))))
 	&& (((((*input).error.len >= 0)
@@ -1453,7 +1453,8 @@ static bool encode_gd2_step_reply(
 	&& (!(*input).away_present || zcbor_bool_encode(state, (&(*input).away)))
 	&& (!(*input).kind_present || encode_repeated_gd2_step_reply_kind(state, (&(*input).kind)))
 	&& (!(*input).path_present || encode_repeated_gd2_step_reply_path(state, (&(*input).path)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 70))));
+	&& (!(*input).refused_present || zcbor_bool_encode(state, (&(*input).refused)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 71))));
 
 	log_result(state, res, __func__);
 	return res;

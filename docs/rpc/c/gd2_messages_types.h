@@ -152,6 +152,8 @@ struct gd2_step_reply {
 	bool kind_present;
 	struct zcbor_string path;
 	bool path_present;
+	bool refused;
+	bool refused_present;
 	size_t unknown_count;
 };
 

@@ -52,8 +52,11 @@ def error_of(
         )
     else:
         return None
+    # A command that has been committed was not refused, whatever a later step has found.
+    refused = undone and "refused" in cause
     return {
         "message": message,
+        **({"refused": True} if refused else {}),
         "peer-id": cause["peer"],
         **({"peer": cause["host"]} if cause.get("host") else {}),
         **{name: cause[name] for name in ("step", "error", "hint")},

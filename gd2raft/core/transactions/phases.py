@@ -256,7 +256,7 @@ class StepProblem(msgspec.Struct, frozen=True, kw_only=True):
     `meaning` is empty if the error already makes the state clear.
 
     `kind` and `path` are for programs. They name the cause and the directory at fault, if the step
-    reports them.
+    reports them. `refused` means that a precondition does not hold, and that nothing went wrong.
     """
 
     peer_id: str
@@ -270,6 +270,7 @@ class StepProblem(msgspec.Struct, frozen=True, kw_only=True):
     meaning: str = ""
     kind: str = ""
     path: str = ""
+    refused: bool = False
 
 
 class StepOutcome(msgspec.Struct, frozen=True, kw_only=True):
@@ -289,6 +290,8 @@ def details_of(problem: StepProblem) -> dict[str, str]:
         "hint": problem.hint,
         "kind": kind,
     }
+    if problem.refused:
+        found["refused"] = "true"
     optional = {"host": problem.host, "error-kind": problem.kind, "brick-path": problem.path}
     return found | {name: value for name, value in optional.items() if value}
 

@@ -16,7 +16,7 @@ from gd2raft.daemon.step_context import DaemonStepContext, StepDependencies
 from gd2raft.extension.controller import AnyController, Controller, Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.steps import calling, walking
-from gd2raft.steps.step import Facts, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepContext, StepFailed, StepRefused
 
 
 def _keys(context: FeatureContext, subject: str) -> list[Key]:
@@ -47,6 +47,7 @@ async def _continue(steps: StepDependencies, context: FeatureContext, key: Key) 
             step=code.kind.name,
             error=str(error),
             hint=error.hint,
+            refused=isinstance(error, StepRefused),
             kind=error.kind,
             path=error.path,
         )

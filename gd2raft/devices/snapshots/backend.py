@@ -10,7 +10,7 @@ import msgspec
 
 from gd2raft.core.storage.disk_copies import Location
 from gd2raft.core.storage.placement import shown
-from gd2raft.devices.run_command import ProvisionFailed, Words
+from gd2raft.devices.run_command import ProvisionRefused, Words
 from gd2raft.mount_table import Mount
 
 FULL_PERCENT = 90.0
@@ -38,7 +38,7 @@ class Room(msgspec.Struct, frozen=True):
     free: int
 
 
-class Unsuitable(ProvisionFailed):
+class Unsuitable(ProvisionRefused):
     """The brick's file system cannot be copied. The message is the reason, without the brick."""
 
 

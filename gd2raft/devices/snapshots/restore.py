@@ -22,7 +22,7 @@ import msgspec
 
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.devices import command_lines, mounts
-from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, run
+from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, ProvisionRefused, run
 from gd2raft.devices.snapshots import backends, directories, mounting, room
 from gd2raft.devices.snapshots.backend import Unsuitable, room_in
 from gd2raft.durable_files import sync_directory
@@ -72,7 +72,7 @@ async def prepare(
     real = await DISKS.run(path, os.path.realpath, path)
     if not await DISKS.run(path, os.path.isdir, real) or is_mounted(real):
         why = "is a mount point" if is_mounted(real) else "does not exist"
-        raise ProvisionFailed(
+        raise ProvisionRefused(
             f"brick {path} cannot be restored in place, because its directory {why}",
             hint=f"check that its disk is mounted, or make a clone of {parent.owner} instead",
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from gd2raft.core.storage.placement import shown
-from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.devices.run_command import ProvisionRefused
 from gd2raft.devices.snapshots import backends, directories
 from gd2raft.devices.snapshots.backend import Room, Unsuitable, room_in
 from gd2raft.process.disk_calls import DISKS
@@ -21,7 +21,7 @@ async def check(source: str, brick: str, timeout_s: float = directories.TREE_S) 
         needed = cost.bytes + min(cost.bytes, int(room.size * MARGIN_SHARE))
         if needed > room.free:
             copied = "the names of its files" if cost.reflinks else "its files"
-            raise ProvisionFailed(
+            raise ProvisionRefused(
                 f"brick {brick} cannot be restored, because {copied} must be copied. That needs "
                 f"{shown(needed)}, and {room.what} has {shown(room.free)} free",
                 hint="free or add space there, or use `gd2 snapshot clone`, which copies no data",

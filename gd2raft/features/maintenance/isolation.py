@@ -19,7 +19,14 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.maintenance import obstacles
 from gd2raft.features.maintenance.commands import OBSTACLES_NAMED
 from gd2raft.gluster.survey import Surveyor
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import (
+    Facts,
+    StepCode,
+    StepContext,
+    StepFailed,
+    StepRefused,
+    nothing_to_undo,
+)
 
 LOCK = "isolation"
 """Keeps two commands from counting on each other's bricks.
@@ -89,7 +96,7 @@ async def survey_process(context: FeatureContext, path: str) -> list[Served]:
 async def _isolate(context: StepContext, arguments: Isolate) -> Facts:
     served = [] if arguments.force else await survey_process(context.features, arguments.path)
     if reasons := [what for each in served for what in each.obstacles(context.view())]:
-        raise StepFailed(
+        raise StepRefused(
             listed(reasons, OBSTACLES_NAMED, "; "),
             hint="see `gd2 health`; with force, the brick is isolated anyway, and clients get "
             "errors instead of waiting",

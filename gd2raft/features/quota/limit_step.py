@@ -18,7 +18,7 @@ from gd2raft.features.quota.commands.common import PREFIX, USAGE, encoded
 from gd2raft.features.quota.commands.step_kinds import SET_LIMIT, SetLimit
 from gd2raft.features.quota.usage import CLIENT_PID, by_gfid
 from gd2raft.steps import notes
-from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed, StepRefused
 from gd2raft.steps.threads import in_thread
 
 MOUNT_S = 20.0
@@ -76,12 +76,12 @@ def _set(context: StepContext, arguments: SetLimit, directory: Path, recorded: s
     if not directory.is_dir():
         if arguments.gone:
             return
-        raise StepFailed(
+        raise StepRefused(
             f"{arguments.path} of volume {arguments.volume} no longer exists",
             hint="check whether the directory was just removed",
         )
     if arguments.gone:
-        raise StepFailed(
+        raise StepRefused(
             f"directory {arguments.path} has been renamed since its quota limit was set",
             hint=f"find its current path with: gd2 volume quota {arguments.volume} list",
         )

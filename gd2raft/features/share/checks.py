@@ -16,7 +16,14 @@ from gd2raft.core import model
 from gd2raft.features.share import files, programs, records
 from gd2raft.features.share.commands import step_kinds
 from gd2raft.features.share.commands.step_kinds import Account, CheckPeer, Directory
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.step import (
+    Facts,
+    StepCode,
+    StepContext,
+    StepFailed,
+    StepRefused,
+    nothing_to_undo,
+)
 from gd2raft.steps.threads import in_thread
 
 SMB_PORT, CTDB_PORT, MOUNT_S = 445, 4379, 25.0
@@ -48,7 +55,7 @@ def is_ours(path: Path) -> bool:
 def check_machine() -> None:
     """Raise StepFailed unless Samba and CTDB are installed and have no other configuration."""
     if not Path("/run/systemd/system").is_dir():
-        raise StepFailed("shares need systemd, which does not run on this peer")
+        raise StepRefused("shares need systemd, which does not run on this peer")
     programs.check_packages()
     foreign = []
     if not is_ours(files.SMB_CONF) and text_of(files.SMB_CONF) not in (
@@ -59,7 +66,7 @@ def check_machine() -> None:
     if not is_ours(files.CTDB_CONF):
         foreign += [path for path in (files.NODES, files.ADDRESSES) if text_of(path).strip()]
     if foreign:
-        raise StepFailed(
+        raise StepRefused(
             f"Samba or CTDB is already configured in {', '.join(map(str, foreign))}",
             hint=f"move that aside. Settings that you still need can go to {files.INCLUDED}",
             kind="configured",
@@ -68,7 +75,7 @@ def check_machine() -> None:
 
 async def _check_peer(context: StepContext, arguments: CheckPeer) -> Facts:
     if not context.features.has_glusterd_socket:
-        raise StepFailed(
+        raise StepRefused(
             "this daemon does not listen on glusterd's socket, so it may not configure Samba",
             hint="remove glusterdsocket from its configuration",
         )
@@ -116,7 +123,7 @@ async def locate(view: model.View, peer_id: str) -> records.Node:
         others = [view.host(each) for each in step_kinds.serving_peers(view) if each != peer_id]
         address = await asyncio.to_thread(_own_address, view.host(peer_id), others)
         if address not in own:
-            raise StepFailed(f"its name resolves to {address}, which is not one of its addresses")
+            raise StepRefused(f"its name resolves to {address}, which is not one of its addresses")
     return records.Node(address=address, interfaces=interfaces)
 
 
@@ -138,12 +145,12 @@ def _interface_for(text: str, chosen: str, links: list[_Link], floating: set[str
         if each.local not in floating
     ]
     if any(address.ip == ip for _, address in own):
-        raise StepFailed(f"{ip} is its own address", hint="choose an unused address")
+        raise StepRefused(f"{ip} is its own address", hint="choose an unused address")
     if chosen and chosen not in (link.ifname for link in links):
-        raise StepFailed(f"it has no interface {chosen}", hint="`ip link` lists them")
+        raise StepRefused(f"it has no interface {chosen}", hint="`ip link` lists them")
     if found := chosen or next((name for name, address in own if ip in address.network), ""):
         return found
-    raise StepFailed(
+    raise StepRefused(
         f"it has no interface in the network of {text}",
         hint="choose an address of the peers' networks, or add `interface NAME`",
     )
@@ -160,7 +167,7 @@ async def _check_unused(ip: str, interface: str) -> None:
     await asyncio.sleep(NEIGHBOUR_S)
     found = await programs.attempt("ip", "neighbour", "show", *neighbour, "nud", "reachable") or ""
     if owner := found.partition("lladdr")[2].split()[:1]:
-        raise StepFailed(
+        raise StepRefused(
             f"{ip} is another machine's own address (MAC {owner[0]})",
             hint="choose an unused address. If a router answers for unused addresses, add `force`",
             kind="address-in-use",
@@ -185,7 +192,7 @@ def _own_address(own_name: str, others: list[str]) -> str:
             return str(target[0]) if name == own_name else source
     if not others:
         return "127.0.0.1"
-    raise StepFailed(
+    raise StepRefused(
         "cannot find the address at which the other peers reach this one",
         hint="check that this peer can resolve their names",
     )
@@ -200,7 +207,7 @@ async def _check_port(port: int, address: str, unit: str) -> None:
         try:
             probe.bind((address, port))
         except OSError as error:
-            raise StepFailed(
+            raise StepRefused(
                 f"cannot listen on port {port}{address and f' of {address}'}: {error.strerror}",
                 hint="`ss -ltnp` shows the programs that listen",
             ) from error
@@ -220,7 +227,8 @@ async def _make_directory(context: StepContext, arguments: Directory) -> Facts:
             why = (
                 "it is a file or a symbolic link, or lies below one" if is_other else error.strerror
             )
-            raise StepFailed(
+            failed = StepRefused if is_other else StepFailed
+            raise failed(
                 f"cannot share {arguments.path} of volume {arguments.volume}: {why}"
             ) from error
     return {}

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from gd2raft import subprocesses
 from gd2raft.features.share.records import GROUP, GROUP_ID
-from gd2raft.steps.step import StepFailed
+from gd2raft.steps.step import StepFailed, StepRefused
 
 RUN_S = 10.0
 
@@ -53,7 +53,7 @@ def check_packages() -> None:
     if is_debian() and not any(modules):
         missing.append("samba-vfs-modules")
     if missing:
-        raise StepFailed(
+        raise StepRefused(
             f"shares need these packages: {', '.join(missing)}",
             hint=f"run `{'apt' if is_debian() else 'dnf'} install {' '.join(missing)}` on each peer",
             kind="missing-packages",
@@ -65,9 +65,9 @@ def check_group(name: str = GROUP, gid: int = GROUP_ID) -> bool:
     with contextlib.suppress(KeyError):
         if (found := grp.getgrnam(name).gr_gid) == gid:
             return True
-        raise StepFailed(f"the group {name} has the id {found} and not {gid}", hint="rename it")
+        raise StepRefused(f"the group {name} has the id {found} and not {gid}", hint="rename it")
     with contextlib.suppress(KeyError):
-        raise StepFailed(
+        raise StepRefused(
             f"the group {grp.getgrgid(gid).gr_name} has the id {gid}, which shares need",
             hint="give that group another id",
         )
@@ -79,13 +79,13 @@ def check_account(name: str, uid: int) -> bool:
     with contextlib.suppress(KeyError):
         if (found := pwd.getpwnam(name).pw_uid) == uid:
             return True
-        raise StepFailed(
+        raise StepRefused(
             f"the Unix account {name} has the id {found} and not {uid}",
             hint=f"give the account one id on all peers, and add the share user with `uid {found}`",
             kind="uid-taken",
         )
     with contextlib.suppress(KeyError):
-        raise StepFailed(
+        raise StepRefused(
             f"the id {uid} of share user {name} belongs to the Unix account "
             + pwd.getpwuid(uid).pw_name,
             hint="add the share user with another `uid`",

@@ -13,7 +13,7 @@ import msgspec
 from gd2raft.core.plan import Arguments
 from gd2raft.features.shared_storage.commands import BRICK, CLEAR_BRICK
 from gd2raft.steps import brick_paths, notes
-from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepRefused
 from gd2raft.steps.threads import in_thread
 
 PREVIOUS = f"{BRICK}.previous"
@@ -26,7 +26,7 @@ class Before(msgspec.Struct, frozen=True):
 
 async def do(context: StepContext, arguments: Arguments) -> Facts:
     if not context.features.has_glusterd_socket:
-        raise StepFailed(
+        raise StepRefused(
             f"this daemon does not listen on glusterd's socket, so it may not use {BRICK}",
             hint="remove glusterdsocket from its configuration, and stop any glusterd there",
         )

@@ -26,7 +26,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RemoteError, RpcError
 from gd2raft.rpc.hello import H_CLOSED, H_NOT_GD2R, H_TLS, JoinDial
 from gd2raft.rpc.pool import ConnectionPool
-from gd2raft.steps.step import StepFailed
+from gd2raft.steps.step import StepFailed, StepRefused
 from gd2raft.tasks import loop_time
 
 ASK_TIMEOUT_S = 5.0
@@ -204,7 +204,7 @@ class Prober:
             finally:
                 connection.drop("invited")
         except RemoteError as error:
-            raise StepFailed(
+            raise StepRefused(
                 f"peer {address} refused to join: {error.message}",
                 hint=error.fields.get("hint", ""),
             ) from error

@@ -91,6 +91,28 @@ async def test_a_peer_whose_disk_fills_during_a_command_still_answers_soon(
     assert done.result == {"volume": "v"} and volume_there(pool)
 
 
+def refusing(step: Step) -> StepProblem:
+    return msgspec.structs.replace(broken(step), refused=True)
+
+
+@scenario
+async def test_a_step_that_refuses_gives_status_400_and_the_same_code(pool: EnginePool) -> None:
+    pool.fails = lambda step, undo: None if undo else refusing(step)
+    with pytest.raises(Failed) as caught:
+        await pool.run("volume-create", 2, **CREATE)
+    assert (caught.value.http, caught.value.code) == (400, "step-failed")
+    assert not volume_there(pool)
+
+
+@scenario
+async def test_a_refusal_after_the_commit_is_still_a_server_error(pool: EnginePool) -> None:
+    await pool.run("volume-create", **CREATE)
+    pool.fails = lambda step, undo: refusing(step) if step.kind == "volume.follow" else None
+    with pytest.raises(Failed, match="is committed") as caught:
+        await pool.run("volume-start", volume="v")
+    assert caught.value.http == 500
+
+
 @scenario
 async def test_a_failed_step_is_reported_with_peer_step_cause_and_hint(pool: EnginePool) -> None:
     pool.fails = lambda step, undo: (
