@@ -22,3 +22,4 @@ LAYOUTS = {
         VolumeType("distribute", sets=2),
     )
 }
+IN_USE = VolumeType("in-use", width=3, sets=2, sharded=True)

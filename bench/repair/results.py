@@ -73,6 +73,13 @@ def table(attempts: Sequence[Attempt]) -> list[list[str]]:
     return [["layout", *totals(attempts)], *rows]
 
 
+def _size_of_random_run(attempts: Sequence[Attempt]) -> int:
+    """Return the number of rounds. A run of one scene does not replace one with random faults."""
+    if "--scene" in attempts[0].arguments:
+        return 0
+    return min(totals(attempts)["rounds"], FULL_ROUNDS)
+
+
 def section(attempts: Sequence[Attempt]) -> str:
     """Show the latest run of full size and any later ones, and count the earlier attempts."""
     facts = [
@@ -81,7 +88,7 @@ def section(attempts: Sequence[Attempt]) -> str:
     ]
     parts = []
     runs = list(reversed(records.grouped(attempts, lambda each: each.run).values()))
-    sizes = [min(totals(own)["rounds"], FULL_ROUNDS) for own in runs]
+    sizes = [_size_of_random_run(own) for own in runs]
     shown = sizes.index(max(sizes)) + 1
     for own in runs[:shown]:
         title = (

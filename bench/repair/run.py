@@ -21,8 +21,8 @@ from unittest import mock
 from bench.common import arguments, records, report
 from bench.common.ending import Ended, ended_by_signals
 from bench.peers.against import environment_of
-from bench.repair import crashes, faults, results
-from bench.repair.layouts import LAYOUTS
+from bench.repair import crashes, faults, in_use, results
+from bench.repair.layouts import IN_USE, LAYOUTS
 from bench.repair.results import Attempt, Result
 from bench.repair.round import Round
 from bench.repair.volume import Volume
@@ -45,6 +45,11 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     arguments.seed(parser, "decides the trees and the faults")
     add("--layouts", type=arguments.some_of(LAYOUTS), help="use only these, with commas")
     add("--faults", type=arguments.some_of(faults.NAMES), help="use only these, with commas")
+    add(
+        "--scene",
+        choices=["in-use"],
+        help="instead of random faults, damage a shard that was just written, beside a writer",
+    )
     add("--jobs", type=arguments.count, default=8, help="rounds at once (default: 8)")
     add("--peers", type=arguments.count, default=1, help="size of the pool (default: 1)")
     add(
@@ -66,7 +71,7 @@ class Series:
     """The stored rounds of one commit, seed, GlusterFS version and set of arguments."""
 
     def __init__(self, options: argparse.Namespace, log: records.Log[Attempt]) -> None:
-        names = ("layouts", "faults", "against", "peers", "crash-every")
+        names = ("layouts", "faults", "against", "peers", "crash-every", "scene")
         given = {name: getattr(options, name.replace("-", "_")) for name in names}
         same = " ".join(f"--{name} {value}" for name, value in given.items() if value)
         self._run, self._log = (report.commit(), options.seed, theirs.version(), same), log
@@ -119,6 +124,9 @@ class Runner:
         return sorted(found, key=lambda result: result.number)
 
     def _play(self, number: int) -> None:
+        if self._options.scene:
+            self._play_in(self._pool, Result(number, IN_USE.name), [])
+            return
         result = Result(number, self._layouts[(number - 1) % len(self._layouts)])
         if number % self._options.crash_every or not LAYOUTS[result.layout].redundant:
             self._play_in(self._pool, result, self._idle[result.layout])
@@ -129,13 +137,14 @@ class Runner:
             self._play_in(own, result, [])
 
     def _play_in(self, pool: ours.Gd2raft, result: Result, idle: list[Volume]) -> None:
-        options, layout, began = self._options, LAYOUTS[result.layout], records.now()
+        options, began = self._options, records.now()
+        layout = IN_USE if options.scene else LAYOUTS[result.layout]
         with self._lock:
             volume = idle.pop() if idle else Volume(pool, layout, next(self._numbers))
         try:
             if not volume.directory.exists():
                 volume.create()
-            clean = Round(volume, options.seed, result, self._faults).play(reuse=not options.round)
+            clean = self._play_on(volume, result)
         except Exception as error:  # The other rounds are still worth their time.
             known = isinstance(error, NotDone | ours.RestFailed)
             result.complain(results.NOT_JUDGED, [str(error) if known else traceback.format_exc()])
@@ -151,10 +160,19 @@ class Runner:
                 result.text(options.seed, verbose=options.verbose or bool(options.round)),
                 flush=True,
             )
-            idle += [volume] * clean
+            if clean:
+                idle.append(volume)
         if not clean:
             with contextlib.suppress(OSError):
                 volume.retire(keep=keep)
+
+    def _play_on(self, volume: Volume, result: Result) -> bool:
+        """Fill in the result, and return whether the volume can serve another round."""
+        options = self._options
+        if options.scene:
+            in_use.play(volume, options.seed, result)
+            return False
+        return Round(volume, options.seed, result, self._faults).play(reuse=not options.round)
 
 
 @contextlib.contextmanager
