@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from gd2raft.core import model
-from gd2raft.core.volumes import heal_blockers, heal_progress
+from gd2raft.core.volumes import heal_blockers, heal_progress, known_damage
 from gd2raft.core.volumes.heal_progress import Progress
 from gd2raft.feature_context import FeatureContext
 from gd2raft.healing import (
@@ -95,11 +95,25 @@ class Healing:
             self.forget(path)  # The heal starts over with each arrival.
         if brick.id not in present:
             return RETRY_S
+        if self._waits_for_repair(found):
+            return INTERVAL_S
         work = self._work.setdefault(path, Work(time.monotonic() + FIRST_S, present))
         due = await self._tend(volume, number, brick, self._local.disk(path), work)
         self._report(path, work.stalled)
         # The passes of two peers can each get one of a file's locks, and then both skip the file.
         return max(0.0, due - time.monotonic()) + random.uniform(0, JITTER_S)
+
+    def _waits_for_repair(self, found: Unhealed) -> bool:
+        """Return whether a pass could only guess, in a set with copies that are known to be wrong.
+
+        No mark names the stale copy of an interrupted change, so self-heal takes the newest one. A
+        repair names the right one first. GlusterFS's own pass still comes every ten minutes.
+        """
+        disk = self._local.disk(found.brick.path)
+        if disk.heals or disk.hidden:
+            return False
+        subvol = found.volume.subvols[found.number]
+        return known_damage.could_spread(self._context.view(), found.volume, subvol)
 
     def forget(self, path: str) -> None:
         self._work.pop(path, None)

@@ -6,14 +6,17 @@ Only GlusterFS is replaced. Its bricks grant every lock, and its self-heal copie
 from __future__ import annotations
 
 import asyncio
+import itertools
 import os
 import struct
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
+import pytest
 from msgspec.structs import replace
 from pool_kit import Pool
 
@@ -21,19 +24,22 @@ from gd2raft.brick import heal_index, marks
 from gd2raft.brick.tree import Tree, attribute, gfid_of
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
-from gd2raft.core.volumes.brick_layout import KEPT, handle_of
+from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, KEPT, handle_of
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.features.check import examiner, healer, lookups, repairer
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.cases import Finding
 from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.healer import Healer
 from gd2raft.features.check.ledger import Ledger
-from gd2raft.features.check.records import Run
+from gd2raft.features.check.records import Earlier, Run
+from gd2raft.features.check.repair_stage import RepairStage
 from gd2raft.features.check.repairer import DEEP, Repairer
 from gd2raft.features.check.rules.plan import Step
 from gd2raft.features.check.scan import links, worker
 from gd2raft.features.check.scan.requests import Change, Mark, Reply, Setup
+from gd2raft.features.check.stages import Stages
 from gd2raft.queries.kind import Answered
 
 
@@ -130,6 +136,19 @@ class Volume:
 
         return self._with_examiner(carry_out)
 
+    def repair_all(self, **request: Any) -> list[Finding]:
+        """Repair everything that was planned, and return the problems that are left."""
+        earlier = Earlier(id="check", peer_id="", progress=CheckProgress(), whole=True)
+        self.ledger = Ledger(replace(self.run, earlier=earlier, **request), [], self.findings)
+        self._with_examiner(lambda examiner: RepairStage(self.ledger, examiner).proceed())
+        return self.ledger.findings
+
+    def check_earlier_problems(self) -> list[Finding]:
+        """Run the last stage of a check whose walk has found nothing."""
+        stages = Stages(replace(self.run, stage="earlier"), [], self.findings)
+        self._with_examiner(lambda examiner: stages.proceed(examiner.bricks))
+        return stages.findings
+
     def recount(self, *steps: Step) -> None:
         async def recount(examiner: Examiner) -> None:
             examiner.bricks.has_quota, self.ledger = True, Ledger(self.run, [], [])
@@ -150,7 +169,19 @@ class Volume:
     async def look_up(self, _volume: object, _xlator: str, paths: list[str]) -> None:
         self.looked_up += paths
 
+    def _guess_dirty_files(self) -> None:
+        """Copy the last replica of each dirty file in which no copy is accused."""
+        for entry in (self.root / "0" / DIRTY_INDEX).glob("*"):
+            copies = [self.root / brick / handle_of(entry.name) for brick in "012"]
+            is_guessed = all(marks.read(bytes(copy)).keys() == {"dirty"} for copy in copies)
+            for copy in copies:
+                if is_guessed:
+                    copy.write_bytes(copies[-1].read_bytes())
+                os.removexattr(copy, marks.against("dirty"))
+            entry.unlink()
+
     async def self_heal(self, *_: object) -> None:
+        self._guess_dirty_files()
         for brick in self.root.iterdir() if self.heals else ():
             for gfid in heal_index.listed(str(brick)):
                 if (source := brick / handle_of(gfid)).is_file():
@@ -161,3 +192,16 @@ class Volume:
     def close(self) -> None:
         for each in self.workers.values():
             each.close()
+
+
+def served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, **layout: int) -> Iterator[Volume]:
+    """Yield a volume to a fixture, with a self-heal that needs no time."""
+    monkeypatch.chdir(tmp_path)  # A worker changes its directory, and this restores ours.
+    monkeypatch.setattr(healer, "hurry", Volume.self_heal)
+    monkeypatch.setattr(lookups, "look_up", Volume.look_up)
+    monkeypatch.setattr(healer, "POLL_S", (0, 0))
+    monkeypatch.setattr(healer, "time", SimpleNamespace(monotonic=itertools.count(0, 25).__next__))
+    monkeypatch.setattr(examiner, "SETTLE_S", (0,))
+    monkeypatch.setattr(repairer, "BUSY_PAUSE_S", 0)
+    yield (volume := Volume(tmp_path, **layout))
+    volume.close()

@@ -13,12 +13,12 @@ from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
-from repair_kit import Volume
+from repair_kit import Volume, served
 
 from gd2raft.brick import bitrot, marks
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import KEPT, handle_of
-from gd2raft.features.check import examiner, healer, lookups, repairer
+from gd2raft.features.check import repairer
 from gd2raft.features.check.repairer import SKIPPED
 from gd2raft.features.check.rules.plan import Step
 from gd2raft.features.check.rules.sites import Site
@@ -40,15 +40,7 @@ two_sets = pytest.mark.parametrize("volume", [{"sets": 2}], indirect=True)
 
 @pytest.fixture
 def volume(request, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Volume]:
-    monkeypatch.chdir(tmp_path)  # A worker changes its directory, and this restores ours.
-    monkeypatch.setattr(healer, "hurry", Volume.self_heal)
-    monkeypatch.setattr(lookups, "look_up", Volume.look_up)
-    monkeypatch.setattr(healer, "POLL_S", (0, 0))
-    monkeypatch.setattr(healer, "time", SimpleNamespace(monotonic=itertools.count(0, 25).__next__))
-    monkeypatch.setattr(examiner, "SETTLE_S", (0,))
-    monkeypatch.setattr(repairer, "BUSY_PAUSE_S", 0)
-    yield (volume := Volume(tmp_path, **getattr(request, "param", {})))
-    volume.close()
+    yield from served(tmp_path, monkeypatch, **getattr(request, "param", {}))
 
 
 def outvoted(volume: Volume, identity: str = "", good: bytes = GOOD, bad: bytes = BAD):

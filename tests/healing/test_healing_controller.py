@@ -121,3 +121,11 @@ def test_no_pass_starts_while_self_heal_is_disabled(monkeypatch, tmp_path):
     peer = Peer(monkeypatch, tmp_path, "ab")
     peer.volume = replace(peer.volume, options={"cluster.self-heal-daemon": "off"})
     assert peer.pauses(200) == []
+
+
+@pytest.mark.parametrize(("disk", "passes"), [(Disk(interrupted=True), False), (PENDING, True)])
+def test_self_heal_is_not_asked_to_guess_beside_known_damage(monkeypatch, tmp_path, disk, passes):
+    peer = Peer(monkeypatch, tmp_path, "abc")
+    peer.disk = disk
+    peer.report("c", conditions.LINKS_BROKEN)
+    assert bool(peer.pauses(200)) == passes

@@ -56,6 +56,12 @@ def doubts_fragments(view: model.View, volume: model.Volume) -> bool:
     return volume.kind == "disperse" and any(s.doubts and s.doubts(view, volume) for s in _SOURCES)
 
 
+def could_spread(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> bool:
+    """Return whether self-heal could copy known damage in a set if it had to guess its source."""
+    damage = of_volume(view, volume)
+    return any(damage[brick.id].spreads for brick in subvol.bricks if brick.id in damage)
+
+
 def of_volume(view: model.View, volume: model.Volume) -> dict[str, Damage]:
     """Return the damage by brick id. A distribute volume has no other copies to protect."""
     found: dict[str, Damage] = {}

@@ -97,6 +97,7 @@ class Bricks:
         self.online = [each.bricks[at] for each in self.sets for at in each.online]
         self.is_whole = all(each.is_whole for each in self.sets)
         self.is_limited = bool(run.rate)
+        self.kept_directory = run.kept_directory
         self.all = [brick for each in self.sets for brick in each.bricks]
         self.names = [self.name(brick) for brick in self.all]
         self.width = len(self.sets[0].bricks)

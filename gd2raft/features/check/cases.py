@@ -14,7 +14,7 @@ from gd2raft.features.check.file_exam import FileExam, is_small
 from gd2raft.features.check.rules import data
 from gd2raft.features.check.rules.evidence import Evidence
 from gd2raft.features.check.rules.judge import Judgement
-from gd2raft.features.check.rules.sites import Option, Site, options_of
+from gd2raft.features.check.rules.sites import Option, Site, is_endangered, majority_of, options_of
 from gd2raft.features.check.rules.suggestions import suggest
 from gd2raft.features.check.rules.verdicts import ADDITIVE, Verdict
 
@@ -129,6 +129,8 @@ def _site(case: Case, path: str, crashed: tuple[str, ...]) -> Site:
         ],
         crashed=crashed,
         small=case.is_small,
+        majority=majority_of(case.evidence, case.judgement.actions) if case.evidence else None,
+        endangered=case.evidence is not None and is_endangered(case.evidence),
         hides_shards=any(
             k.shards and k.entry and (k.entry.fault or not k.entry.gfid) for k in looks
         ),

@@ -15,7 +15,7 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import is_within, readable, shard_of
-from gd2raft.features.check import cases
+from gd2raft.features.check import cases, majority_watch
 from gd2raft.features.check.bricks import Bricks, BrickSet
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
@@ -202,7 +202,10 @@ class Examiner:
         return ""
 
     async def describe(self, case: Case) -> list[Finding]:
-        """Explain a case. The problem of a shard names the user's file."""
+        """Explain a case, and keep the data that self-heal endangers.
+
+        The problem of a shard names the user's file.
+        """
         path, prefix, verdicts = case.place, "", case.judgement.verdicts
         if (
             verdicts
@@ -213,7 +216,10 @@ class Examiner:
         if any(verdict.remedy == "merge" for verdict in verdicts):
             self.merged.add(case.place)
         merged = any(is_within(case.place, top) and top != case.place for top in self.merged)
-        return list(cases.findings(self.bricks, case, readable(path), prefix, merged=merged))
+        found = list(cases.findings(self.bricks, case, readable(path), prefix, merged=merged))
+        if found and (site := found[0].site):
+            found[0] = replace(found[0], site=await majority_watch.keep(self.bricks, case, site))
+        return found
 
 
 def _is_plain(case: Case) -> bool:

@@ -36,6 +36,16 @@ ACTIONS = {
     "spread": "Let the distribute layer create the directories, hash ranges or link files for it.",
     "recount": "Count the directory's contents again on {bad}.",
 }
+OVERWRITTEN = (
+    "all copies now hold the data that a check had outvoted, so self-heal has spread the damaged "
+    "copy unless a client wrote the same data"
+)
+RESTORE_KEPT = (
+    "The check has kept the data of the majority. Run `gd2 volume kept {volume} restore {path}`, "
+    "and replace the file with the restored one if that is the right one."
+)
+RESTORE_BACKUP = "Compare the file with a backup, and restore it if it is wrong."
+REPORTED_ONCE = "The next check will not report this again."
 CHANGES = {
     "remove": "moved aside",
     "move": "renamed",
@@ -158,6 +168,11 @@ def advice(
         fitting = min((min(o.choice.bricks) for o in site.options), key=lambda b: b in changed)
         source = shlex.quote(names[fitting])
     return " ".join([*doubts, text.format(volume=volume, path=quoted(site.path), source=source)])
+
+
+def advise_on_overwritten(volume: str, path: str, is_kept: bool) -> str:
+    remedy = RESTORE_KEPT if is_kept else RESTORE_BACKUP
+    return f"{remedy.format(volume=volume, path=quoted(path))} {REPORTED_ONCE}"
 
 
 def quoted(path: str) -> str:

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import is_within, readable
-from gd2raft.features.check import cases, lookups, plans
+from gd2raft.features.check import cases, lookups, majority_watch, plans
 from gd2raft.features.check.bricks import Bricks, BrickSet
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
@@ -63,6 +63,10 @@ class RepairStage:
 
     async def _carry_out(self) -> None:
         ledger, steps = self._ledger, self._plan.steps
+        # The pass that heals the first file would guess the source of every dirty file on its list.
+        for step in steps[ledger.run.item :]:
+            if step.site.endangered and await self._is_reachable(step.site.place):
+                await self._repairer.direct_self_heal(step)
         while (item := ledger.run.item) < len(steps):
             end = item + plan.together(steps[item : item + self._examiner.bricks.at_once])
             await all_of(map(self._attempt, range(item, end)))
@@ -119,14 +123,23 @@ class RepairStage:
                 failure = await self._repairer.carry_out(step)
                 await self._repairer.recount([step])
         if place in self._repairer.sound:
-            return [], []
+            return await self._verify_result(group), []
         found = await examiner.lasting(
             [examiner.probe(place, DEEP)], [each.stamp for each in group]
         )
         left = [finding for case in found for finding in await examiner.describe(case)]
         if readable(place) in self._ledger.skipped and not left:
             return group, []
+        if not found:
+            return await self._verify_result(group), []
         return [cases.as_failed(each, failure) if failure else each for each in left], found
+
+    async def _verify_result(self, group: list[Finding]) -> list[Finding]:
+        """Return a problem if the copies are equal, but hold the data that the plan had outvoted."""
+        steps = [self._plan.steps[number] for number in self._steps.get(group[0].place, ())]
+        if any(step.choice.bricks for step in steps):  # The administrator may choose that data.
+            return []
+        return await majority_watch.overwritten(self._examiner.bricks, group)
 
     async def _look_behind(self) -> None:
         """Examine the directories that were restored, and the files that waited for self-heal."""

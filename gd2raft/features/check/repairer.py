@@ -45,7 +45,8 @@ class Repairer:
 
     def __init__(self, examiner: Examiner, healer: Healer, ledger: Ledger) -> None:
         self._examiner, self._bricks, self._healer = examiner, examiner.bricks, healer
-        self._kept, self._ledger = ledger.run.kept_directory, ledger
+        self._kept = self._bricks.kept_directory
+        self._ledger = ledger
         self._listed = {group[0].place for group in ledger.earlier}
         self._clearances = ("unasked",) if ledger.run.cause else ("asked", "unasked")
         self.sound: set[str] = set()
@@ -58,6 +59,14 @@ class Repairer:
             await (self._healer.until_filled(step.site.place) if fills else self._fill(step))
         await self._healer.create_link_files(step.site.place)
         return failure
+
+    async def direct_self_heal(self, step: Step) -> None:
+        """Tell self-heal which copies of a file are right, without starting it.
+
+        `carry_out` repeats whatever fails here, and reports it.
+        """
+        if all(action.remedy in ("data", "attributes") for action in step.actions):
+            await self._rounds(step, fills=False, waits=False)
 
     async def recount(self, steps: Collection[Step]) -> None:
         """Correct quota's counts of the directories that these steps concern, from the bottom up."""
@@ -130,11 +139,10 @@ class Repairer:
                 await self._refresh(action)
             return
         width, path = self._bricks.width, case.place
-        owner = step.site.path if step.site.path != readable(path) else ""
         direct = [action for action in actions if action.remedy != "spread"]
         for number, group in itertools.groupby(direct, lambda action: action.bad[0] // width):
             exam, own = case.exams[number], [action.within_set(width) for action in group]
-            actor = Actor(self._bricks, exam, self._kept, owner, fills=fills)
+            actor = Actor(self._bricks, exam, self._kept, step.site.owner, fills=fills)
             await self._in_set(case, exam, actor, choice, own)
         if not direct:  # A lookup lets self-heal act, so the sets must agree with themselves first.
             await self._healer.spread(path)

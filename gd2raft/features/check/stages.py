@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from gd2raft.core.copies.entries import exchanged, unescaped
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes.stored_format import MISFIT
-from gd2raft.features.check import damaged_bricks, refill_room
+from gd2raft.features.check import damaged_bricks, majority_watch, refill_room
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
@@ -165,6 +165,11 @@ class Stages(Ledger):
 
     async def _examine_again(self, examiner: Examiner, group: list[Finding]) -> list[Finding]:
         """Return what stands of earlier problems at a place where this check has found none."""
+        site = group[0].site
+        # Without actions, the last run has already reported that the majority was overwritten.
+        was_repairable = site is not None and bool(site.actions)
+        if was_repairable and (lost := await majority_watch.overwritten(examiner.bricks, group)):
+            return lost
         if self.run.progress.deep or not any(f.problem.kind in DEEP_KINDS for f in group):
             return []
         probe = examiner.probe(group[0].place, Options(deep=True))

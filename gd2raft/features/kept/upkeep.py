@@ -60,7 +60,7 @@ class Upkeep:
         return {*own, *(key.subject for key in self._stored())}
 
     def keys(self, name: str) -> list[Key]:
-        """Return the bricks that may hold kept copies. Only a repair keeps any, and leaves a record."""
+        """Return the bricks that may hold kept copies. The run that kept them has left a record."""
         checked = self._context.view().reader.get(checks.RUNS + name) is not None
         present = [key for key in self._bricks(name) if checked or key in self._seen]
         return present + [key for key in self._stored() if key.subject == name]

@@ -9,6 +9,8 @@ from collections.abc import Collection, Iterable, Iterator
 import msgspec
 from msgspec.structs import replace
 
+from gd2raft.core.copies.entries import readable
+from gd2raft.features.check.rules import marks
 from gd2raft.features.check.rules.evidence import Evidence
 from gd2raft.features.check.rules.judge import judge
 from gd2raft.features.check.rules.verdicts import ADDITIVE, Choice, Verdict
@@ -26,6 +28,22 @@ class Option(msgspec.Struct, frozen=True):
         return all(action.remedy in ADDITIVE for action in self.actions)
 
 
+class Majority(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The first range in which the replicas of a file differ, and the vote on it.
+
+    brick: One of the bricks whose data a repair spreads. Its range has the `digest`.
+    outvoted: The digests of the other copies that self-heal could take as its source.
+    kept: Whether the check has saved all differing ranges of `brick`.
+    """
+
+    gfid: str
+    offset: int
+    brick: int
+    digest: str
+    outvoted: tuple[str, ...]
+    kept: bool = False
+
+
 class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A path with problems. `place` is the path on the bricks, and `path` is the user's file.
 
@@ -38,6 +56,8 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     hides_shards: Whether this may be a sharded file that cannot be found by its gfid.
     small: Whether it is a small file, which can be repaired together with others.
     failed: Whether a repair has already tried it in vain, or skipped it.
+    majority: What the result of a repair is verified against.
+    endangered: Whether the next pass of self-heal would guess which replica is the right one.
     """
 
     place: str
@@ -52,6 +72,13 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     hides_shards: bool = False
     small: bool = False
     failed: bool = False
+    majority: Majority | None = None
+    endangered: bool = False
+
+    @property
+    def owner(self) -> str:
+        """The user's file if the place is one of its shards, or else ""."""
+        return "" if self.path == readable(self.place) else self.path
 
     @property
     def merges(self) -> bool:
@@ -64,6 +91,46 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
             return self
         actions = tuple(replace(a, proof=MERGED) if a.chosen else a for a in option.actions)
         return replace(self, actions=actions, is_open=False, options=())
+
+
+def majority_of(evidence: Evidence, actions: Iterable[Verdict]) -> Majority | None:
+    """Return the vote behind an action that overwrites the data of replicas."""
+    for action in actions:
+        if action.remedy != "data":
+            continue
+        set_index, source = divmod(action.good[0], evidence.width)
+        found = evidence.sets[set_index]
+        file = next((each for each in found.files if each.gfid == action.gfid), None)
+        if found.shape.is_dispersed or file is None or file.contents is None:
+            continue
+        digests = file.contents.digests
+        if source not in digests:
+            continue
+        outvoted = []
+        for position, digest in digests.items():
+            # Self-heal prefers the longest copy, so it never spreads a shorter one.
+            is_long_enough = file.entries[position].size >= file.entries[source].size
+            if is_long_enough and digest != digests[source]:
+                outvoted.append(digest)
+        if outvoted:
+            return Majority(
+                gfid=action.gfid,
+                offset=file.contents.offset,
+                brick=action.good[0],
+                digest=digests[source],
+                outvoted=tuple(outvoted),
+            )
+    return None
+
+
+def is_endangered(evidence: Evidence) -> bool:
+    """Return whether self-heal has a file on its list, and no mark tells it which copy is stale."""
+    for found in evidence.sets:
+        for file in found.files:
+            is_replica = not found.shape.is_dispersed and not file.is_directory
+            if is_replica and marks.is_dirty(file) and marks.is_listed(file):
+                return True
+    return False
 
 
 def options_of(evidence: Evidence) -> tuple[Option, ...]:

@@ -1,0 +1,86 @@
+"""Self-heal guesses the source of a dirty file. That guess must not decide a repair."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from kit import damage
+from kit.checks import listed, make, run, settle, through_fresh_mount
+from kit.damage import MIB, Brick, Vandal
+from kit.pool import Pool
+from kit.waiting import until
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
+
+
+@pytest.fixture(autouse=True)
+def _restored(pool: Pool) -> Iterator[None]:
+    yield
+    pool.restore()
+
+
+def leave_dirty(brick: Brick, place: str) -> None:
+    """Mark a copy as a client does that leaves within a second of its last write."""
+    os.setxattr(brick / place, "trusted.afr.dirty", (1).to_bytes(4) + bytes(8))
+    index = brick / ".glusterfs/indices/dirty"
+    os.link(next(index.glob("dirty-*")), index / damage.gfid_of(brick / place))
+
+
+def outvoted_dirty_file(pool: Pool, layout: str) -> tuple[bytes, list[Path]]:
+    """Damage the copy of /big that self-heal would choose, and small files in each set.
+
+    A repair restores the small files first, and starts a pass of self-heal for them.
+
+    Return the right data of the file, and the copies of its damaged part.
+    """
+    vandal, mount = make(pool, layout, "v"), pool.mount("v")
+    data = os.urandom(14 * MIB)
+    with (mount.path / "big").open("wb") as file:
+        file.write(data)
+        file.flush()
+        os.fsync(file.fileno())
+    for number in range(12):
+        (mount.path / f"a{number}").write_bytes(os.urandom(5000))
+    gfid = damage.gfid_of(bricks_with(vandal, "/big")[0] / "big")
+    settle(vandal, mount)
+    place = f"/.shard/{gfid}.2" if layout.startswith("sharded") else "/big"
+    bricks = bricks_with(vandal, place)
+    for number in range(12):
+        vandal.remove(bricks_with(vandal, f"/a{number}")[-1], f"/a{number}")
+    for brick in bricks:
+        leave_dirty(brick, place)
+    damage.flip(bricks[-1] / place, 3 * MIB + 5)  # Self-heal prefers the last of the newest copies.
+    assert ("contents", "/big", [bricks[-1].name], True) in listed(
+        run(pool, "check", "v", "--deep")
+    )
+    return data, [brick / place for brick in bricks]
+
+
+def bricks_with(vandal: Vandal, place: str) -> list[Brick]:
+    return next(bricks for bricks in vandal.sets if (bricks[0] / place).exists())
+
+
+@pytest.mark.parametrize(
+    "layout", ["sharded-2x3", pytest.param("replica3", marks=pytest.mark.long)]
+)
+def test_the_repair_of_other_files_does_not_spread_a_dirty_copy(pool: Pool, layout: str) -> None:
+    data, _ = outvoted_dirty_file(pool, layout)
+    assert listed(run(pool, "repair", "v")) == []
+    assert through_fresh_mount(pool, "v")["big"][1] == data
+
+
+def test_a_majority_that_self_heal_overwrote_is_reported_and_can_be_restored(pool: Pool) -> None:
+    data, copies = outvoted_dirty_file(pool, "sharded-2x3")
+    pool[0].gd2_done("volume", "heal", "v")
+    until(lambda: len({copy.read_bytes() for copy in copies}) == 1, "self-heal has guessed")
+    (problem,) = run(pool, "repair", "v")["problems"]
+    assert (problem["path"], problem["repairable"]) == ("/big", False)
+    command = problem["plan"].split("`")[1].split()
+    pool[0].gd2_done(*command[1:])
+    found = through_fresh_mount(pool, "v")
+    assert found["big"][1] != data
+    assert found["big.restored"][1] == data
+    assert listed(run(pool, "check", "v", "--deep")) == []
