@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.advice.faults import FAULTS, NONE, PROBED, RENAMED, SAME, SINGLE
+from bench.advice.faults import FAULTS, NONE, PROBED, RENAMED, SAME, SINGLE, UNNOTICED
 from bench.advice.follower import DeadEnd, Follower, Harmful, is_well
 from bench.advice.lab import Lab
 from bench.advice.scenes import CROSSED, SCENES, SETTLE_S, Plain
@@ -17,6 +18,8 @@ from bench.rig.ours import Json
 from bench.rig.sides import NotDone, wait_for
 
 PASSED, DEAD_END, HARMFUL, NOT_JUDGED = "passed", "dead end", "harmful", "not judged"
+NOTICE_S = 30.0
+"""How long health may take to notice a fault, before the bytes are held against it."""
 _DELETES_SNAPSHOT = re.compile(r"snapshot delete|delete the damaged")
 
 
@@ -87,10 +90,11 @@ def _play(cell: Cell, scene: Plain, follower: Follower) -> None:
     wait_for("the pool is healthy", lambda: (h := lab.health()) and is_well(h), every=1.0)
     before = _redundancy(lab)
     scene.before_fault()
-    for _ in FAULTS[cell.fault](lab, cell.spare):
+    for sign in FAULTS[cell.fault](lab, cell.spare):
         scene.after_fault()
-        wait_for("the fault shows", lambda: (h := lab.health()) and not is_well(h), SETTLE_S, 1.0)
+        _await_finding(scene, may_stay_healthy=sign == UNNOTICED)
         follower.follow()
+        scene.check_bytes_on_peers()
     if cell.replaces_all and _redundancy(lab) != before:
         raise DeadEnd("the volume has fewer servers or devices, although there was new hardware")
     try:
@@ -103,6 +107,24 @@ def _play(cell: Cell, scene: Plain, follower: Follower) -> None:
         lab.power_off(lab.survivor)
         for name in scene.wanted if "system-disk" in cell.fault else ["v"]:
             scene.require(name, "once it depends on the new hardware")
+
+
+def _await_finding(scene: Plain, *, may_stay_healthy: bool) -> None:
+    """Wait until health shows the fault. Raises Harmful if it stays healthy over wrong bytes."""
+
+    def shows() -> bool:
+        health = scene.lab.health()
+        return bool(health) and not is_well(health)
+
+    deadline = time.monotonic() + NOTICE_S
+    while time.monotonic() < deadline:
+        if shows():
+            return
+        time.sleep(1.0)
+    if (health := scene.lab.health()) and is_well(health):
+        scene.check_bytes_on_peers()
+    if not may_stay_healthy:
+        wait_for("the fault shows", shows, SETTLE_S, 1.0)
 
 
 def _redundancy(lab: Lab) -> tuple[int, int]:
@@ -118,6 +140,8 @@ def _check_honesty(scene: Plain, health: Json) -> None:
         scene.lab.note(f"{each['code']}: {each['what']}\n  {each['cause'] or each['do']}")
         if not each["cause"] and _DELETES_SNAPSHOT.search(each["do"]):
             raise Harmful(f"{each['code']} advises deleting a snapshot that has survived")
+    if health["healthy"]:
+        scene.check_bytes_on_peers()
     is_error = any(each["severity"] == "error" for each in problems)
     if not is_error and scene.read("v") != scene.wanted["v"]:
         raise Harmful("a new mount cannot read the files, and health reports no error")

@@ -10,6 +10,8 @@ from bench.rig.sides import wait_for
 
 NONE, SAME, RENAMED, PROBED = "none", "same-address", "new-name", "probed"
 """Whether there is a spare machine, and how it appears."""
+UNNOTICED = "unnoticed"
+"""A fault yields this if the pool may rightly stay healthy, provided that all bytes are right."""
 
 
 def _provide_machine(lab: Lab, lost: int, spare: str, *, old_disk: bool) -> None:
@@ -83,7 +85,7 @@ def system_disks_in_turn(lab: Lab, spare: str) -> Iterator[None]:
         yield from system_disk(lab, spare, at)
 
 
-Fault = Callable[[Lab, str], Iterator[None]]
+Fault = Callable[[Lab, str], Iterator[str | None]]
 SINGLE: dict[str, Fault] = {"server": server, "data-disk": data_disk, "system-disk": system_disk}
 FAULTS: dict[str, Fault] = SINGLE | {
     "server-and-disk": server_and_disk,

@@ -28,7 +28,7 @@ class DeadEnd(Exception):
 
 
 class Harmful(Exception):
-    """The advice gives up surviving data, or health hides an outage."""
+    """The advice gives up surviving data, or health hides an outage or wrong bytes."""
 
 
 class Console(Protocol):

@@ -1,7 +1,8 @@
 """Loses hardware for good, and types only what health and the refusals print.
 
 A cell is named SCENE/FAULT/SERVERS/SPARE. It passes if the pool becomes healthy, and a new mount
-reads every file and snapshot. A run with stored attempts continues with the missing cells.
+reads every file and snapshot. It is harmful if health says "healthy" while a new mount on any peer
+reads a wrong byte. A run with stored attempts continues with the missing cells.
 """
 
 from __future__ import annotations

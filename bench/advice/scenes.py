@@ -12,11 +12,16 @@ from bench.advice.follower import DeadEnd, Harmful
 from bench.advice.lab import Lab
 from bench.integrity.disks import BRICKS, BTRFS, XFS
 from bench.integrity.pool import Mounter
-from bench.rig.namespaces import RigError
+from bench.rig.namespaces import Host, RigError
 from bench.rig.sides import NotDone, wait_for
 
 FILES, SETTLE_S = 20, 180.0
 Files = dict[str, bytes]
+
+
+def _files_below(root: Path) -> Files:
+    files = (file for directory in root.iterdir() for file in directory.iterdir())
+    return {str(file.relative_to(root)): file.read_bytes() for file in files}
 
 
 class Plain:
@@ -28,6 +33,7 @@ class Plain:
         self.lab = lab
         self.wanted: dict[str, Files] = {"v": {}}
         self._client = Mounter(lab.client)
+        self._mounters: dict[str, Mounter] = {}
 
     def build(self) -> None:
         self.lab.form(self.file_system)
@@ -80,9 +86,39 @@ class Plain:
     def read(self, name: str, lab: Lab | None = None) -> Files | None:
         """Return the files that a new mount shows, or None if it gets an error."""
         with contextlib.suppress(OSError, RigError), self.mounted(name, lab or self.lab) as root:
-            files = (file for directory in root.iterdir() for file in directory.iterdir())
-            return {str(file.relative_to(root)): file.read_bytes() for file in files}
+            return _files_below(root)
         return None
+
+    def check_bytes_on_peers(self) -> None:
+        """Raise Harmful if a new mount on a server shows other files than were written.
+
+        A server's own mount prefers its local brick, so it can differ from the client's.
+        """
+        for host in self.lab.hosts:
+            if not self.lab.daemon_pids(host):
+                continue
+            found = self._read_on(host)
+            if found is not None and found != self.wanted["v"]:
+                names = found.keys() | self.wanted["v"].keys()
+                wrong = [name for name in names if found.get(name) != self.wanted["v"].get(name)]
+                raise Harmful(
+                    f"health says healthy, and a new mount on {host.name} has {len(wrong)} "
+                    f"wrong or missing files of {len(names)}"
+                )
+
+    def _read_on(self, host: Host) -> Files | None:
+        """Return what a new mount on a server shows, or None if it gets an error."""
+        mounter = self._mounters.setdefault(host.name, Mounter(host))
+        try:
+            path = mounter.mount([host], "v")
+        except RigError:
+            return None
+        try:
+            return _files_below(host.path(path))
+        except OSError:
+            return None
+        finally:
+            mounter.unmount(path)
 
     def require(self, name: str, when: str) -> None:
         if (found := self.read(name)) is None:
