@@ -117,7 +117,7 @@ def full_target(scene: Scene) -> None:
     faults.prepare(scene, 2 << 20)
     filler = scene.path_of(scene.sets[0][1]).with_name("filler")
     with faults.gate(scene) as catch:
-        with catch("_remember") as caught:
+        with catch("write_journal") as caught:
             space = os.statvfs(filler.parent)
             with filler.open("wb") as file:
                 os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - (1 << 20))

@@ -18,7 +18,7 @@ from gd2raft.core.volumes.jobs import Job, Progress, Status
 from gd2raft.core.volumes.room import sets_of
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.brick_connection import login_of
-from gd2raft.migration.order import Order, Place, Report, Task
+from gd2raft.migration.messages import BrickInfo, Report, Task, WorkerConfig
 from gd2raft.tasks import loop_time
 
 POLL_S, HEAL_AGAIN_S = 0.5, 5.0
@@ -30,7 +30,9 @@ class Workers:
     def __init__(
         self, context: FeatureContext, logs: Path, heal: Callable[[model.Volume], Awaitable[object]]
     ) -> None:
-        self._context, self._logs, self._heal = context, logs, heal
+        self._context = context
+        self._logs = logs
+        self._heal = heal
         self.progress: dict[str, Progress] = {}
         """By the id of the job, the latest report of each running worker."""
 
@@ -44,7 +46,7 @@ class Workers:
         self.progress[job.id] = Progress(status=Status.RUNNING)
         status = Status.FAILED
         try:
-            process = await self._start(job, await self._order(job, volume, task))
+            process = await self._start(job, await self._config(job, volume, task))
             await self._follow(process, job, volume, is_wanted)
             why = f"its worker has exited with status {await process.wait()}"
             if process.returncode == -signal.SIGKILL:  # That is no reason to give the job up.
@@ -60,7 +62,7 @@ class Workers:
         if (volume := self._context.view().volume(job.volume)) and self.journal(job).exists():
             await self.run(job, volume, "settle", lambda: True)
 
-    async def _start(self, job: Job, order: Order) -> asyncio.subprocess.Process:
+    async def _start(self, job: Job, config: WorkerConfig) -> asyncio.subprocess.Process:
         self.journal(job).parent.mkdir(parents=True, exist_ok=True)
         with (self._logs / f"{job.volume}-migration.log").open("ab") as log:
             process = await asyncio.create_subprocess_exec(
@@ -71,7 +73,7 @@ class Workers:
                 start_new_session=True,
             )
         if process.stdin and not process.stdin.is_closing():
-            process.stdin.write(msgspec.json.encode(order) + b"\n")
+            process.stdin.write(msgspec.json.encode(config) + b"\n")
         return process
 
     async def _follow(
@@ -95,26 +97,30 @@ class Workers:
                         await self._heal(volume)
                         heal_at = loop_time() + HEAL_AGAIN_S
 
-    async def _order(self, job: Job, volume: model.Volume, task: Task) -> Order:
+    async def _config(self, job: Job, volume: model.Volume, task: Task) -> WorkerConfig:
         # With this option, the sets would have other names than those of their locks.
         options = volume.options | {"performance.parallel-readdir": "off"}
-        volfile, first = self._context.volfile(replace(volume, options=options)), volume.subvols[0]
-        return Order(
+        volfile = self._context.volfile(replace(volume, options=options))
+        first = volume.subvols[0]
+        return WorkerConfig(
             task=task,
             how=job.how,
             careful=job.careful,
             volfile=volfile,
             options=options,
             sets=[
-                [await self._place(volume, b, volfile) for b in each] for each in sets_of(volume)
+                [await self._brick_info(volume, b, volfile) for b in each]
+                for each in sets_of(volume)
             ],
             fragments=max(1, first.disperse_count - first.redundancy_count),
             journal=str(self.journal(job)),
         )
 
-    async def _place(self, volume: model.Volume, brick: model.Brick, volfile: str) -> Place:
+    async def _brick_info(
+        self, volume: model.Volume, brick: model.Brick, volfile: str
+    ) -> BrickInfo:
         login = await login_of(self._context, volume, brick, volfile)
-        return Place(
+        return BrickInfo(
             login=replace(login, host=self._context.view().brick_host(brick), port=0),
             path=brick.path if brick.peer_id == self._context.peer_id else "",
             mark=marks.against(volume.pending_name(brick)),

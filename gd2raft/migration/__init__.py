@@ -1,6 +1,11 @@
 """The worker process that prepares a rebalance or a shrink, and can also move its files.
 
-`preparation` runs on one peer before any file moves. With `user.careful-migration`, `mover` then
-runs on each peer in place of GlusterFS's process. All locks belong to the worker's connections, so
-they end with it. docs/design/migration.md explains why each interruption is safe.
+`preparation` runs on one peer before any file moves, and writes the layouts that `layouts` computes.
+With `user.careful-migration`, `mover` then runs on each peer in place of GlusterFS's process. It
+hands each regular file to `move` and each other file to `special_files`. After an interruption,
+`recovery` finishes or undoes the move that the journal names.
+
+`connection` talks to each single brick and holds the locks. `gfapi` reads and changes a file on a
+whole set. All locks belong to the worker's connections, so they end with it.
+docs/design/migration.md explains why each interruption is safe.
 """

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from gd2raft.brick.marks import LINK_TO
-from gd2raft.brick.tree import hole_end
 from gd2raft.migration import gfapi
 from gd2raft.migration.copies import Copies
 from gd2raft.sunrpc.brick_files import TIMES, Status
 
-CHUNK_BYTES, SYNC_BYTES = 1 << 20, 64 << 20
-_OF_THE_BRICK = (
+CHUNK_BYTES = 1 << 20
+SYNC_BYTES = 64 << 20
+"""No sync has more than this to write, so that none takes long."""
+_BRICK_ATTRIBUTES = (
     LINK_TO,
     "trusted.SGI_",
     "trusted.pgfid.",
@@ -20,40 +21,36 @@ _OF_THE_BRICK = (
     TIMES,
     "trusted.bit-rot.",
 )
+"""Each brick keeps these for itself."""
 
 
-def chunks(local_copy: bytes, fragments: int, size: int) -> Iterator[tuple[int, int]]:
-    """Yield the offset and size of each part to copy. Holes stay holes, and reserved space stays."""
-    file = os.open(local_copy, os.O_RDONLY | os.O_NOATIME)
-    try:
-        status, end = os.fstat(file), 0
-        is_sparse = status.st_blocks * 512 < status.st_size
-        while (start := hole_end(file, end) if is_sparse else end) < status.st_size:
-            end = os.lseek(file, start, os.SEEK_HOLE) if is_sparse else status.st_size
-            stop = min(end * fragments, size)
-            for offset in range(start * fragments, stop, CHUNK_BYTES):
-                yield offset, min(CHUNK_BYTES, stop - offset)
-    finally:
-        os.close(file)
+def chunks(brick_ranges: Iterable[range], fragments: int, size: int) -> Iterator[range]:
+    """Turn ranges of a brick's copy or fragment into ranges of the file that one call can copy."""
+    for brick_range in brick_ranges:
+        stop = min(brick_range.stop * fragments, size)
+        for offset in range(brick_range.start * fragments, stop, CHUNK_BYTES):
+            yield range(offset, min(offset + CHUNK_BYTES, stop))
 
 
 def copy_data(
-    reader: int,
+    reader: gfapi.OpenFile,
     target: Copies,
-    parts: Iterator[tuple[int, int]],
+    parts: Iterable[range],
     size: int,
-    check: Callable[[], None],
+    before_each_part: Callable[[], None],
 ) -> None:
-    """`check` can end the copy with an exception. No sync has so much to write that it takes long."""
-    end = unsynced = 0
+    """Copy the parts, and leave holes between them. The callback can raise to end the copy."""
+    end = 0
+    unsynced_bytes = 0
     with target.file.opened(os.O_RDWR) as writer:
-        for offset, count in parts:
-            check()
-            gfapi.copy(reader, writer, offset, count)
-            end, unsynced = offset + count, unsynced + count
-            if unsynced >= SYNC_BYTES:
+        for part in parts:
+            before_each_part()
+            writer.write(part.start, reader.read(part.start, len(part)))
+            end = part.stop
+            unsynced_bytes += len(part)
+            if unsynced_bytes >= SYNC_BYTES:
                 target.set.sync(target.gfid)
-                unsynced = 0
+                unsynced_bytes = 0
     if end < size:
         target.file.truncate(size)
 
@@ -64,13 +61,20 @@ def copy_attributes(source: Copies, target: Copies, status: Status) -> None:
     The owner comes first, because chown removes capabilities.
     """
     target.file.set_status(status, gfapi.SET_OWNER | gfapi.SET_TIMES)
-    wanted, present = (
-        {key for key in each.file.attribute_names() if not key.startswith(_OF_THE_BRICK)}
-        for each in (source, target)
-    )
-    for key in present - wanted:
-        if not key.startswith("security."):  # A brick with SELinux labels every file itself.
-            target.file.remove_attribute(key)
-    keys = wanted | (status.values.keys() & {TIMES})
-    if values := {key: status.values.get(key) or source.file.attribute(key) for key in keys}:
+    keys = _attribute_names(source)
+    remove_attributes(target, keep=keys)
+    if TIMES in status.values:
+        keys.add(TIMES)
+    values = {key: status.values.get(key) or source.file.attribute(key) for key in keys}
+    if values:
         target.set.set_attributes(target.gfid, values)
+
+
+def remove_attributes(copies: Copies, keep: set[str]) -> None:
+    for key in _attribute_names(copies) - keep:
+        if not key.startswith("security."):  # A brick with SELinux labels every file itself.
+            copies.file.remove_attribute(key)
+
+
+def _attribute_names(copies: Copies) -> set[str]:
+    return {key for key in copies.file.attribute_names() if not key.startswith(_BRICK_ATTRIBUTES)}

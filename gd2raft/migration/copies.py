@@ -11,9 +11,9 @@ from typing import NamedTuple
 from gd2raft.brick import marks
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.core.copies.entries import MOVING
+from gd2raft.migration.connection import BrickSet, Postponed, SetLock
 from gd2raft.migration.gfapi import SET_MODE, File
-from gd2raft.migration.order import killed_after
-from gd2raft.migration.sets import Postponed, Set
+from gd2raft.migration.reporter import killed_after
 from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brick_files import Status
 
@@ -24,6 +24,8 @@ _MARKS = marks.AFR, marks.EC_DIRTY, "trusted.bit-rot.bad-file"
 
 
 class Name(NamedTuple):
+    """One hard link of a file. `parent` is the gfid of its directory."""
+
     parent: str
     name: bytes
 
@@ -42,20 +44,19 @@ def is_flagged(status: Status) -> bool:
     return status.mode & MOVING == MOVING and LINK_TO in status.values
 
 
-def is_marked(status: Status) -> bool:
-    return any(any(value) for key, value in status.values.items() if key.startswith(_MARKS))
-
-
-def size_of(status: Status) -> int:
+def file_size(status: Status) -> int:
+    """Return the size that clients see, which is not that of a fragment."""
     return status.number(marks.EC_SIZE) if marks.EC_SIZE in status.values else status.size
 
 
 class Copies:
-    """`scope` ends the use of the file."""
+    """The copies or fragments of a file on one set. `scope` ends the use of the file."""
 
-    def __init__(self, owner: Set, gfid: str, scope: contextlib.ExitStack) -> None:
-        self.set, self.gfid, self._scope = owner, gfid, scope
-        self.address = owner.name.encode() + b"\0"
+    def __init__(self, brick_set: BrickSet, gfid: str, scope: contextlib.ExitStack) -> None:
+        self.set = brick_set
+        self.gfid = gfid
+        self._scope = scope
+        self.address = brick_set.name.encode() + b"\0"
         """The value of LINK_TO that points here."""
 
     @functools.cached_property
@@ -63,33 +64,55 @@ class Copies:
         return self._scope.enter_context(self.set.graph.file(self.gfid))
 
     def existing(self) -> list[Status]:
-        return list(filter(None, self.set.look(self.gfid)))
+        """Return the statuses of the bricks that have the file."""
+        return [status for status in self.set.statuses(self.gfid) if status]
 
-    def agreed(self, name: Name | None = None) -> list[Status]:
+    def healthy(self, name: Name | None = None) -> list[Status]:
         """Return each brick's status if all have the same file, and otherwise raise Postponed."""
-        return self.agreement(self.set.look(*name) if name else self.set.look(self.gfid))
+        statuses = self.set.statuses(*name) if name else self.set.statuses(self.gfid)
+        return self.require_healthy(statuses)
 
-    def agreement(self, found: Sequence[Status | None]) -> list[Status]:
-        if not (own := [status for status in found if status and status.gfid == self.gfid]):
+    def require_healthy(self, statuses: Sequence[Status | None]) -> list[Status]:
+        present = [status for status in statuses if status and status.gfid == self.gfid]
+        if not present:
             raise Postponed("it was renamed or deleted")
-        if len(own) < len(found) or any(map(is_marked, own)) or not self._are_equal(own):
+        is_missing_somewhere = len(present) < len(statuses)
+        if is_missing_somewhere or self.has_marks(present) or not self._are_equal(present):
             raise Unhealed
-        return own
+        return present
 
-    def _are_equal(self, found: Sequence[Status]) -> bool:
-        sizes = {s.size for s, at in zip(found, self.set.places, strict=True) if not at.is_arbiter}
-        rest = {(s.mode, s.uid, s.gid, s.names, s.number(marks.EC_VERSION)) for s in found}
-        return len(sizes) == len(rest) == 1
+    def has_marks(self, statuses: Sequence[Status]) -> bool:
+        """Return whether a brick has recorded that a copy is outdated, damaged or being changed."""
+        for status in statuses:
+            for key, value in status.values.items():
+                if key.startswith(_MARKS) and any(value):
+                    return True
+        return False
+
+    def _are_equal(self, statuses: Sequence[Status]) -> bool:
+        sizes = set()
+        properties = set()
+        for status, info in zip(statuses, self.set.infos, strict=True):
+            if not info.is_arbiter:
+                sizes.add(status.size)
+            version = status.number(marks.EC_VERSION)
+            properties.add((status.mode, status.uid, status.gid, status.names, version))
+        return len(sizes) == 1 and len(properties) == 1
 
     def has(self, name: Name) -> bool:
-        return all(status and status.gfid == self.gfid for status in self.set.look(*name))
+        """Return whether the name stands for this file on every brick."""
+        return all(status and status.gfid == self.gfid for status in self.set.statuses(*name))
 
-    def file_locks(self, suffix: str = "") -> list[tuple[Set, Lock]]:
-        return [(self.set, Lock(self.set.name + suffix, self.gfid)), self.metadata_lock(suffix)]
+    def data_lock(self, suffix: str = "") -> SetLock:
+        return self.set, Lock(self.set.name + suffix, self.gfid)
 
-    def metadata_lock(self, suffix: str) -> tuple[Set, Lock]:
+    def metadata_lock(self, suffix: str = "") -> SetLock:
+        """A dispersed set has one lock for both data and metadata."""
         kind = "" if self.set.is_dispersed else ":metadata"
         return self.set, Lock(self.set.name + suffix + kind, self.gfid)
+
+    def file_locks(self, suffix: str = "") -> list[SetLock]:
+        return [self.data_lock(suffix), self.metadata_lock(suffix)]
 
     def set_mode(self, mode: int) -> None:
         self.file.set_status(Status(self.gfid, mode, 0, 0, 0, 0, 0, 0, 0, {}), SET_MODE)

@@ -18,7 +18,9 @@ from gd2raft.sunrpc.brick_files import MIGRATION_PID, Status
 
 LOG_ERRORS = 4
 VALUE_BYTES_MAX = 64 << 10
-SET_MODE, SET_OWNER, SET_TIMES = 0x1, 0x6, 0x30
+SET_MODE = 0x1
+SET_OWNER = 0x6
+SET_TIMES = 0x30
 STAT_LAYOUTS = {"x86_64": "24xIII36xqqqq40x", "aarch64": "16xI4xII40xqqqq40x"}
 """The positions of the mode, the owner and the times in `struct stat`."""
 _RETURN_POINTERS = ("new", "h_create_from_handle", "h_lookupat", "h_open")
@@ -61,7 +63,8 @@ class File(contextlib.AbstractContextManager["File"]):
     """A file or directory, which the graph forgets at the end of the `with` block."""
 
     def __init__(self, fs: int, handle: int) -> None:
-        self._fs, self._handle = fs, handle
+        self._fs = fs
+        self._handle = handle
 
     def __exit__(self, *_: object) -> None:
         _call("h_close", self._handle)
@@ -71,7 +74,8 @@ class File(contextlib.AbstractContextManager["File"]):
 
     @property
     def gfid(self) -> str:
-        _call("h_extract_handle", self._handle, found := ctypes.create_string_buffer(16), 16)
+        found = ctypes.create_string_buffer(16)
+        _call("h_extract_handle", self._handle, found, len(found))
         return str(uuid.UUID(bytes=found.raw))
 
     def look_up(self, name: bytes) -> File:
@@ -111,20 +115,25 @@ class File(contextlib.AbstractContextManager["File"]):
                 raise
 
     @contextlib.contextmanager
-    def opened(self, flags: int) -> Iterator[int]:
+    def opened(self, flags: int) -> Iterator[OpenFile]:
         descriptor = self._call("open", flags)
         try:
-            yield descriptor
+            yield OpenFile(descriptor)
         finally:
             with contextlib.suppress(OSError):  # These graphs delay no write, and so no error.
                 _call("close", descriptor)
 
 
-def copy(source: int, target: int, offset: int, size: int) -> None:
-    """Copy a range between two descriptors."""
-    data = ctypes.create_string_buffer(size)
-    if (
-        _call("pread", source, data, size, offset, 0, None) != size
-        or _call("pwrite", target, data, size, offset, 0, None, None) != size
-    ):
-        raise OSError(errno.EIO, "a brick has read or written only a part of the data")
+class OpenFile:
+    def __init__(self, descriptor: int) -> None:
+        self._descriptor = descriptor
+
+    def read(self, offset: int, size: int) -> bytes:
+        data = ctypes.create_string_buffer(size)
+        if _call("pread", self._descriptor, data, size, offset, 0, None) != size:
+            raise OSError(errno.EIO, "a brick has read only a part of the data")
+        return data.raw
+
+    def write(self, offset: int, data: bytes) -> None:
+        if _call("pwrite", self._descriptor, data, len(data), offset, 0, None, None) != len(data):
+            raise OSError(errno.EIO, "a brick has written only a part of the data")

@@ -20,7 +20,9 @@ _STORED = struct.Struct(">4I")
 
 
 def decode(stored: bytes) -> range:
-    _, _, first, last = _STORED.unpack(stored) if len(stored) == _STORED.size else (0, 0, 0, 0)
+    if len(stored) != _STORED.size:
+        return NONE
+    _, _, first, last = _STORED.unpack(stored)
     return range(first, last + 1) if first < last else NONE
 
 
@@ -41,35 +43,55 @@ def choose(
     >>> choose(b"/", [range(HASHES), NONE], [100, 300], [False, False], 2)
     [range(0, 1073741823), range(1073741823, 4294967296)]
     """
-    staying = [at for at, is_leaving in enumerate(leaving) if not is_leaving]
-    first, unit = (
-        hash_of(key) % len(old),
-        (HASHES - 1) / sum(sizes_mib[n] for n in staying[:spread]),
-    )
-    *others, last = sorted(staying, key=lambda at: (at - first) % len(old))[:spread]
-    fresh, start = [NONE] * len(old), 0
-    for at in others:
-        fresh[at] = range(start, start := min(start + int(unit * sizes_mib[at]), HASHES))
-    fresh[last] = range(start, HASHES) or NONE
-    if len(set(sizes_mib)) == 1:
-        for _ in range(len(old) + 1):
-            if (closer := _closer_to(old, fresh, staying)) == old:
-                return closer
-            old = closer
+    staying = [set_index for set_index, is_leaving in enumerate(leaving) if not is_leaving]
+    fresh = _divide(hash_of(key) % len(old), sizes_mib, staying, spread)
+    have_equal_sizes = len(set(sizes_mib)) == 1
+    if not have_equal_sizes:
+        return fresh
+    # GlusterFS trades ranges once for each run. Repeat that until another run would change nothing.
+    current = list(old)
+    for _ in range(len(old) + 1):
+        traded = _trade_ranges(current, fresh, staying)
+        if traded == current:
+            return traded
+        current = traded
     return fresh
 
 
-def _closer_to(old: Sequence[range], fresh: Sequence[range], staying: Sequence[int]) -> list[range]:
+def _divide(
+    first_set: int, sizes_mib: Sequence[int], staying: Sequence[int], spread: int
+) -> list[range]:
+    """Return the layout of a new directory."""
+    set_count = len(sizes_mib)
+    hashes_per_mib = (HASHES - 1) / sum(sizes_mib[set_index] for set_index in staying[:spread])
+    in_turn = sorted(staying, key=lambda set_index: (set_index - first_set) % set_count)[:spread]
+    layout = [NONE] * set_count
+    start = 0
+    for set_index in in_turn[:-1]:
+        stop = min(start + int(hashes_per_mib * sizes_mib[set_index]), HASHES)
+        layout[set_index] = range(start, stop)
+        start = stop
+    layout[in_turn[-1]] = range(start, HASHES) or NONE
+    return layout
+
+
+def _trade_ranges(
+    old: Sequence[range], fresh: Sequence[range], staying: Sequence[int]
+) -> list[range]:
     """Let each set in turn trade its range with the later set that saves the most moves."""
     new = list(fresh)
-
-    def kept(at: int, source: int) -> int:
-        return len(
-            range(max(old[at].start, new[source].start), min(old[at].stop, new[source].stop))
-        )
-
-    for done, at in enumerate(staying):
-        gains = {n: kept(at, n) + kept(n, at) - kept(at, at) - kept(n, n) for n in staying[done:]}
-        best = max(gains, key=gains.__getitem__)
-        new[at], new[best] = new[best], new[at]
+    for position, own in enumerate(staying):
+        best_partner = own
+        best_gain = 0
+        for other in staying[position + 1 :]:
+            kept_now = _overlap(old[own], new[own]) + _overlap(old[other], new[other])
+            kept_after_trade = _overlap(old[own], new[other]) + _overlap(old[other], new[own])
+            if kept_after_trade - kept_now > best_gain:
+                best_partner = other
+                best_gain = kept_after_trade - kept_now
+        new[own], new[best_partner] = new[best_partner], new[own]
     return new
+
+
+def _overlap(one: range, other: range) -> int:
+    return max(0, min(one.stop, other.stop) - max(one.start, other.start))

@@ -3,24 +3,36 @@
 from __future__ import annotations
 
 from gd2raft.brick.marks import LINK_TO
+from gd2raft.migration.connection import BrickSet, VolumeConnection
 from gd2raft.migration.copies import Name, is_link
-from gd2raft.migration.sets import Set, Sets
 from gd2raft.sunrpc.brick_access import Lock
 
 LOCK_S = 1.0
-RENAMES = "dht.entry.sync"
+RENAME_DOMAIN = "dht.entry.sync"
 
 
-def remove(sets: Sets, owner: Set, hashed: Set, name: Name, *, copy_of: str = "") -> None:
-    """Raise Postponed if the name is busy. A rename needs link files, and locks its `hashed` set.
+def remove(
+    volume: VolumeConnection, holder: BrickSet, hashed: BrickSet, name: Name, *, copy_of: str = ""
+) -> None:
+    """Remove the link file from the set `holder`. Raise Postponed if the name is busy.
 
     A link file that contains data stays, unless it is an unfinished copy of the gfid `copy_of`.
     """
-    locks = [(each, Lock(RENAMES, *name)) for each in (owner, hashed)]
-    with sets.locked([*locks, owner.name_lock(*name)], LOCK_S):
-        found = {b: s for b, s in zip(owner.bricks, owner.look(*name), strict=True) if s}
-        if all(
-            is_link(s) and LINK_TO in s.values and (not s.size or s.gfid == copy_of)
-            for s in found.values()
-        ):
-            sets.gather(brick.remove_link_file(*name) for brick in found)
+    locks = [
+        # A rename creates and needs link files. It locks the name on the set that it hashes to.
+        (holder, Lock(RENAME_DOMAIN, *name)),
+        (hashed, Lock(RENAME_DOMAIN, *name)),
+        # This keeps clients and self-heal from changing the name on only some bricks.
+        holder.name_lock(*name),
+    ]
+    with volume.locked(locks, LOCK_S):
+        bricks = []
+        for brick, status in zip(holder.bricks, holder.statuses(*name), strict=True):
+            if status is None:
+                continue
+            is_link_file = is_link(status) and LINK_TO in status.values
+            has_unknown_data = status.size > 0 and status.gfid != copy_of
+            if not is_link_file or has_unknown_data:
+                return
+            bricks.append(brick)
+        volume.gather(brick.remove_link_file(*name) for brick in bricks)

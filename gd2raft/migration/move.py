@@ -1,4 +1,4 @@
-"""Moves one file under the clients' own locks, and finishes or undoes an interrupted move.
+"""Moves one regular file under the clients' own locks.
 
     step      source              target                  clients use
     copy      unchanged           link file with data     the source
@@ -8,14 +8,14 @@
     unlink    gone                real mode               the target
 
 GlusterFS's process goes through the same states, so clients can handle each one without our locks.
+Our graphs update their marks only after a call has returned, so a step waits until their own locks
+are free before it relies on what the bricks show.
 """
 
 from __future__ import annotations
 
 import contextlib
 import os
-import stat
-import struct
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -23,36 +23,24 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.brick.marks import LINK_TO
-from gd2raft.brick.tree import recorded_entries
 from gd2raft.core.copies.entries import MOVING
-from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.durable_files import write_durably
 from gd2raft.migration import contents
-from gd2raft.migration.copies import (
-    LINK_MODE,
-    Copies,
-    Name,
-    Unhealed,
-    is_flagged,
-    is_link,
-    is_marked,
-    size_of,
-)
-from gd2raft.migration.gfapi import SET_OWNER
-from gd2raft.migration.sets import Postponed, Set, Sets
+from gd2raft.migration.connection import BrickSet, Postponed, VolumeConnection
+from gd2raft.migration.copies import LINK_MODE, Copies, Name, file_size, is_flagged, is_link
+from gd2raft.migration.local_copy import LocalCopy
+from gd2raft.migration.move_locks import MoveLocks
 from gd2raft.migration.volfiles import OWN
-from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brick_files import ACL, DESCRIPTORS, POSIX_LOCKS, Status
 
-LOCK_S, TURN_S, LATE_LINK_S = 0.5, 3.0, 1.0
-CLIENTS_WAIT_S = 5.0
-"""Even a move that insists gives up when a client has waited this long."""
-META_LOCK, META_UNLOCK = (f"glusterfs.lock-migration-meta-{each}" for each in ("lock", "unlock"))
+LATE_LINK_S = 1.0
+META_LOCK = "glusterfs.lock-migration-meta-lock"
+META_UNLOCK = "glusterfs.lock-migration-meta-unlock"
 """Between these two, a brick queues requests for POSIX locks. It then sends them to the target."""
 
 
-class Record(msgspec.Struct, frozen=True):
+class JournalEntry(msgspec.Struct, frozen=True):
     """The journal's only entry. `status` is that of the source before the move."""
 
     source: str
@@ -63,341 +51,240 @@ class Record(msgspec.Struct, frozen=True):
 
 
 class Move(contextlib.ExitStack):
-    """The locks last until the end of the `with` block. `brick` is the source's brick on this peer."""
+    """The locks last until the end of the `with` block. `brick_path` is the source's on this peer."""
 
-    def __init__(self, sets: Sets, source: Set, target: Set, brick: str, gfid: str) -> None:
+    def __init__(
+        self,
+        volume: VolumeConnection,
+        source: BrickSet,
+        target: BrickSet,
+        brick_path: str,
+        gfid: str,
+    ) -> None:
         super().__init__()
-        self._sets, self._brick, self._gfid = sets, brick, gfid
-        self._local, self._journal = (
-            os.fsencode(f"{brick}/{handle_of(gfid)}"),
-            Path(sets.order.journal),
-        )
-        files = self.enter_context(contextlib.ExitStack())
-        self.source, self.target = Copies(source, gfid, files), Copies(target, gfid, files)
-        self._reading = contextlib.ExitStack()
+        self.volume = volume
+        self.gfid = gfid
+        self.local = LocalCopy(brick_path, gfid)
+        self.journal = Path(volume.config.journal)
+        files = self.enter_context(contextlib.ExitStack())  # The files outlast the locks.
+        self.source = Copies(source, gfid, files)
+        self.target = Copies(target, gfid, files)
+        self.locks = MoveLocks(volume, self.source, self.target, self)
         self.names: list[Name] = []
-        self._insists = self._is_retired = False
-        self._awaited_since: float | None = None
+        self._reading = contextlib.ExitStack()
 
     def run(self, name: Name, tick: Callable[[], None], *, insists: bool) -> int:
-        """Move a regular file, and return its size. To insist is to move it although it is in use."""
-        self._insists = insists
+        """Move the file, and return its size. To insist is to move it although it is in use."""
+        self.locks.insists = insists
         _ = self.source.file, self.target.file  # A new graph must not start while clients wait.
-        self._lock_files(self.source, self.target)
+        self.locks.lock_file(self.source, self.target)
         status, link = self._examine(name)
-        record = Record(
-            self.source.set.name,
-            self.target.set.name,
-            self._brick,
-            status._replace(size=size_of(status), values={}),
-            self.names,
-        )
         if is_flagged(status) and status.values[LINK_TO] == self.target.address:
-            before = record.status._replace(mode=status.mode & ~MOVING)
-            self._remember(msgspec.structs.replace(record, status=before, names=[]))
+            # Another mover has died here. The journal makes the recovery clean up after it.
+            self.write_journal(status._replace(mode=status.mode & ~MOVING), [])
             raise Postponed("an earlier migration was interrupted while it moved this file")
         if not is_link(link) or link.values.get(LINK_TO) != self.source.address:
             raise Postponed("it exists on two sets; run `gd2 volume check`")
-        self._remember(record)
-        self._hand_over(status, link, tick)
-        self._complete(self.names)
-        return size_of(status)
+        self.write_journal(status, self.names)
+        self._switch_to_target(status, link, tick)
+        self.complete(self.names)
+        return file_size(status)
 
     def _examine(self, name: Name) -> tuple[Status, Status]:
-        found, link = self._both_agreed(name)
-        self._check_unused(found, own_descriptors=0)
-        self._find_names(name, found[0])
-        if is_link(found[0]):
+        """Return the statuses of the source and of its link file, if the file can move."""
+        on_source, on_target = self._healthy_on_both(name)
+        self._check_unused(on_source, own_descriptors=0)
+        self.find_names(name, on_source[0])
+        if is_link(on_source[0]):
             raise Postponed("it has the mode of a link file")
-        return found[0], link[0]
+        return on_source[0], on_target[0]
 
-    def _both_agreed(self, name: Name) -> tuple[list[Status], list[Status]]:
+    def _healthy_on_both(self, name: Name) -> tuple[list[Status], list[Status]]:
         """Ask the source's and the target's bricks in one round trip."""
-        here, there = self.source.set.bricks, self.target.set.bricks
-        found = self._sets.gather(brick.status(*name) for brick in (*here, *there))
-        return self.source.agreement(found[: len(here)]), self.target.agreement(found[len(here) :])
+        bricks = [*self.source.set.bricks, *self.target.set.bricks]
+        statuses = self.volume.gather(brick.status(*name) for brick in bricks)
+        width = len(self.source.set.bricks)
+        on_source = self.source.require_healthy(statuses[:width])
+        on_target = self.target.require_healthy(statuses[width:])
+        return on_source, on_target
 
-    def _hand_over(self, status: Status, link: Status, tick: Callable[[], None]) -> None:
+    def _switch_to_target(self, status: Status, link: Status, tick: Callable[[], None]) -> None:
+        """Run the steps that can still be undone, and undo them after an error."""
         with contextlib.ExitStack() as undo:
-            undo.callback(self._empty_target)
+            undo.callback(self.empty_target)
             self.copy(status, link, tick)
-            self._lock_names(self.names)
-            self._yield_to_clients(self.names)
-            undo.callback(self._unflag, status)
+            self.locks.lock_names(self.names)
+            self.locks.yield_to_clients(self.names)
+            undo.callback(self.unflag, status)
             self.flag(status)
             self.verify(status)
-            unpublished = undo.pop_all()
+            undo_later = undo.pop_all()
         try:
             self.publish(status.mode, status)
         except (OSError, Postponed):
-            # Without any lock on the target, clients may have changed it. `settle` decides then.
-            answers = self._sets.attempt(b.look_up(ROOT_GFID) for b in self.target.set.bricks)
-            if None in answers:
+            # Without any lock on the target, clients may have changed it. The recovery decides then.
+            errors = self.volume.attempt(b.look_up(ROOT_GFID) for b in self.target.set.bricks)
+            is_still_locked = None in errors
+            if is_still_locked:
                 self.target.set_mode(LINK_MODE)
-                unpublished.close()
+                undo_later.close()
             raise
 
     # The steps
 
     def copy(self, status: Status, link: Status, tick: Callable[[], None]) -> None:
-        def check() -> None:
-            tick()
-            self._yield_to_clients([])
+        """Fill the link file. Clients ignore its data, so an interruption only wastes space."""
 
-        reader = self.enter_context(self._reading).enter_context(
-            self.source.file.opened(os.O_RDONLY)
-        )
-        if link.size:
+        def before_each_part() -> None:
+            tick()
+            self.locks.yield_to_clients([])
+
+        self.enter_context(self._reading)
+        reader = self._reading.enter_context(self.source.file.opened(os.O_RDONLY))
+        if link.size:  # The data of an interrupted copy would show through the file's holes.
             self.target.file.truncate(0)
-        parts = contents.chunks(self._local, self._sets.order.fragments, size_of(status))
-        contents.copy_data(reader, self.target, parts, size_of(status), check)
+        size = file_size(status)
+        parts = contents.chunks(self.local.data_ranges(), self.volume.config.fragments, size)
+        contents.copy_data(reader, self.target, parts, size, before_each_part)
         contents.copy_attributes(self.source, self.target, status)
-        self._until_finished(self.target.file_locks(OWN))
-        self.target.set.sync(self._gfid)
+        self.volume.wait_until_free(self.target.file_locks(OWN))
+        self.target.set.sync(self.gfid)  # A power cut must not publish data that is not on disk.
 
     def flag(self, status: Status) -> None:
-        for name in self.names[1:]:
+        """Make clients repeat their changes on the target, in case a crash ends our locks."""
+        other_names = self.names[1:]
+        for name in other_names:
             if self.source.has(name) and not self.target.has(name):
                 self.target.link(name)
+        # The address comes first, because a client that sees the flags looks for it.
         self.source.file.set_attribute(LINK_TO, self.target.address)
         self.source.set_mode(status.mode | MOVING)
-        linked = [self.target.metadata_lock(OWN)] if self.names[1:] else []
-        self._until_finished([self.source.metadata_lock(OWN), *linked])
+        own_locks = [self.source.metadata_lock(OWN)]
+        if other_names:
+            own_locks.append(self.target.metadata_lock(OWN))
+        self.volume.wait_until_free(own_locks)
 
     def verify(self, status: Status) -> None:
-        """Check on every brick that the copy is complete, and that no client has come between."""
+        """Check on every brick that the copy is complete, and that no client has come between.
+
+        None of our locks stops a new hard link, an `open` or a POSIX lock.
+        """
         for name in self.names:
-            found, copied = self._both_agreed(name)
-            if {(size_of(s), s.names, s.uid, s.gid) for s in (copied[0], found[0])} != {
-                (size_of(status), status.names, status.uid, status.gid)
-            }:
+            on_source, on_target = self._healthy_on_both(name)
+            if not _is_same_file(on_source[0], status) or not _is_same_file(on_target[0], status):
                 raise Postponed("it has changed")
-            self._check_unused(found, own_descriptors=1)
-        self._yield_to_clients(self.names)
+            self._check_unused(on_source, own_descriptors=1)
+        self.locks.yield_to_clients(self.names)
+        # A POSIX lock that the source granted from now on would be lost with the source.
         # This comes last, because a queued request fails if the move is then given up.
-        self.callback(self._admit_locks)
-        self.source.set.set_attributes(self._gfid, {META_LOCK: 1})
-        _check_unlocked(self.source.agreed())
+        self.callback(self._admit_posix_locks)
+        self.source.set.set_attributes(self.gfid, {META_LOCK: 1})
+        _check_no_posix_lock(self.source.healthy())
 
     def publish(self, mode: int, source: Status) -> None:
+        """Give the target its real mode, with which lookups take it for the file."""
         self.target.set_mode(mode)
         if ACL in source.values and not is_link(source):
             self.target.file.set_attribute(ACL, source.values[ACL])
-            self.target.set_mode(mode)
-        self._until_finished([self.target.metadata_lock(OWN)])
-        self.target.set.sync(self._gfid)
-        if self.target.agreed()[0].mode != mode:
+            self.target.set_mode(mode)  # Setting an ACL changes the mode.
+        self.volume.wait_until_free([self.target.metadata_lock(OWN)])
+        # Without this sync, a power cut after `retire` could leave two link files and no file.
+        self.target.set.sync(self.gfid)
+        if self.target.healthy()[0].mode != mode:
             raise Postponed("its mode cannot be set")
 
     def retire(self) -> None:
-        """If a power cut brings the source's name back, the sync makes it that of a link file."""
+        """Turn the source into a link file, which sends clients with open descriptors to the target.
+
+        If a power cut brings the source's name back, the sync makes it that of a link file.
+        """
         self.source.set_mode(LINK_MODE)
-        self._is_retired = True
+        self.locks.source_is_retired = True
         with contextlib.suppress(OSError):
-            self.source.set.sync(self._gfid)
+            self.source.set.sync(self.gfid)
 
     def unlink(self, names: Sequence[Name]) -> None:
+        """Delete the source's names, including hard links that a client has made since `verify`."""
         for name in names:
             self.source.unlink(name)
-        while late := self._source_names():
+        while late_names := self.source_names():
             deadline = time.monotonic() + LATE_LINK_S  # The client repeats its link on the target.
-            while not all(map(self.target.has, late)) and time.monotonic() < deadline:
+            while not all(map(self.target.has, late_names)) and time.monotonic() < deadline:
                 time.sleep(0.01)
-            self._lock_names(late)
-            for name in filter(self.source.has, late):
+            self.locks.lock_names(late_names)
+            for name in filter(self.source.has, late_names):
                 if not self.target.has(name):
                     self.target.link(name)
-                    self.target.set.sync(self._gfid)
+                    self.target.set.sync(self.gfid)
                 self.source.unlink(name)
 
-    def _complete(self, names: Sequence[Name]) -> None:
+    def complete(self, names: Sequence[Name]) -> None:
+        """Remove the source once the target is published."""
         self.retire()
         self.unlink(names)
         self.target.file.remove_attribute(LINK_TO)
-        self._journal.unlink()
+        self.journal.unlink()
 
-    def _unflag(self, before: Status) -> None:
+    # Undoing
+
+    def unflag(self, before: Status) -> None:
         self.source.set_mode(before.mode)
         self.source.file.remove_attribute(LINK_TO)
 
-    def _empty_target(self) -> None:
+    def empty_target(self) -> None:
         """Free the space of a move that was given up. The journal stays unless all bricks agree."""
         with contextlib.suppress(OSError, Postponed):
             self.target.file.truncate(0)
-            if not any(map(is_flagged, self.source.existing())) and all(
-                map(is_link, self.target.existing())
-            ):
-                self._journal.unlink()
+            source_is_flagged = any(map(is_flagged, self.source.existing()))
+            if not source_is_flagged and all(map(is_link, self.target.existing())):
+                self.journal.unlink()
 
-    # Other kinds of files
+    # The journal, names and POSIX locks
 
-    def recreate(self, name: Name) -> None:
-        """Move a symbolic link or a special file. A second attempt continues an interrupted one."""
-        self._lock_files(self.source)
-        self._find_names(name, status := self.source.agreed(name)[0])
-        self._lock_names(self.names)
-        for each in self.names:
-            self.source.agreed(each)
-            there = list(filter(None, self.target.set.look(*each)))
-            if there and all(is_link(s) and s.gfid == self._gfid for s in there):
-                self.target.unlink(each)
-        if not self.target.existing():
-            self._create(name, status)
-        for each in self.names:
-            if not self.target.has(each):
-                self.target.link(each)
-        contents.copy_attributes(self.source, self.target, status)
-        self._until_finished(self.target.file_locks(OWN))
-        for each in self.names:
-            self.target.set.sync(each.parent, is_directory=True)
-            if self.target.agreed(each)[0].mode != status.mode:
-                raise Postponed("its mode cannot be set")
-        for each in self.names:
-            self.source.unlink(each)
-
-    def _create(self, name: Name, status: Status) -> None:
-        request = struct.pack(">II37sI", 0, 0, self._gfid.encode(), status.mode) + name.name + b"\0"
-        if stat.S_ISLNK(status.mode):
-            request += os.readlink(self._local) + b"\0"
-        else:
-            request += struct.pack(">III", status.mode, os.lstat(self._local).st_rdev, 0)
-        with self.target.set.graph.file(name.parent) as parent:
-            parent.set_attribute("glusterfs.gfid.newfile", request)
-
-    # After an interruption
-
-    def settle(self, record: Record) -> None:
-        """Leave one copy of a file that clients may have changed since its locks were lost."""
-        both, self._insists = (self.source, self.target), True
-        self._lock_files(*(each for each in both if all(each.set.look(self._gfid))))
-        self._lock_names(names := self._source_names())
-        source, target = (self._sound(each) for each in both)
-        known = [name for name in names if name in record.names and self.source.has(name)]
-        if source and target and not is_link(target):
-            self._choose(record.status, source, target, known)
-        elif source and not is_link(source):
-            self._keep_source(record.status, source, known)
-        elif target and not is_link(target):
-            self.target.file.remove_attribute(LINK_TO)
-        self._journal.unlink(missing_ok=True)
-
-    def _sound(self, copies: Copies) -> Status | None:
-        """Return the status to go by. After a power cut, bricks can differ without any marks."""
-        found = copies.existing()
-        real, is_whole = (
-            [each for each in found if not is_link(each)],
-            len(found) == len(copies.set.bricks),
+    def write_journal(self, status: Status, names: list[Name]) -> None:
+        """Name the file before anything changes, so that the next worker finds it after a crash."""
+        entry = JournalEntry(
+            source=self.source.set.name,
+            target=self.target.set.name,
+            brick=self.local.brick_path,
+            status=status._replace(size=file_size(status), values={}),
+            names=names,
         )
-        if real and (not is_whole or any(map(is_marked, found))):
-            raise Unhealed
-        return max(real or found, key=is_flagged) if is_whole else None
+        write_durably(self.journal, msgspec.json.encode(entry))
 
-    def _choose(self, before: Status, source: Status, target: Status, names: list[Name]) -> None:
-        """A chmod removes the source's flags, and from then on its writes miss the target."""
-
-        def is_unchanged(now: Status) -> bool:
-            return (size_of(now), now.mtime_ns) == (before.size, before.mtime_ns)
-
-        is_followed = is_link(source) or is_flagged(source)
-        if is_followed or is_unchanged(source):
-            if (source.uid, source.gid) != (before.uid, before.gid):
-                self.target.file.set_status(source, SET_OWNER)
-            has_new_mode = not is_followed and source.mode != before.mode
-            self.publish(source.mode if has_new_mode else target.mode, source)
-            self.source.file.set_attribute(LINK_TO, self.target.address)
-            self._complete(names)
-        elif is_unchanged(target):
-            self.target.set_mode(LINK_MODE)
-            self._keep_source(before, source, names)
-        else:
-            raise Postponed("clients have changed it on two sets; run `gd2 volume check`")
-
-    def _keep_source(self, before: Status, source: Status, names: list[Name]) -> None:
-        """A client that has saved another file over the published target has replaced the source too."""
-        replaced = [
-            n for n in names if all(s and s.gfid != self._gfid for s in self.target.set.look(*n))
-        ]
-        self._unflag(before if is_flagged(source) else source)
-        for name in replaced if is_flagged(source) else ():
-            self.source.unlink(name)
-        self._empty_target()
-
-    # Locks and names
-
-    def _remember(self, record: Record) -> None:
-        write_durably(self._journal, msgspec.json.encode(record))
-
-    def _find_names(self, name: Name, status: Status) -> None:
-        self.names = list(
-            dict.fromkeys([name, *(self._source_names() if status.names > 1 else ())])
-        )
+    def find_names(self, name: Name, status: Status) -> None:
+        """Find all hard links. One that we missed would be left with the emptied source."""
+        self.names = [name]
+        if status.names > 1:
+            self.names += [other for other in self.source_names() if other != name]
         if len(self.names) != status.names:
             raise Postponed("GlusterFS has not recorded all of its hard links")
 
-    def _source_names(self) -> list[Name]:
-        try:
-            recorded = [entry.partition("/") for entry in recorded_entries(self._local)]
-        except FileNotFoundError:
-            return []
-        names = (Name(parent, name.encode("latin-1")) for parent, _, name in recorded)
-        return list(filter(self.source.has, names))
+    def source_names(self) -> list[Name]:
+        return [name for name in self.local.recorded_names() if self.source.has(name)]
 
-    def _lock_files(self, *sides: Copies) -> None:
-        """Take every kind of lock that clients use, as a brick deletes no file while they hold one."""
-        self._sets.forget_notices()
-        domains = "dht.file.migrate", *self._sets.volfile.shards
-        locks = [(each.set, Lock(domain, self._gfid)) for each in sides for domain in domains]
-        locks += [lock for each in sides for lock in each.file_locks()]
-        for wanted in (each.file_locks()[0] for each in sides if self._insists):
-            self.enter_context(self._sets.queued_for(*wanted, TURN_S))
-            locks = [lock for lock in locks if lock != wanted]
-        self.enter_context(self._sets.locked(locks, LOCK_S))
-        self.callback(self._before_unlock, sides)
-
-    def _before_unlock(self, sides: Sequence[Copies]) -> None:
-        locks = [lock for each in sides for lock in each.file_locks(OWN)]
-        with contextlib.suppress(OSError):
-            self._until_finished([self.target.metadata_lock(OWN)] if self._is_retired else locks)
-
-    def _lock_names(self, names: Sequence[Name]) -> None:
-        def locks(suffix: str) -> list[tuple[Set, Lock]]:
-            return [
-                s.set.name_lock(*name, suffix) for s in (self.source, self.target) for name in names
-            ]
-
-        def before_unlock() -> None:
-            with contextlib.suppress(OSError):
-                self._until_finished(locks(OWN))
-
-        if self.source.set.is_dispersed:  # The movers would take each other for waiting clients.
-            self.enter_context(self._sets.locked(locks(f"{OWN}:turn"), TURN_S))
-        self.enter_context(self._sets.locked(locks(""), LOCK_S))
-        self.callback(before_unlock)
-
-    def _until_finished(self, own_locks: list[tuple[Set, Lock]]) -> None:
-        """Wait for our graphs, which update their marks only after a call has returned."""
-        self._sets.until_free(own_locks)
-
-    def _admit_locks(self) -> None:
+    def _admit_posix_locks(self) -> None:
         self._reading.close()  # Afterwards, the bricks would reject that call and log an error.
-        values = {META_UNLOCK: 1} | ({"status": 1} if self._is_retired else {})
-        if any(
-            self._sets.attempt(b.set_attributes(self._gfid, values) for b in self.source.set.bricks)
-        ):
-            self._sets.may_hold_locks = True
+        values = {META_UNLOCK: 1}
+        if self.locks.source_is_retired:
+            values["status"] = 1  # The queued requests go to the target.
+        bricks = self.source.set.bricks
+        errors = self.volume.attempt(brick.set_attributes(self.gfid, values) for brick in bricks)
+        if any(errors):
+            self.volume.may_hold_locks = True
 
-    def _check_unused(self, found: Sequence[Status], own_descriptors: int) -> None:
-        _check_unlocked(found)
-        if not self._insists and any(s.number(DESCRIPTORS) > own_descriptors for s in found):
+    def _check_unused(self, statuses: Sequence[Status], own_descriptors: int) -> None:
+        _check_no_posix_lock(statuses)
+        is_open = any(status.number(DESCRIPTORS) > own_descriptors for status in statuses)
+        if is_open and not self.locks.insists:
             raise Postponed("a program has it open")
 
-    def _yield_to_clients(self, names: Sequence[Name]) -> None:
-        if self._sets.is_awaited([self._gfid, *(name.parent for name in names)]):
-            self._awaited_since = self._awaited_since or time.monotonic()
-            if not self._insists or time.monotonic() > self._awaited_since + CLIENTS_WAIT_S:
-                raise Postponed("a client is changing it")
+
+def _is_same_file(now: Status, before: Status) -> bool:
+    has_same_owner = (now.uid, now.gid) == (before.uid, before.gid)
+    return has_same_owner and file_size(now) == file_size(before) and now.names == before.names
 
 
-def _check_unlocked(found: Sequence[Status]) -> None:
-    if any(status.number(POSIX_LOCKS) for status in found):
+def _check_no_posix_lock(statuses: Sequence[Status]) -> None:
+    if any(status.number(POSIX_LOCKS) for status in statuses):
         raise Postponed("a program has locked it")

@@ -23,22 +23,22 @@ class Volfile:
         blocks = re.finditer(r"^volume (\S+)\n +type (\S+)\n(.*?)^end-volume", text, re.S | re.M)
         self._blocks = {found[1]: (found[2], found[3]) for found in blocks}
         self._top = next(name for name, (kind, _) in self._blocks.items() if kind in _DISTRIBUTING)
-        self.sets = self._below(self._top)
+        self.sets = self._children(self._top)
         self.shards = [name for name, (kind, _) in self._blocks.items() if kind == "features/shard"]
 
-    def of_volume(self) -> str:
+    def volume_graph(self) -> str:
         return self._graph(self._top)
 
-    def of_set(self, name: str) -> str:
+    def set_graph(self, name: str) -> str:
         top = f"volume top\n type features/gfid-access\n subvolumes {name}{OWN}\nend-volume\n"
         return self._graph(name, OWN) + top
 
-    def _below(self, name: str) -> list[str]:
+    def _children(self, name: str) -> list[str]:
         return " ".join(re.findall(r"^ +subvolumes (.*)", self._blocks[name][1], re.M)).split()
 
     def _graph(self, name: str, suffix: str = "") -> str:
         kind, lines = self._blocks[name]
         for key, value in _OPTIONS.get(kind, {}).items():
             lines = f" option {key} {value}\n" + re.sub(rf" +option {key} .*\n", "", lines)
-        below = "".join(map(self._graph, self._below(name)))
-        return f"{below}volume {name}{suffix}\n type {kind}\n{lines}end-volume\n"
+        children = "".join(map(self._graph, self._children(name)))
+        return f"{children}volume {name}{suffix}\n type {kind}\n{lines}end-volume\n"

@@ -1,4 +1,4 @@
-"""What the daemon and its worker tell each other, as lines of JSON."""
+"""Reports the worker's progress to its daemon, and ends a worker that hangs."""
 
 from __future__ import annotations
 
@@ -10,45 +10,14 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Iterator
-from typing import Literal
 
 import msgspec
 
-from gd2raft.core.volumes.jobs import How, Progress, Status
-from gd2raft.sunrpc.brick_access import Login
+from gd2raft.core.volumes.jobs import Progress, Status
+from gd2raft.migration.messages import Report
 
-Task = Literal["prepare", "move", "settle"]
-"""To settle is to finish or undo the move that was interrupted, and to begin no other."""
 HANGS_S = 120
 REPORT_S = 1.0
-
-
-class Place(msgspec.Struct, frozen=True, kw_only=True):
-    """A brick. `path` is empty unless it is on this peer, and `mark` accuses it on its replicas."""
-
-    login: Login
-    path: str
-    mark: str
-    is_arbiter: bool
-    is_leaving: bool
-
-
-class Order(msgspec.Struct, frozen=True, kw_only=True):
-    """`fragments` is the number of a dispersed set's data bricks, and otherwise 1."""
-
-    task: Task
-    how: How
-    careful: bool
-    volfile: str
-    options: dict[str, str]
-    sets: list[list[Place]]
-    fragments: int
-    journal: str
-
-
-class Report(msgspec.Struct, frozen=True):
-    progress: Progress
-    waits_for_heal: bool = False
 
 
 class Stopped(Exception):
@@ -59,17 +28,21 @@ class Reporter:
     def __init__(self) -> None:
         self.counts = Counter[str]()
         """Its keys are fields of Progress."""
-        self.note, self.done, self.waits_for_heal = "", 0.0, False
-        self._began, self._reported = time.monotonic(), 0.0
+        self.note = ""
+        self.fraction_done = 0.0
+        self.waits_for_heal = False
+        self._began_at = time.monotonic()
+        self._reported_at = 0.0
 
     def tick(self) -> None:
         """Call this wherever the work can stop. Raises Stopped.
 
         The kernel kills a worker that no longer gets here, which releases its locks.
         """
-        if select.select([sys.stdin], [], [], 0)[0]:
+        readable, _, _ = select.select([sys.stdin], [], [], 0)
+        if readable:
             raise Stopped
-        if time.monotonic() - self._reported >= REPORT_S:
+        if time.monotonic() - self._reported_at >= REPORT_S:
             signal.alarm(HANGS_S)
             self.report(Status.RUNNING)
 
@@ -78,9 +51,11 @@ class Reporter:
         self.tick()
 
     def report(self, status: Status) -> None:
-        self._reported = time.monotonic()
-        spent_s = self._reported - self._began
-        left_s = spent_s * (1 - self.done) / self.done if self.done else 0
+        self._reported_at = time.monotonic()
+        spent_s = self._reported_at - self._began_at
+        left_s = 0.0
+        if self.fraction_done:
+            left_s = spent_s * (1 - self.fraction_done) / self.fraction_done
         progress = Progress(
             status=status,
             note=self.note,

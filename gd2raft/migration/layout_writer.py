@@ -1,0 +1,157 @@
+"""Writes new layouts under the lock that clients take before they create or rename a file.
+
+A client that still has the old layout creates a file by the new one, but renames it by the old one,
+which loses the save. Such a create waits for the lock on the layout. We hold that lock until the
+client's kernel must look the directory up again, which also refreshes the layout.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import time
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from gd2raft.brick import marks
+from gd2raft.migration import layouts
+from gd2raft.migration.connection import (
+    BRICK_LOST,
+    BrickSet,
+    LocksByBrick,
+    VolumeConnection,
+    results_or_raise,
+)
+from gd2raft.migration.reporter import Reporter, log
+from gd2raft.sunrpc.brick_access import Lock
+from gd2raft.sunrpc.brick_files import DESCRIPTORS, BrickFiles
+
+HOLD_S = 3.0
+"""A mount's kernel trusts a directory for one second, unless the mount has other options."""
+WRITE_S = 2.0
+
+
+class Directory(NamedTuple):
+    gfid: str
+    path: bytes
+
+    @property
+    def lock(self) -> Lock:
+        return Lock("dht.layout.heal", self.gfid)
+
+
+Layouts = dict[Directory, list[range]]
+
+
+@contextlib.contextmanager
+def skipped_on_error(
+    volume: VolumeConnection, reporter: Reporter, directory: Directory
+) -> Iterator[None]:
+    """Count an error in one directory as a failure and continue, unless a brick is lost."""
+    reporter.tick()
+    try:
+        yield
+    except OSError as error:
+        if isinstance(error, BRICK_LOST) or error.errno == errno.ENOTCONN:
+            raise
+        statuses = volume.attempt(brick.status(directory.gfid) for brick in volume.bricks)
+        was_deleted = error.errno == errno.ENOTDIR or not any(statuses)
+        if not was_deleted:
+            reporter.counts["failures"] += 1
+            log(directory.path, f"cannot prepare this directory: {error}")
+
+
+class LayoutWriter:
+    """`attribute` is the name of the extended attribute that holds a layout."""
+
+    def __init__(self, volume: VolumeConnection, reporter: Reporter, attribute: str) -> None:
+        self._volume = volume
+        self._reporter = reporter
+        self._attribute = attribute
+
+    def change(self, waiting: Layouts, patience_s: float) -> Layouts:
+        """Change the layouts that can be locked and written in time, and take them off `waiting`."""
+        changed = Layouts()
+        held = LocksByBrick()
+        try:
+            locked = self._lock(waiting, held, patience_s)
+            deadline = time.monotonic() + WRITE_S
+            for directory in locked:
+                if time.monotonic() >= deadline:
+                    break
+                with skipped_on_error(self._volume, self._reporter, directory):
+                    layout = waiting.pop(directory)
+                    if not self._is_spared(directory):
+                        changed[directory] = layout
+                        self._write(directory, layout)
+        finally:
+            if changed:  # Even a worker that is stopping must let the clients' caches expire.
+                time.sleep(HOLD_S)
+            self._volume.unlock(held)
+        self._volume.release_all()
+        return changed
+
+    def _is_spared(self, directory: Directory) -> bool:
+        """Return whether a program holds the directory open, and so would never learn its new layout.
+
+        A shrink must change that layout anyway, and GlusterFS's process would change it after us.
+        """
+        shrinks = any(brick_set.is_leaving for brick_set in self._volume.sets)
+        if shrinks or not self._volume.config.careful:
+            return False
+        statuses = self._volume.gather(b.status(directory.gfid) for b in self._volume.bricks)
+        is_open = any(status and status.number(DESCRIPTORS) for status in statuses)
+        if is_open:
+            self._reporter.counts["skipped"] += 1
+            log(directory.path, "keeps its layout and its files: a program has it open")
+        return is_open
+
+    def _lock(self, waiting: Layouts, held: LocksByBrick, patience_s: float) -> list[Directory]:
+        """Lock one brick after the other, as clients do, and return the directories that are locked.
+
+        A rename between two directories can still hold one lock while it waits for another of ours.
+        The directory that it holds then stays for the next batch.
+        """
+        locked = list(waiting)
+        for brick in self._volume.bricks:
+            errors = self._volume.attempt((brick.lock(each.lock) for each in locked), patience_s)
+            outcomes = dict(zip(locked, errors, strict=True))
+            locked = [directory for directory, error in outcomes.items() if not error]
+            held[brick] = [directory.lock for directory in locked]
+            for directory, error in outcomes.items():
+                if isinstance(error, TimeoutError):
+                    self._volume.may_hold_locks = True
+                elif error:
+                    with skipped_on_error(self._volume, self._reporter, directory):
+                        del waiting[directory]
+                        raise error
+        return locked
+
+    def _write(self, directory: Directory, layout: Sequence[range]) -> None:
+        calls = []
+        for brick_set, hashes in zip(self._volume.sets, layout, strict=True):
+            values = {self._attribute: layouts.encode(hashes)}
+            calls += [brick.set_attributes(directory.gfid, values) for brick in brick_set.bricks]
+        errors = self._volume.attempt(calls)
+        failed = {brick for brick, error in zip(self._volume.bricks, errors, strict=True) if error}
+        for brick_set in self._volume.sets:
+            if failed.intersection(brick_set.bricks):
+                self._mark_for_heal(directory, brick_set, failed)
+        results_or_raise(errors)
+
+    def _mark_for_heal(
+        self, directory: Directory, brick_set: BrickSet, failed: set[BrickFiles]
+    ) -> None:
+        """Make self-heal deliver the layout to the bricks that have missed it."""
+        deltas = {}
+        if brick_set.is_dispersed:
+            deltas = {marks.EC_VERSION: [0, 1], marks.EC_DIRTY: [0, 1]}
+        else:
+            for info, brick in zip(brick_set.infos, brick_set.bricks, strict=True):
+                if brick in failed:
+                    deltas[info.mark] = [0, 1, 0]
+        self._volume.attempt(
+            brick.add_to_counters(directory.gfid, deltas, wide=brick_set.is_dispersed)
+            for brick in brick_set.bricks
+            if brick not in failed
+        )

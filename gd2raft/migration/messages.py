@@ -1,0 +1,41 @@
+"""What the daemon and its worker tell each other, as lines of JSON."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+from gd2raft.core.volumes.jobs import How, Progress
+from gd2raft.sunrpc.brick_access import Login
+
+Task = Literal["prepare", "move", "settle"]
+"""To settle is to finish or undo the move that was interrupted, and to begin no other."""
+
+
+class BrickInfo(msgspec.Struct, frozen=True, kw_only=True):
+    """`path` is empty unless the brick is on this peer. `mark` accuses it on its replicas."""
+
+    login: Login
+    path: str
+    mark: str
+    is_arbiter: bool
+    is_leaving: bool
+
+
+class WorkerConfig(msgspec.Struct, frozen=True, kw_only=True):
+    """`fragments` is the number of a dispersed set's data bricks, and otherwise 1."""
+
+    task: Task
+    how: How
+    careful: bool
+    volfile: str
+    options: dict[str, str]
+    sets: list[list[BrickInfo]]
+    fragments: int
+    journal: str
+
+
+class Report(msgspec.Struct, frozen=True):
+    progress: Progress
+    waits_for_heal: bool = False
