@@ -1,0 +1,254 @@
+"""One file moves between sets in memory, while faults and clients come between its steps."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import stat
+from dataclasses import replace
+
+import pytest
+from memory_volume_kit import FILE_MODE, Inode, Killed, MemoryVolume
+
+from gd2raft.brick import marks
+from gd2raft.brick.marks import LINK_TO
+from gd2raft.core.copies.entries import MOVING
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.migration import link_files, move_locks, special_files
+from gd2raft.migration.connection import Postponed
+from gd2raft.migration.copies import LINK_MODE, Name, Unhealed
+from gd2raft.migration.move import Move
+from gd2raft.sunrpc.brick_access import Lock
+
+pytestmark = pytest.mark.fast
+
+NAME = Name(ROOT_GFID, b"file")
+SECOND_NAME = Name(ROOT_GFID, b"second")
+FILE = Inode(FILE_MODE, b"0123456789", (12, 34), 5, {"user.note": b"kept"})
+FIFO = Inode(stat.S_IFIFO | 0o666, b"", (12, 34), 5)
+
+
+@pytest.fixture
+def volume(tmp_path, monkeypatch) -> MemoryVolume:
+    return MemoryVolume(tmp_path, monkeypatch)
+
+
+def run(volume, gfid, *, insists=False, **after_steps) -> None:
+    """Move the file. Each further argument names a step, and runs after it."""
+
+    def followed(move, step, action):
+        def both(*arguments):
+            getattr(Move, step)(move, *arguments)
+            action()
+
+        return both
+
+    with volume.moving(gfid) as move:
+        for step, action in after_steps.items():
+            setattr(move, step, followed(move, step, action))
+        move.run(NAME, lambda: None, insists=insists)
+
+
+def kill_after(volume, gfid, step) -> None:
+    with pytest.raises(Killed):
+        run(volume, gfid, **{step: lambda: volume.kill_worker_at(0)})
+
+
+def once_at(volume, call, action) -> None:
+    def act(name):
+        if name == call and volume.calls.count(call) == 1:
+            action()
+
+    volume.on_call = act
+
+
+def test_a_moved_file_keeps_its_names_and_properties_and_leaves_no_lock(volume):
+    run(volume, volume.add_file(FILE, NAME, SECOND_NAME))
+    for name in (NAME, SECOND_NAME):
+        assert (volume.source.get(name), volume.target.get(name)) == (None, FILE)
+    assert not volume.journal.exists()
+    assert not any(brick.held for brick in volume.bricks)
+
+
+@pytest.mark.parametrize("fault", ["kill", "error", "power-source", "power-target"])
+def test_a_fault_at_any_call_leaves_exactly_one_whole_file(tmp_path, monkeypatch, fault):
+    for call_count in itertools.count():
+        volume = MemoryVolume(tmp_path, monkeypatch, width=1)
+        gfid = volume.add_file(FILE, NAME, SECOND_NAME)
+        (volume.fail_call if fault == "error" else volume.kill_worker_at)(call_count)
+        with contextlib.suppress(Killed, OSError, Postponed):
+            run(volume, gfid)
+        if len(volume.calls) <= call_count:
+            break
+        if fault.startswith("power"):
+            volume.cut_power(volume.source if fault == "power-source" else volume.target)
+        assert volume.recover() == 0
+        for name in (NAME, SECOND_NAME):
+            (file,) = volume.real_files(name)
+            file.values.pop(LINK_TO, None)  # Its removal is not synced, and clients ignore it.
+            assert file == FILE, volume.calls[: call_count + 1]
+    assert call_count > 30
+
+
+def test_every_change_happens_under_the_locks_that_clients_take(volume):
+    gfid = volume.add_file(FILE, NAME)
+
+    def check_locks(call):
+        for each in volume.sets:
+            domains = each.name, f"{each.name}:metadata", "dht.file.migrate"
+            needed = {Lock(domain, gfid) for domain in domains}
+            if call in ("unlink", "set_attribute"):
+                needed.add(Lock(each.name, *NAME))
+            assert all(needed <= brick.held for brick in each.bricks), call
+
+    volume.on_call = check_locks
+    run(volume, gfid)
+    assert {"write", "unlink", "set_attribute"} <= set(volume.calls)
+
+
+def damage_one_copy(volume, gfid):
+    volume.target.inodes(gfid)[1].data = b"short"
+
+
+CHANGES = {
+    "a short copy on one brick": damage_one_copy,
+    "a short copy": lambda volume, gfid: volume.target.change(gfid, data=b"short"),
+    "a new owner": lambda volume, gfid: volume.source.change(gfid, owner=(1, 1)),
+    "a new name": lambda volume, gfid: volume.source.file(gfid).link(
+        volume.source.file(ROOT_GFID), b"new"
+    ),
+    "an open": lambda volume, gfid: volume.bricks[1].descriptors.update([gfid]),
+    "a POSIX lock": lambda volume, gfid: volume.bricks[1].posix_locks.update([gfid]),
+    "a waiting write": lambda volume, gfid: volume.source.request_lock(gfid),
+    "a waiting deletion": lambda volume, gfid: volume.target.request_lock(ROOT_GFID),
+}
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_a_copy_is_not_published_after(volume, change):
+    gfid = volume.add_file(FILE, NAME)
+    with pytest.raises(Postponed):
+        run(volume, gfid, flag=lambda: CHANGES[change](volume, gfid), publish=pytest.fail)
+    source = volume.source.get(NAME)
+    assert (source.mode, source.data, source.values) == (FILE.mode, FILE.data, FILE.values)
+    assert (volume.target.get(NAME).mode, volume.target.get(NAME).data) == (LINK_MODE, b"")
+
+
+@pytest.mark.parametrize("mark", [marks.against("v-client-1"), marks.AFR_DIRTY, marks.EC_DIRTY])
+def test_a_file_that_needs_healing_is_not_read(volume, mark):
+    gfid = volume.add_file(FILE, NAME)
+    volume.source.inodes(gfid)[0].values[mark] = b"\0\0\0\1"
+    with pytest.raises(Unhealed):
+        run(volume, gfid)
+    assert "read" not in volume.calls
+
+
+def test_a_real_file_on_the_target_is_not_overwritten(volume):
+    gfid = volume.add_file(FILE, NAME)
+    volume.target.change(gfid, mode=FILE_MODE, data=b"other")
+    with pytest.raises(Postponed, match="two sets"):
+        run(volume, gfid)
+    assert volume.target.get(NAME).data == b"other"
+
+
+def test_a_lock_that_one_brick_refuses_is_released_on_the_others(volume):
+    gfid = volume.add_file(FILE, NAME)
+    volume.bricks[1].held_by_clients.add(Lock(volume.source.name, gfid))
+    with pytest.raises(Postponed, match="a client is changing it"):
+        run(volume, gfid)
+    assert not any(brick.held for brick in volume.bricks)
+
+
+@pytest.mark.parametrize(("wait_s", "moves"), [(600, True), (-1, False)])
+def test_a_move_that_insists_lets_a_writer_wait_for_a_limited_time(
+    volume, monkeypatch, wait_s, moves
+):
+    monkeypatch.setattr(move_locks, "CLIENTS_WAIT_S", wait_s)
+    gfid = volume.add_file(FILE, NAME)
+    once_at(volume, "write", lambda: volume.source.request_lock(gfid))
+    with contextlib.suppress(Postponed):
+        run(volume, gfid, insists=True)
+    assert (volume.target if moves else volume.source).get(NAME) == FILE
+
+
+def test_a_hard_link_that_is_made_after_the_last_check_moves_too(volume):
+    gfid = volume.add_file(FILE, NAME)
+    run(volume, gfid, publish=lambda: CHANGES["a new name"](volume, gfid))
+    assert volume.target.get(Name(ROOT_GFID, b"new")) == FILE
+    assert not volume.source.inodes(gfid)
+
+
+def test_the_flags_of_another_interrupted_mover_are_not_taken_for_the_mode(volume):
+    gfid = volume.add_file(FILE, NAME)
+    flags = {**FILE.values, LINK_TO: volume.target.address}
+    volume.source.change(gfid, mode=FILE.mode | MOVING, values=flags)
+    with pytest.raises(Postponed, match="earlier migration"):
+        run(volume, gfid)
+    volume.recover()
+    assert volume.real_files(NAME) == [FILE]
+
+
+WRITTEN = {"data": b"written", "mtime_ns": 9}
+NEW_MODE = {"mode": stat.S_IFREG | 0o600}
+
+
+@pytest.mark.parametrize(
+    ("on_source", "on_target"),
+    [
+        (WRITTEN, WRITTEN),
+        ({}, WRITTEN),
+        (NEW_MODE, {}),
+        (NEW_MODE | WRITTEN, {}),
+        (NEW_MODE, WRITTEN),
+        ({"owner": (1, 1)}, {}),
+    ],
+)
+def test_the_recovery_keeps_what_clients_have_changed(volume, on_source, on_target):
+    gfid = volume.add_file(FILE, NAME)
+    kill_after(volume, gfid, "publish")
+    volume.source.change(gfid, **on_source)
+    volume.target.change(gfid, **on_target)
+    assert volume.recover() == 0
+    assert volume.real_files(NAME) == [replace(FILE, **on_source | on_target)]
+
+
+def test_the_recovery_keeps_both_copies_if_both_were_written(volume):
+    gfid = volume.add_file(FILE, NAME)
+    kill_after(volume, gfid, "publish")
+    volume.source.change(gfid, **NEW_MODE, **WRITTEN)
+    volume.target.change(gfid, data=b"other", mtime_ns=8)
+    assert volume.recover() == 1
+    assert [file.data for file in volume.real_files(NAME)] == [b"written", b"other"]
+
+
+def test_the_recovery_does_not_bring_back_a_file_that_was_saved_over(volume):
+    gfid = volume.add_file(FILE, NAME)
+    kill_after(volume, gfid, "publish")
+    for brick in volume.target.bricks:
+        brick.remove(NAME)
+    saved = Inode(FILE_MODE, b"saved")
+    volume.target.put("00000000-0000-0000-0000-000000000777", saved, NAME)
+    volume.recover()
+    assert volume.real_files(NAME) == [saved]
+
+
+def recreate(volume, gfid) -> None:
+    with volume.moving(gfid) as move:
+        special_files.recreate(move, NAME)
+
+
+def test_a_special_file_moves_with_all_its_names(volume):
+    recreate(volume, volume.add_file(FIFO, NAME, SECOND_NAME))
+    for name in (NAME, SECOND_NAME):
+        assert (volume.source.get(name), volume.target.get(name)) == (None, FIFO)
+
+
+@pytest.mark.parametrize(
+    ("fields", "stays"), [({}, False), ({"data": b"x"}, True), ({"mode": FILE_MODE}, True)]
+)
+def test_only_an_empty_link_file_is_removed(volume, fields, stays):
+    gfid = volume.add_file(FILE, NAME)
+    vars(volume.target.inodes(gfid)[1]).update(fields)
+    connection = volume.connect()
+    link_files.remove(connection, connection.sets[1], connection.sets[0], NAME)
+    assert len(volume.target.inodes(gfid)) == (2 if stays else 0)
