@@ -12,10 +12,11 @@ import sys
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from gd2cli import older_daemons
 from gd2cli.output.progress import progress
 from gd2cli.output.tables import Paint
 from gd2cli.output.terminal import columns_of, fitting
-from gd2cli.problems import INTERRUPTED, BadShape, Problem, Unwritable, clean
+from gd2cli.problems import INTERRUPTED, BadShape, OutcomeUnknown, Problem, Unwritable, clean
 from gd2cli.settings import Settings
 from gd2cli.transport.client import Client, Response
 
@@ -62,8 +63,12 @@ class Session:
         body: Any = None,
         query: Mapping[str, str] | None = None,
         if_match: str = "",
+        confirm: str = "",
     ) -> Response:
-        """Send a change. At a terminal, ask once if it would endanger files that are open."""
+        """Send a change. At a terminal, ask once if it would endanger files that are open.
+
+        `confirm` is a warning that the user must confirm first, unless the change would be refused.
+        """
 
         def send() -> Response:
             with progress(self.what, quiet=self.settings.output != "table") as show:
@@ -75,6 +80,9 @@ class Session:
 
         if not self.client.open_files and self.can_ask():
             self.client.open_files = "ask"
+        if confirm and not self.settings.script:
+            self._raise_refusal(method, path, body)
+            self.confirm(confirm)
         try:
             return send()
         except Problem as problem:
@@ -87,6 +95,17 @@ class Session:
         )
         self.client.open_files = "accept"
         return send()
+
+    def _raise_refusal(self, method: str, path: tuple[str, ...], body: Any) -> None:
+        """Raise the Problem that a dry run of the change ends with, so that nobody confirms in vain."""
+        try:
+            with progress(self.what):
+                self.client.preview(method, *path, body=body)
+        except OutcomeUnknown:
+            return  # The dry run got no answer, which says nothing about the change.
+        except Problem as problem:
+            if not older_daemons.lacks_dry_run(problem.code, problem.message):
+                raise
 
     def can_ask(self) -> bool:
         """Return whether a person can confirm a risk, or could without --dry-run."""

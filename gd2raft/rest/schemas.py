@@ -170,7 +170,7 @@ class OptionInfo(Shape, frozen=True, kw_only=True):
 class OptionHelp(Shape, frozen=True, kw_only=True):
     """An option that can be set.
 
-    `scope` is `volume` or `pool`. `documented` is true if `gluster volume set help` lists the
+    `scope` is `volume` or `pool`. `documented` is true if `gd2 volume set help` lists the
     option.
     """
 

@@ -278,3 +278,15 @@ def test_a_read_is_one_get_and_json_prints_the_body_unchanged(gd2, peer, line, p
 def test_names_in_paths_are_encoded_and_the_token_covers_what_is_sent(gd2, peer):
     peer.answers["GET /v1/volumes/%C3%BCn%C3%AF%2F..%2Fx%3Fy"] = (200, volume_info(name="ünï"))
     assert "Volume Name: ünï" in gd2("volume", "info", "ünï/../x?y", peers=peer).out
+
+
+def test_set_help_describes_one_option_by_its_full_or_short_name(gd2, peer):
+    others = [OPTION_HELP | {"name": name} for name in ("a.size", "c.size")]
+    peer.answers["GET /v1/options"] = (200, [OPTION_HELP, *others])
+    for name in ("a.b", "b"):
+        result = gd2("volume", "set", "help", name, peers=peer)
+        assert result.code == 0
+        assert "Default:     on\nDescription: What it does.\n" in result.out
+    assert "a.size, c.size" in gd2("volume", "set", "help", "size", peers=peer).err
+    typo = gd2("volume", "set", "help", "a.sise", peers=peer)
+    assert typo.code == 4 and "did you mean 'a.size'?" in typo.err

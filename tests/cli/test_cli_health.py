@@ -140,3 +140,14 @@ def test_status_counts_one_cause_once(gd2, peer):
 def test_a_finding_whose_cause_is_not_listed_is_an_entry_of_its_own(gd2, peer):
     peer.answers["GET /v1/health"] = (200, health_of(stopped_brick()[0]))
     assert "What to do: fix VOLUME_OFFLINE" in gd2("health", peers=peer).out
+
+
+def test_health_with_a_code_explains_it_and_suggests_one_for_a_typo(gd2, peer):
+    code = {"code": "PLAIN_HTTP", "severity": "info", "means": "It is plain.", "do": "Use HTTPS."}
+    peer.answers["GET /v1/health/codes"] = (200, [code])
+    result = gd2("health", "plain_http", peers=peer)
+    assert result.code == 0
+    assert result.out == "PLAIN_HTTP (notice)\n  It is plain.\n  What to do: Use HTTPS.\n"
+    assert json.loads(gd2("health", "PLAIN_HTTP", "--json", peers=peer).out) == code
+    typo = gd2("health", "PLAIN_HTP", peers=peer)
+    assert typo.code == 2 and "did you mean 'PLAIN_HTTP'?" in typo.err

@@ -18,6 +18,7 @@ from cli_kit import (
     ROOT,
     SECRET,
     Peer,
+    error,
     gd2_process,
     peer_info,
     volume_info,
@@ -187,11 +188,34 @@ DESTRUCTIVE = {
 NO_INPUT = ("</dev/null", "<&-", "< <(:)")
 
 
+def changes(peer: Peer) -> list[str]:
+    return [seen.target for seen in peer.seen if "dry-run=true" not in seen.target]
+
+
+@pytest.mark.parametrize("line", DESTRUCTIVE)
+def test_a_command_that_would_be_refused_does_not_ask_first(
+    peer: Peer, line: str, capsys: pytest.CaptureFixture[str]
+):
+    peer.answers[DESTRUCTIVE[line][0]] = (400, error("volume v1 is started"))
+    assert main(["--endpoints", peer.url, "--secret", SECRET, *line.split()]) == 1
+    shown = capsys.readouterr().err
+    assert "volume v1 is started" in shown and "(y/n)" not in shown
+    assert changes(peer) == []
+
+
+def test_a_daemon_without_dry_runs_still_gets_a_confirmed_command(peer: Peer):
+    request, reply = DESTRUCTIVE["volume stop v1"]
+    too_old = (400, error("unknown parameter dry-run", code="unknown-parameter"))
+    peer.answers[request] = [too_old, reply]
+    code, seen = on_terminal(peer, "volume", "stop", "v1", keys=b"y\n")
+    assert (code, changes(peer)) == (0, ["/v1/volumes/v1/stop"]), seen
+
+
 def test_a_prompt_is_shown_and_answered_on_a_terminal(peer: Peer):
     request, reply = DESTRUCTIVE["volume stop v1"]
     peer.answers[request] = reply
     code, seen = on_terminal(peer, "volume", "stop", "v1", keys=b"y\n")
-    assert (code, len(peer.seen)) == (0, 1), seen
+    assert (code, len(changes(peer))) == (0, 1), seen
     assert "(y/n)" in seen
 
 
@@ -210,10 +234,10 @@ def test_a_destructive_command_asks_for_confirmation_on_a_terminal(
     request, reply = DESTRUCTIVE[line]
     peer.answers[request] = reply
     code, seen = typed()
-    assert (code, peer.seen) == (1, [])
+    assert (code, changes(peer)) == (1, [])
     assert "(y/n)" in seen and "nothing was done" in seen
     code, seen = typed(keys=b"y\n")
-    assert (code, len(peer.seen)) == (0, 1), seen
+    assert (code, len(changes(peer))) == (0, 1), seen
     for quiet in ("-y", "--mode=script"):
         code, seen = typed(quiet)
         assert code == 0 and "(y/n)" not in seen
@@ -224,6 +248,7 @@ def test_a_destructive_command_asks_for_confirmation_on_a_terminal(
     list(zip([*DESTRUCTIVE, "volume quota v1 disable", "transaction abort t1"], cycle(NO_INPUT))),
 )
 def test_empty_or_closed_input_does_not_confirm(peer: Peer, line: str, stdin: str):
+    peer.answers |= dict(DESTRUCTIVE.values()) | {"DELETE /v1/quota/v1": (200, {})}
     command = f'exec "$@" {line} {stdin}'
     words = [sys.executable, "-c", ENTRY, "--endpoints", peer.url, "--secret", SECRET]
     done = subprocess.run(
@@ -233,7 +258,7 @@ def test_empty_or_closed_input_does_not_confirm(peer: Peer, line: str, stdin: st
         capture_output=True,
         text=True,
     )
-    assert (done.returncode, peer.seen) == (1, []), done.stderr
+    assert (done.returncode, changes(peer)) == (1, []), done.stderr
     assert "nothing was done" in done.stderr and "-y (or --mode=script)" in done.stderr
 
 

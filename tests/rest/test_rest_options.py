@@ -5,6 +5,8 @@ volfiles.
 from __future__ import annotations
 
 import json
+import re
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,12 +14,14 @@ from openapi_kit import check, document_of
 from rest_kit import Rest
 from volumes_kit import good, started
 
+import gd2raft
 from gd2raft.core.volumes.options import default_of
+from gd2raft.core.volumes.own_options import OWN_OPTIONS
 from gd2volgen.tables import option_table
 
 pytestmark = pytest.mark.fast
 
-TABLE = option_table().options
+TABLE = {**option_table().options, **{option.name: option for option in OWN_OPTIONS}}
 ODD_DEFAULTS = ("cluster.server-quorum-type",)
 """glusterd itself shows "off" for this option, but accepts "none" or "server"."""
 
@@ -191,3 +195,11 @@ def test_no_description_shows_the_credentials_of_trusted_clients(rest: Rest) -> 
     ):
         text = json.dumps(rest.get(path).json)
         assert stored.password not in text and stored.username not in text
+
+
+def test_the_list_of_options_has_every_user_option_that_the_daemon_obeys(rest: Rest) -> None:
+    source = "".join(path.read_text() for path in Path(gd2raft.__file__).parent.rglob("*.py"))
+    obeyed = set(re.findall(r'^[A-Z_]+ = "(user\.[a-z-]+)"$', source, re.MULTILINE))
+    listed = {option["name"] for option in rest.get("/v1/options").json if option["documented"]}
+    assert "user.protect-open-files" in obeyed
+    assert obeyed == {name for name in listed if name.startswith("user.")}

@@ -116,6 +116,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
     body: dict[str, Any] = {"bricks": bricks}
     if words.count("replica") and action != "stop":
         body["replica"] = words.count("replica")
+    warning = ""
     if action == "force":
         session.confirm(
             "Files that exist only on these bricks will disappear from the volume (they stay in "
@@ -127,7 +128,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
     elif action == "start":
         body |= words.given("accept-loss") | words.given("force")
     elif action == "commit":
-        session.confirm(f"The bricks will be removed from volume {name}.")
+        warning = f"The bricks will be removed from volume {name}."
     answer = session.write(
         "POST",
         "volumes",
@@ -135,6 +136,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
         "remove-brick",
         "commit" if action == "force" else action,
         body=body,
+        confirm=warning,
     )
     if action in ("start", "stop"):
         show_job(session, words, answer, f"volume remove-brick {action}: {name}: success\n")

@@ -117,8 +117,10 @@ def change_state(word: str, session: Session, words: Parsed) -> None:
 
 
 def delete(session: Session, words: Parsed) -> None:
-    session.confirm("The secondary will keep its files, but will no longer receive changes.")
-    answer = session.write("DELETE", *_session_path(words), body=words.given("reset-sync-time"))
+    warning = "The secondary will keep its files, but will no longer receive changes."
+    answer = session.write(
+        "DELETE", *_session_path(words), body=words.given("reset-sync-time"), confirm=warning
+    )
     session.show(answer, lambda _: f"georep delete: {clean(words.name(0))}: success")
 
 

@@ -12,7 +12,7 @@ from gd2cli.commands.upgrade_commands import upgrade_lines
 from gd2cli.output.health_text import ENTRIES_MAX, entries_of, full_lines, more, tally
 from gd2cli.output.tables import Paint, counted
 from gd2cli.output.terminal import columns_of
-from gd2cli.output.wrapping import clean
+from gd2cli.output.wrapping import clean, wrapped
 from gd2cli.problems import Problem
 from gd2cli.spec import Spec
 from gd2cli.times import parse_duration
@@ -25,8 +25,11 @@ CHANGES = ("mute", "unmute", "acknowledge")
 
 
 def health(session: Session, words: Parsed) -> None:
-    if words.name(0):
+    if words.name(0) in CHANGES or words.name(1):
         change(session, words)
+        return
+    if words.name(0):
+        explain(session, words.name(0))
         return
     answer = session.get("health")
     session.show(answer, lambda shown: whole_text(shown, session.paint))
@@ -49,6 +52,32 @@ def print_notices(findings: list[dict[str, Any]]) -> None:
     if lines:
         print(end="", flush=True)  # Keep the verdict first when both streams share a pipe.
         print("\n".join([*lines, *more(len(entries) - ENTRIES_MAX)]), file=sys.stderr)
+
+
+def explain(session: Session, word: str) -> None:
+    """Show what a code means and what to do about it, whether or not it is found at present."""
+    known = {each["code"]: each for each in session.get("health", "codes").data}
+    if word.upper() not in known:
+        from difflib import get_close_matches  # `--help` does not need it.
+
+        close = get_close_matches(word.upper(), known, n=1)
+        raise WordError(
+            f"unexpected word {word!r}",
+            f"did you mean {close[0]!r}?"
+            if close
+            else f"give the code of a finding, or one of: {', '.join(CHANGES)}",
+        )
+    session.show_data(known[word.upper()], lambda code: code_text(code, session.paint))
+
+
+def code_text(code: dict[str, Any], paint: Paint) -> str:
+    severity = "notice" if code["severity"] == "info" else code["severity"]
+    lines = [
+        clean(f"{code['code']} ({severity})"),
+        *wrapped(code["means"], "  ", "  ", paint.prose_columns),
+        *wrapped(code["do"], "  What to do: ", "  ", paint.prose_columns),
+    ]
+    return "\n".join(lines)
 
 
 def change(session: Session, words: Parsed) -> None:
@@ -115,7 +144,7 @@ def health_text(data: dict[str, Any], paint: Paint) -> str:
 COMMANDS = {
     "health": Spec(
         Grammar(
-            "[check] | mute CODE [for TIME] | acknowledge CODE | unmute CODE",
+            "[check] | CODE | mute CODE [for TIME] | acknowledge CODE | unmute CODE",
             optional=("CHANGE", "CODE"),
             words=(
                 Word("check", help="Exit with 1 if the pool is not healthy."),
@@ -130,11 +159,16 @@ COMMANDS = {
         "Show problems with peers and volumes, when they began, and how to fix them.\n\n"
         "With --check, the exit code is 1 if the pool is not healthy, and the notices of a healthy "
         "pool are left out.\n\n"
+        "Give a CODE to read what it means and what to do about it.\n\n"
         "Use mute to exclude a code from the health status, either for a duration such as 30m, "
         "2h or 7d, or until you unmute it. A volume that clients cannot use is never excluded.\n\n"
         "Use acknowledge to accept the current notices with a code, such as a limit that has no "
         "remedy. A new or changed notice is shown again, and unmute shows them all.",
         health,
-        examples=("gd2 health --check", "gd2 health mute PLAIN_HTTP for 7d"),
+        examples=(
+            "gd2 health --check",
+            "gd2 health PLAIN_HTTP",
+            "gd2 health mute PLAIN_HTTP for 7d",
+        ),
     )
 }

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from gd2cli.output.tables import Paint, table
 from gd2cli.output.volume_text import mount_options
+from gd2cli.output.wrapping import wrapped
 from gd2cli.problems import NOT_FOUND, Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, check_word, suggestion
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
 
 POOL = "all"
 SET_GRAMMAR = Grammar(
-    "VOLUME|all KEY VALUE [KEY VALUE ...] | VOLUME group NAME | help",
+    "VOLUME|all KEY VALUE [KEY VALUE ...] | VOLUME group NAME | help [KEY]",
     names=("VOLUME",),
     rest="KEY VALUE",
 )
@@ -28,6 +29,9 @@ def set_options(session: Session, words: Parsed) -> None:
     name = words.name(0)
     if name == "help" and not words.rest:
         session.report("options", text=help_text)  # List the options that the pool supports.
+        return
+    if name == "help" and len(words.rest) == 1:  # With a value too, it names a volume called help.
+        describe_option(session, words.rest[0])
         return
     if words.rest[:1] == ("group",):
         set_group(session, name, words.rest[1:])
@@ -82,6 +86,42 @@ def help_text(options: list[dict[str, Any]], paint: Paint) -> str:
         if o["documented"]
     ]
     return table(["Option", "Default", "Description"], rows, paint)
+
+
+def describe_option(session: Session, name: str) -> None:
+    """Show the description of one option. As in `volume set`, its prefix may be left out."""
+    known = {option["name"]: option for option in session.get("options").data}
+    matches = [full for full in known if name in (full, full.partition(".")[2])]
+    if len(matches) > 1:
+        raise WordError(f"option {name!r} is ambiguous", f"use one of: {', '.join(matches)}")
+    if not matches:
+        from difflib import get_close_matches  # `--help` does not need it.
+
+        close = get_close_matches(name, known, n=1)
+        raise Problem(
+            f"there is no option {name!r}",
+            exit_code=NOT_FOUND,
+            hint=f"did you mean {close[0]!r}?"
+            if close
+            else "`gd2 volume set help` lists the options",
+        )
+    session.show_data(known[matches[0]], lambda option: description_text(option, session.paint))
+
+
+def description_text(option: dict[str, Any], paint: Paint) -> str:
+    facts = {
+        "Option": option["name"],
+        "Applies to": "the pool" if option["scope"] == "pool" else "a volume",
+        "Type": option["type"],
+        "Values": ", ".join(option["values"]),
+        "Default": option["default-value"],
+        "Description": option["help"],
+    }
+    lines: list[str] = []
+    for label, text in facts.items():
+        if text:
+            lines += wrapped(text, f"{label}:".ljust(13), " " * 13, paint.prose_columns)
+    return "\n".join(lines)
 
 
 def get_options(session: Session, words: Parsed) -> None:
@@ -144,8 +184,8 @@ def group(session: Session, words: Parsed) -> None:
         answer = session.write("POST", "volumes", "options-group", body=body)
         session.show(answer, lambda _: f"volume group create: success: {name}")
     else:
-        session.confirm(f"Group {name} will be deleted. Volumes keep the options that it set.")
-        answer = session.write("DELETE", "volumes", "options-group", name)
+        warning = f"Group {name} will be deleted. Volumes keep the options that it set."
+        answer = session.write("DELETE", "volumes", "options-group", name, confirm=warning)
         session.show(answer, lambda _: f"volume group delete: success: {name}")
 
 
@@ -184,11 +224,11 @@ def reset_group(session: Session, volume: str, name: str) -> None:
     if SHARD in options and len(options) > 1:
         options.remove(SHARD)
         rest += f", but not {SHARD}, because stored files can depend on it"
-    session.confirm(
+    warning = (
         f"The options of group {name} will be reset to their defaults on volume {volume}{rest}."
     )
     body = {"options": options, "if-set": True}
-    answer = session.write("DELETE", "volumes", volume, "options", body=body)
+    answer = session.write("DELETE", "volumes", volume, "options", body=body, confirm=warning)
     session.show(
         answer, lambda _: f"volume reset: the options of group {name} were reset on {volume}{rest}"
     )
@@ -202,14 +242,16 @@ def reset(session: Session, words: Parsed) -> None:
     if words.name(2):
         raise WordError(f"unexpected word {words.name(2)!r}", "gd2 volume reset VOLUME group NAME")
     where = "the pool" if name == POOL else f"volume {name}"
-    session.confirm(
+    warning = (
         f"{f'Option {key}' if key and key != 'all' else 'All options'} of {where} will be reset "
         "to the default."
     )
     body: dict[str, Any] = {"options": [key]} if key and key != "all" else {"all": True}
     if name != POOL:
         body["force"] = words.flag("force")
-    answer = session.write("DELETE", *options_of(name), body={**body, "if-set": True})
+    answer = session.write(
+        "DELETE", *options_of(name), body={**body, "if-set": True}, confirm=warning
+    )
     session.show(answer, lambda _: "volume reset: success")
 
 
@@ -230,7 +272,7 @@ COMMANDS = {
         SET_GRAMMAR,
         "Set options of a volume. If one option is invalid, none is set.\n\n"
         "Use `all` instead of a volume name to set pool-wide options. Use `group NAME` to apply "
-        "an option group, and `help` to list the available options.",
+        "an option group, and `help` to list the available options or to describe one.",
         set_options,
         examples=(
             "gd2 volume set data performance.cache-size 256MB",

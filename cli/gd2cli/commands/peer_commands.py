@@ -93,13 +93,13 @@ def probe_many(session: Session, hosts: Sequence[str]) -> None:
 
 def detach(session: Session, words: Parsed) -> None:
     peer = words.name(0)
-    session.confirm(
+    warning = (
         f"Peer {peer} will be detached from the pool and will drop its copy of the volume "
         "configuration."
     )
     # An older daemon does not support keep-secret, and always keeps the secret.
     body = {"force": words.flag("force"), **words.given("keep-secret")}
-    answer = session.write("DELETE", "peers", peer, body=body)
+    answer = session.write("DELETE", "peers", peer, body=body, confirm=warning)
     session.show(answer, lambda _: f"peer detach: success: {peer} is no longer in the pool")
 
 

@@ -41,8 +41,10 @@ def quota(session: Session, words: Parsed) -> None:
 def switch(session: Session, name: str, word: str, rest: list[str]) -> None:
     exactly(word, rest, 0, 0)
     if word == "disable":
-        session.confirm(f"All quota limits of volume {name} will be deleted.")
-    answer = session.write("POST" if word == "enable" else "DELETE", "quota", name)
+        warning = f"All quota limits of volume {name} will be deleted."
+        answer = session.write("DELETE", "quota", name, confirm=warning)
+    else:
+        answer = session.write("POST", "quota", name)
     session.show(answer, lambda _: f"volume quota: {name}: {word}d")
 
 

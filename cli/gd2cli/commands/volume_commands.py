@@ -62,21 +62,25 @@ def start(session: Session, words: Parsed) -> None:
 
 def stop(session: Session, words: Parsed) -> None:
     name = words.name(0)
-    session.confirm(
+    warning = (
         f"Stopping volume {name} will make its data inaccessible to all clients that have it "
         "mounted."
     )
-    answer = session.write("POST", "volumes", name, "stop", body={"force": words.flag("force")})
+    answer = session.write(
+        "POST", "volumes", name, "stop", body={"force": words.flag("force")}, confirm=warning
+    )
     session.show(answer, lambda _: f"volume stop: {name}: success")
 
 
 def delete(session: Session, words: Parsed) -> None:
     name = words.name(0)
-    session.confirm(
+    warning = (
         f"Volume {name} will be deleted. The files on its bricks are kept, but bricks on devices "
         "are destroyed with their files."
     )
-    answer = session.write("DELETE", "volumes", name, body={"force": words.flag("force")})
+    answer = session.write(
+        "DELETE", "volumes", name, body={"force": words.flag("force")}, confirm=warning
+    )
     session.show(answer, lambda _: f"volume delete: {name}: success")
 
 

@@ -127,6 +127,12 @@ class Client:
         """Send a POST request that changes nothing, even under --dry-run."""
         return _Attempt(self, "POST", path, body).run()
 
+    def preview(
+        self, method: str, *path: str, body: Any = None, query: Mapping[str, str] | None = None
+    ) -> Response:
+        """Send a change as a dry run."""
+        return _Attempt(self, method, path, body, {**(query or {}), "dry-run": "true"}).run()
+
     def write(
         self,
         method: str,
@@ -137,8 +143,7 @@ class Client:
         on_progress: Callable[[str], None] = lambda text: None,
     ) -> Response:
         if self.settings.dry_run:
-            query = {**(query or {}), "dry-run": "true"}
-            raise Previewed(_Attempt(self, method, path, body, query).run())
+            raise Previewed(self.preview(method, *path, body=body, query=query))
         self.writing = True
         attempt = _Attempt(self, method, path, body, query, if_match=if_match)
         answer = attempt.run()

@@ -12,6 +12,7 @@ from gd2raft.core.plan import NotFound
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes import heal_tuning, jobs, open_files, refills
 from gd2raft.core.volumes.options import Option, OptionRefused, OptionTable, default_of, find
+from gd2raft.core.volumes.own_options import OWN_OPTIONS
 from gd2raft.rest.schemas import GlobalOptionInfo, OptionHelp, OptionInfo
 
 
@@ -118,5 +119,5 @@ def option_help(table: OptionTable) -> list[OptionHelp]:
             documented=o.documented,
             help=o.help,
         )
-        for o in table.options.values()
+        for o in (*table.options.values(), *OWN_OPTIONS)
     ]

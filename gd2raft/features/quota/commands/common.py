@@ -38,11 +38,12 @@ def quota_volume(view: View, name: str) -> model.Volume:
 def bytes_of(text: str) -> int:
     """Parse a size of at least 1 byte, or raise Refused. Fractions are truncated, as in glusterd.
 
-    >>> bytes_of("1.5MB")
-    1572864
+    >>> bytes_of("1.5MB"), bytes_of("1G"), bytes_of("2KiB")
+    (1572864, 1073741824, 2048)
     """
     try:
-        size = size_bytes(re.sub(r"(?i)(?<=[kmgtp])ib$", "b", text))  # GB is 1024-based too.
+        # As everywhere in gd2, G and GiB mean the same as GlusterFS's GB.
+        size = size_bytes(re.sub(r"(?i)(?<=[kmgtp])(ib?)?$", "b", text))
     except ValueRefused:
         raise Refused(
             f"invalid size {text[:60]!r}",
