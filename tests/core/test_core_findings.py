@@ -161,6 +161,32 @@ def test_a_job_whose_process_keeps_dying_is_named() -> None:
     assert found.what == "the remove-brick of volume v1 on peer node2: exited with code 1"
 
 
+@pytest.mark.parametrize(
+    ("status", "phase", "waits"),
+    [
+        (jobs.Status.COMPLETED, jobs.Phase.WANTED, True),
+        (jobs.Status.FAILED, jobs.Phase.WANTED, False),
+        (jobs.Status.RUNNING, jobs.Phase.WANTED, False),
+        (jobs.Status.COMPLETED, jobs.Phase.STOPPED, False),
+        (jobs.Status.COMPLETED, jobs.Phase.COMMITTED, False),
+    ],
+)
+def test_only_a_completed_removal_is_said_to_wait_for_its_commit(
+    status: jobs.Status, phase: jobs.Phase, waits: bool
+) -> None:
+    job = jobs.Job(
+        id="j", kind=jobs.Kind.REMOVE_BRICK, volume="v1", volume_id="v", how=jobs.How.PLAIN,
+        commit_hash=1, peers=("p2",), started=5.0, bricks=("b2",), phase=phase,
+    )  # fmt: skip
+    records = {
+        model.volume_key("v1"): msgspec.structs.replace(replicated(), job="j"),
+        jobs.job_key("j"): job,
+        jobs.result_key("j", "p2"): jobs.Progress(status=status),
+    }
+    found = [f.command for f in findings(pool(**records), WELL) if f.code == "REMOVAL_UNCOMMITTED"]
+    assert found == (["gd2 volume remove-brick v1 node2:/b commit"] if waits else [])
+
+
 def test_stuck_transactions_and_leftovers_are_reported_with_their_age() -> None:
     stuck = Transaction(
         id="t", command="volume-create", phase=Phase.STUCK, initiator="p1", started=7.0

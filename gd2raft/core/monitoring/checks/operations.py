@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator
 
 from gd2raft.core import model
@@ -11,11 +12,14 @@ from gd2raft.core.findings import (
     Code,
     Finding,
     Severity,
+    brick_name,
 )
 from gd2raft.core.monitoring import webhooks
 from gd2raft.core.monitoring.observations import Facts, FailingPart
 from gd2raft.core.transactions import walks
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
+from gd2raft.core.volumes import jobs
+from gd2raft.core.wording import counted
 
 BRICK_WALK = Code(
     "BRICK_WALK",
@@ -34,6 +38,15 @@ JOB_FAILING = Code(
     "gd2 volume status {volume} tasks",
     on_request=True,
     remark="job failing",
+)
+REMOVAL_UNCOMMITTED = Code(
+    "REMOVAL_UNCOMMITTED",
+    Severity.INFO,
+    "A remove-brick has finished moving files and waits for its commit. Until then its bricks "
+    "still belong to the volume, but they receive no new files.",
+    "Check that the job's status reports no failures. Then repeat the remove-brick command with "
+    "`commit` to remove the bricks, or with `stop` to keep them.",
+    "gd2 volume status {volume} tasks",
 )
 TRANSACTION_STUCK = Code(
     "TRANSACTION_STUCK",
@@ -67,6 +80,7 @@ WEBHOOK_FAILING = Code(
 
 def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     yield from _of_jobs(view, facts.seen.failing)
+    yield from _of_removals(view)
     yield from _of_transactions(view)
     yield from _of_walks(view)
     yield from of_webhooks(view)
@@ -96,6 +110,32 @@ def _of_jobs(view: model.View, failing: Iterable[FailingPart]) -> Iterator[Findi
         name = view.host(peer_id)
         what = f"the {job.kind.value} of volume {job.volume} on peer {name}: {note}"
         yield Finding(JOB_FAILING.name, what, About.VOLUME, job.volume, peer_id, job.volume)
+
+
+def _of_removals(view: model.View) -> Iterator[Finding]:
+    for job in model.read_all(view.reader, jobs.JOBS, jobs.Job):
+        if job.kind is not jobs.Kind.REMOVE_BRICK or job.phase is not jobs.Phase.WANTED:
+            continue
+        volume = view.volume(job.volume)
+        if volume is None or volume.job != job.id:
+            continue
+        if jobs.overall(job, jobs.results(view, job)) is not jobs.Status.COMPLETED:
+            continue
+        leaving = [brick_name(view, brick) for brick in volume.bricks() if brick.id in job.bricks]
+        what = (
+            f"volume {volume.name}: the removal of {counted(len(leaving), 'brick')} has finished "
+            "moving files and waits for its commit"
+        )
+        command = shlex.join(["gd2", "volume", "remove-brick", volume.name, *leaving, "commit"])
+        yield Finding(
+            REMOVAL_UNCOMMITTED.name,
+            what,
+            About.VOLUME,
+            volume.name,
+            volume=volume.name,
+            do=REMOVAL_UNCOMMITTED.do,
+            run=command,
+        )
 
 
 def of_webhooks(view: model.View) -> Iterator[Finding]:
