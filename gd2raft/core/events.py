@@ -6,8 +6,8 @@ folded into one event with a `count` before they are stored.
 An event's id encodes its position: the revision that created it and its index within that revision.
 Ids increase over time. They are formatted as UUIDs because GlusterD2's clients expect that.
 
-Events use glustereventsd's names where possible. KINDS lists the events that have their own
-message.
+Events use glustereventsd's names where possible. KINDS has the messages of what the daemons
+observe, and event_sentences.py describes the events of commands.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from typing import NamedTuple
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.event_sentences import sentence_of
 from gd2raft.core.security.secret_options import hide_in_pairs
 
 KEPT = 2000
@@ -93,14 +94,20 @@ KINDS: Mapping[str, Kind] = {
     "KEPT_PURGED": Kind(_I, "kept copies of volume {volume} were purged: {items} ({size})"),
     "FILES_EXPIRED": Kind(_I, "peer {peer} has deleted old {kind}: {paths}"),
     "KEPT_EXPIRED": Kind(_I, "kept copies on brick {peer}:{brick} have expired: {items} ({size})"),
-    "AFR_QUORUM_FAIL": Kind(_E, "a client reaches too few bricks of subvolume {subvol}"),
-    "AFR_QUORUM_MET": Kind(_I, "a client reaches enough bricks of subvolume {subvol} again"),
-    "AFR_SUBVOLS_DOWN": Kind(_E, "a client reaches no brick of subvolume {subvol}"),
-    "AFR_SUBVOL_UP": Kind(_I, "a client reaches a brick of subvolume {subvol} again"),
-    "EC_MIN_BRICKS_NOT_UP": Kind(_E, "a client reaches too few bricks of subvolume {subvol}"),
-    "EC_MIN_BRICKS_UP": Kind(_I, "a client reaches enough bricks of subvolume {subvol} again"),
+    "AFR_QUORUM_FAIL": Kind(_E, "{sender} reaches too few bricks of subvolume {subvol}"),
+    "AFR_QUORUM_MET": Kind(_I, "{sender} reaches enough bricks of subvolume {subvol} again"),
+    "AFR_SUBVOLS_DOWN": Kind(_E, "{sender} reaches no brick of subvolume {subvol}"),
+    "AFR_SUBVOL_UP": Kind(_I, "{sender} reaches a brick of subvolume {subvol} again"),
+    "EC_MIN_BRICKS_NOT_UP": Kind(_E, "{sender} reaches too few bricks of subvolume {subvol}"),
+    "EC_MIN_BRICKS_UP": Kind(_I, "{sender} reaches enough bricks of subvolume {subvol} again"),
     "AFR_SPLIT_BRAIN": Kind(_E, "split-brain in subvolume {subvol}: {file}"),
+    "GEOREP_PRIMARY_JOINED": Kind(_I, "the primary {primary} has connected to volume {volume}"),
+    "GEOREP_PROMOTED": Kind(_I, "volume {volume} is now a primary and accepts writes"),
+    "GEOREP_RECOVERED": Kind(_I, "volume {volume} is being copied to {secondary} again"),
+    "GEOREP_ROLES_CHANGED": Kind(_I, "volume {volume} and {secondary} have exchanged their roles"),
 }
+SENDERS = {"-3": "a rebalance", "-5": "quotad", "-6": "a self-heal daemon"}
+"""GlusterFS's services by the client pid in their events. No application depends on their view."""
 OF_MANY_PEERS = {
     "PEER_ATTACH": "joined the pool",
     "PEER_CONNECT": "are online",
@@ -202,12 +209,22 @@ def text_of(event: Event) -> str:
     """Describe an event in one line."""
     if text := _of_many_peers(event):
         return text
-    try:
-        text = KINDS[event.name].text.format_map(event.data)
-        text += f": {error}" if (error := event.data.get("error")) else ""
-    except (KeyError, ValueError, IndexError):  # It has no message or comes from another version.
+    data = {"volume": event.volume, **event.data} if event.volume else event.data
+    text = _message(event.name, data) or sentence_of(event.name, data)
+    if not text:  # The event comes from an extension or from another version.
         text = _plain(event)
+    elif error := data.get("error"):
+        text = f"{text}: {error}"
     return f"{text} ({event.count} times)" if event.count > 1 else text
+
+
+def _message(name: str, data: Mapping[str, str]) -> str:
+    """Return the event's message from KINDS, or "" if it has none or lacks a field."""
+    sender = SENDERS.get(data.get("client-pid", ""), "a client")
+    try:
+        return KINDS[name].text.format_map({"sender": sender, **data})
+    except (KeyError, ValueError, IndexError):
+        return ""
 
 
 def _of_many_peers(event: Event) -> str:
@@ -226,10 +243,10 @@ def _of_many_peers(event: Event) -> str:
 
 def _plain(event: Event) -> str:
     """
-    >>> _plain(Event(name="VOLUME_SET", at=0.0, volume="v1", data={"volume": "v1", "options": "a=b"}))
-    'volume set v1: options a=b'
-    >>> _plain(Event(name="VOLUME_START_FAILED", at=0.0, volume="v1"))
-    'volume start v1 failed'
+    >>> _plain(Event(name="VOLUME_LABEL", at=0.0, volume="v1", data={"volume": "v1", "label": "a"}))
+    'volume label v1: label a'
+    >>> _plain(Event(name="VOLUME_LABEL_FAILED", at=0.0, volume="v1"))
+    'volume label v1 failed'
     >>> _plain(Event(name="PEER_EDIT", at=0.0, data={"host": "node1", "uuid": "cc990bb2"}))
     'peer edit node1'
     """

@@ -129,4 +129,4 @@ def test_the_event_of_an_exit_after_a_plain_reboot_names_the_peer() -> None:
     request = commands.PeerMaintenanceExit(peer="node2")
     data = about(view, commands.plan_exit(view, request, Ids(lambda: "", 0.0)))
     event = Event(name="PEER_MAINTENANCE_EXIT", at=0.0, data=data)
-    assert text_of(event) == "peer maintenance exit node2"
+    assert text_of(event) == "peer node2 was returned to service"

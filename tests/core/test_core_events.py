@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from types import SimpleNamespace
 
 import pytest
 
 from gd2raft.core import events, kv, model
+from gd2raft.core.event_sentences import ACTIONS, sentence_of
 from gd2raft.core.events import Event, Place, place_of
 from gd2raft.core.plan import Change, Plan
 from gd2raft.core.transactions.command_events import about, event_of
@@ -101,10 +103,29 @@ def test_the_end_of_a_command_reports_its_user_and_outcome() -> None:
         "r1",
         "v1",
     )
-    assert events.text_of(done) == "volume start v1"
+    assert events.text_of(done) == "volume v1 was started"
     failed = Remembered(command="volume-start", error={"message": "disk gone"})
     event = event_of(record, failed, undone=True, now=2.0)
     assert (event.name, event.data["error"]) == ("VOLUME_START_FAILED", "disk gone")
+    assert events.text_of(event) == "volume v1 could not be started: disk gone"
+
+
+def test_the_events_of_every_command_have_a_sentence() -> None:
+    fields = re.findall(r"\{([a-z-]+)\}", str(ACTIONS))
+    for command in registry().commands.values():
+        name = command.event or command.name.upper().replace("-", "_")
+        assert name in ACTIONS, "add the command's event to gd2raft/core/event_sentences.py"
+        failed = sentence_of(command.failed_event or f"{name}_FAILED", dict.fromkeys(fields, "x"))
+        assert "could not be" in failed, name
+
+
+def test_a_service_that_loses_its_bricks_is_not_called_a_client() -> None:
+    def text(client_pid: str) -> str:
+        data = {"client-pid": client_pid, "subvol": "s"}
+        return events.text_of(events.Event(name="AFR_SUBVOLS_DOWN", at=0.0, data=data))
+
+    assert text("-6") == "a self-heal daemon reaches no brick of subvolume s"
+    assert text("0") == "a client reaches no brick of subvolume s"
 
 
 def test_the_arguments_that_events_show_are_fields_of_the_requests() -> None:

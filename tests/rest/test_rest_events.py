@@ -28,7 +28,7 @@ def test_an_event_has_the_shape_of_glusterd2_and_more(rest: Rest):
     assert events.place_of(event.pop("id")) is not None
     assert event == {
         "name": "VOLUME_START", "data": {"volume": "v1"}, "origin": PEER, "timestamp": "1970-01-01T00:00:10Z",
-        "severity": "info", "text": "volume start v1", "volume": "v1", "user": "ann", "request-id": "r1", "count": 1,
+        "severity": "info", "text": "volume v1 was started", "volume": "v1", "user": "ann", "request-id": "r1", "count": 1,
     }  # fmt: skip
 
 
