@@ -40,7 +40,13 @@ from gd2raft.gluster.switching_mounts import SwitchingMounts
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
-from gd2raft.sunrpc.backend import CLIENT_GROUP, ConnectionInfo, GetspecReply, GetspecRequest
+from gd2raft.sunrpc.backend import (
+    BRICK_GROUP,
+    CLIENT_GROUP,
+    ConnectionInfo,
+    GetspecReply,
+    GetspecRequest,
+)
 
 SERVERS_LISTED_MAX = 16
 SIGN_IN_S = 2.0
@@ -223,7 +229,7 @@ class VolfileServer:
                     await changelog_links.make(brick.path)
                 if number := self.reloads.get(brick.path):
                     spec += f"# reload {number}\n"
-                return GetspecReply(spec, {}, f"brick/{volume.name}")
+                return GetspecReply(spec, {}, BRICK_GROUP + volume.name)
         return None
 
     def _shd_reply(self, name: str) -> GetspecReply | None:

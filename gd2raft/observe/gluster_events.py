@@ -24,13 +24,14 @@ from gd2raft.core.monitoring.gluster_events import (
     graph_changed_at,
     if_relevant,
     is_intact,
+    is_of_former_graph,
     parse,
     subject_of,
 )
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.outage_check import AskClients, OutageCheck
-from gd2raft.sunrpc.backend import CLIENT_GROUP
+from gd2raft.sunrpc.backend import BRICK_GROUP, CLIENT_GROUP
 from gd2raft.sunrpc.server import SunRpcServer
 from gd2raft.tasks import Worker
 
@@ -116,6 +117,8 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         if (subject := subject_of(taken.event, host)) is None:
             self._notebook.note_once(taken.key, taken.event)
             return
+        if taken.event.name not in ENDS and is_of_former_graph(self._membership.view(), subject):
+            return
         starting = time.time() - self._known[host].get(CLIENT_GROUP + subject.volume, 0.0) < START_S
         if (settling := self._settling.get(subject)) is None:
             # All mounts reconnect to a daemon that has just started.
@@ -135,17 +138,24 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
             return Settling()
         if new:
             return Settling(MOUNT_SWITCH_S)
-        if volume not in self._graph_changed:
-            self._graph_changed[volume] = graph_changed_at(self._membership.view(), volume)
-        changed = self._graph_changed[volume]
+        changed = self._graph_changed_at(volume)
         mounts = (each for each in self._sunrpc.clients() if (each.peer_host, each.group) == mount)
         unheard = [changed for m in mounts if max(m.connected_at, self._dropped_at) > changed]
         return Settling(MOUNT_SWITCH_S, unheard)
+
+    def _graph_changed_at(self, volume: str) -> float:
+        if volume not in self._graph_changed:
+            self._graph_changed[volume] = graph_changed_at(self._membership.view(), volume)
+        return self._graph_changed[volume]
 
     def _may_switch(self, subject: Subject) -> bool:
         """Return whether the subject may be switching graphs. This is known only for mounts."""
         group, since = CLIENT_GROUP + subject.volume, time.time() - REFRESH_S
         if subject.service or group not in self._known[subject.host]:
+            return True
+        # A mount that has lost its daemon fetches the volfile when it reconnects, without being
+        # notified. It then switches if the volume was changed in the meantime.
+        if self._known[subject.host][group] >= since and self._graph_changed_at(subject.volume):
             return True
         return self._sunrpc.recent.refreshed.count(subject.host, group, since) > 0
 
@@ -161,12 +171,21 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
     def _settle(self, subject: Subject, settling: Settling, now: float) -> None:
         intact = is_intact(self._membership.view(), subject)
         if settling.is_due(now, intact=intact):
-            closed, group = self._sunrpc.recent.closed, CLIENT_GROUP + subject.volume
-            exited = closed.count(subject.host, group, settling.pending_since - EXIT_S)
+            exited = self._exits(subject, settling.pending_since - EXIT_S)
             if taken := settling.settled(exited=exited, intact=intact):
                 self._notebook.note_once(taken.key, taken.event)
             elif settling.doubtful and not subject.service:
                 self._outages.suspect(subject)
+
+    def _exits(self, subject: Subject, since: float) -> int:
+        """Count the processes that may have sent the subject's "down" because they exited."""
+        closed = self._sunrpc.recent.closed
+        exits = closed.count(subject.host, CLIENT_GROUP + subject.volume, since)
+        if subject.service:
+            # The services run on this peer, and each has a volfile of another group.
+            others = (CLIENT_GROUP, BRICK_GROUP)
+            exits += len([group for group in closed.groups(since) if not group.startswith(others)])
+        return exits
 
     def _confirmed(self, subject: Subject) -> None:
         if (settling := self._settling.get(subject)) and (taken := settling.confirmed()):

@@ -13,6 +13,8 @@ import msgspec
 
 CLIENT_GROUP = "client/"
 """The prefix that, followed by a volume's name, is the group of its mounts (GetspecReply)."""
+BRICK_GROUP = "brick/"
+"""The same for its bricks."""
 
 
 class Limits(msgspec.Struct, frozen=True):

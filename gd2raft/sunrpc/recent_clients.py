@@ -31,6 +31,9 @@ class Occasions:
     def count(self, client: str, group: str, since: float) -> int:
         return sum(at >= since and c == client and g == group for at, c, g in self._last)
 
+    def groups(self, since: float) -> set[str]:
+        return {group for at, _, group in self._last if at >= since}
+
 
 class RecentClients:
     def __init__(self) -> None:
@@ -38,7 +41,7 @@ class RecentClients:
         self._visits: dict[tuple[str, str], float] = {}  # (group, client) -> time of connecting
         self._too_old: dict[tuple[str, str], float] = {}  # (group, client) -> time of the refusal
         self.closed = Occasions()
-        """Closed connections that had a volfile, including local ones."""
+        """Volfiles that their processes gave up, mostly by exiting. Local ones are included."""
         self.refreshed = Occasions()
         """Connections that were notified to fetch a new volfile."""
 

@@ -364,8 +364,9 @@ class SunRpcServer:
     def unwatch(self, key: str) -> None:
         """Forget a volfile that its process no longer serves, and refuse its late requests."""
         for connection in self._connections.values():
-            if connection.watches.pop(key, None):
+            if watch := connection.watches.pop(key, None):
                 connection.dropped.add(key)
+                self.recent.closed.note(connection.info.peer_host, watch.group, time.time())
 
     def clients(self) -> list[ClientInfo]:
         """Return all open connections, oldest first, once for each volfile that they hold."""

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import pytest
+from pool_kit import Pool, host
 
 from gd2raft.core import kv, model
 from gd2raft.core.monitoring.gluster_events import (
     DATAGRAM_BYTES_MAX,
     Settling,
+    Subject,
     Taken,
+    is_of_former_graph,
     parse,
     split_brains,
     subject_of,
@@ -139,3 +142,22 @@ def test_only_split_brains_since_a_volumes_heals_began_count() -> None:
     state = kv.KeyValueState()
     state.apply(kv.Operation(commit=kv.Commit(put=tuple(puts))))
     assert split_brains(model.View(state), {"v1": 150.0}) == {"v1": {file, directory}}
+
+
+@pytest.mark.parametrize(
+    ("replica", "subvolume", "down", "former"),
+    [
+        (3, "v-replicate-0", "AFR_QUORUM_FAIL", False),
+        (3, "v-replicate-1", "AFR_SUBVOLS_DOWN", True),
+        (2, "v-replicate-0", "AFR_SUBVOLS_DOWN", False),
+        (2, "v-replicate-0", "AFR_QUORUM_FAIL", True),
+        (1, "v-replicate-0", "AFR_SUBVOLS_DOWN", True),
+    ],
+)
+def test_a_subvolume_or_a_quorum_that_the_volume_lacks_belongs_to_a_former_graph(
+    replica: int, subvolume: str, down: str, former: bool
+) -> None:
+    pool = Pool(3)
+    bricks = [f"{host(number)}:/b" for number in range(1, replica + 1)]
+    pool.volume("v", *bricks, replica=replica if replica > 1 else 0, force=True)
+    assert is_of_former_graph(pool.view(), Subject("a", False, "v", subvolume, down)) == former

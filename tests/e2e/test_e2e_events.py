@@ -25,6 +25,7 @@ from kit.pool import MakePool, Pool
 from kit.waiting import until
 
 from gd2raft.certificates.orders import Order, fill
+from gd2raft.core.monitoring.gluster_events import START_S
 from gd2raft.gluster.tls_files import certificate_ends
 from gd2raft.observe.brick_disk import INDEX
 from gd2raft.observe.disk_watch import SOON_S
@@ -157,7 +158,8 @@ def test_a_killed_brick_is_reported_and_nothing_is_lost_with_the_leader(
     until(lambda: others[0].get("/v1/health")["healthy"], "the pool is healthy again")
     by = others[0]
     assert (
-        "volume set v1: options user.a=1, by gd2" in by.gd2_done("events", "v1", "since", "2h").out
+        "options of volume v1 were set (user.a=1), by gd2"
+        in by.gd2_done("events", "v1", "since", "2h").out
     )
     assert "nosuch" in by.gd2_done("events", "nosuch").err
     assert (
@@ -301,6 +303,28 @@ def test_a_client_cut_off_from_running_bricks_is_reported_but_a_graph_switch_is_
         assert "EC_MIN_BRICKS_NOT_UP" not in names()
         with cut_off(*ports[:2]):
             until(lambda: "EC_MIN_BRICKS_NOT_UP" in names(), "the outage is reported")
+
+
+def test_routine_work_is_not_reported_as_an_outage(make_pool: MakePool) -> None:
+    pool = make_pool(3).start().form()
+    pool.made("v", replica=3)
+    pool.online("v")
+    server, other, _ = pool.peers
+    mount = pool.mount("v").path
+
+    # The mount finds a new volfile when it reconnects, and then drops its old graph.
+    server.kill()
+    until(lambda: not other.gd2("volume", "set", "v", "performance.io-cache", "on").code, "a set")
+    server.restart()
+    until(lambda: (mount / ".meta/graphs/active/v-io-cache").exists(), "the mount has switched")
+    pool.online("v")
+
+    # The restarted daemon has adopted its self-heal daemon, and now stops it.
+    other.gd2_done("peer", "maintenance", server.address, "enter")
+    until(lambda: not server.brick_pids(), "the brick has stopped")
+    (mount / "file").write_text("the mount works")
+    time.sleep(START_S + 2)  # A report is held back for that long, and nothing shows its end.
+    assert [e["text"] for e in other.get("/v1/events") if e["name"].startswith("AFR_")] == []
 
 
 def test_a_full_disk_an_expiring_certificate_and_their_repair_are_noticed_without_polling(

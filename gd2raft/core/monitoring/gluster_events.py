@@ -239,6 +239,20 @@ def bricks_of(volume: model.Volume, subvolume: str) -> list[model.Brick]:
     return [brick for subvol in named for brick in subvol.bricks]
 
 
+def is_of_former_graph(view: model.View, subject: Subject) -> bool:
+    """Return whether only a graph from before a remove-brick can report the subject as down.
+
+    The new graph lacks that subvolume or its quorum, so no "up" event announces the switch.
+    """
+    if (volume := view.volume(subject.volume)) is None or not subject.subvolume[-1:].isdigit():
+        return False
+    copies = len(bricks_of(volume, subject.subvolume))
+    if subject.down == "AFR_QUORUM_FAIL" and copies == 2:
+        has_quorum = volume.options.get(availability.TYPE, "none") != "none"
+        return not has_quorum and volume.subvols[0].thin_arbiter is None
+    return copies == 0 or volume.subvols[0].type is model.SubvolumeType.DISTRIBUTE
+
+
 def is_intact(
     view: model.View, subject: Subject, unreached: AbstractSet[str] = frozenset()
 ) -> bool:
