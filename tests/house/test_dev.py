@@ -381,7 +381,7 @@ def test_a_tmpfs_without_extended_attributes_is_not_used(
 @pytest.mark.parametrize(
     ("command", "packages", "extra"),
     [
-        ("demo", "glusterfs-client glusterfs-server", ""),
+        ("demo", "curl glusterfs-client glusterfs-server", ""),
         ("test", "git glusterfs-client glusterfs-server procps", "test"),
         ("check", "", "dev"),
         ("docs", "", ""),
