@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Sequence
 from http import HTTPStatus
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -29,6 +29,7 @@ NAME: Json = {"type": "string", "pattern": r"^[ -~]+$"}
 INTEGER_MAX = 10**INTEGER_DIGITS_MAX - 1
 ETAGS = r'^(\*|"[0-9]{1,18}"(, *"[0-9]{1,18}")*)$'
 EVERY_ROUTE_ERRORS = (400, 408, 413, 431, 500)
+NUMBER_FORMATS = {"integer": "int64", "number": "double"}
 TEMPLATE = "#/components/schemas/{name}"
 
 
@@ -45,7 +46,7 @@ def openapi(endpoints: Sequence[Endpoint], version: str) -> Json:
         paths.setdefault(endpoint.path, {})[endpoint.method.lower()] = _operation(
             endpoint, schema_of, components
         )
-    return {
+    document = {
         "openapi": "3.1.0",
         "info": {"title": "gd2raft", "version": version, "summary": "Management of GlusterFS."},
         "paths": paths,
@@ -59,6 +60,19 @@ def openapi(endpoints: Sequence[Endpoint], version: str) -> Json:
         },
         "security": [{"jwt": []}],
     }
+    return cast(Json, with_number_formats(document))
+
+
+def with_number_formats(part: Any) -> Any:
+    """Give every number in a part of a document its width. Generators otherwise assume 32 bits."""
+    if isinstance(part, list):
+        return [with_number_formats(each) for each in part]
+    if not isinstance(part, dict):
+        return part
+    formatted = {name: with_number_formats(value) for name, value in part.items()}
+    if isinstance(kind := part.get("type"), str) and kind in NUMBER_FORMATS:
+        formatted["format"] = NUMBER_FORMATS[kind]
+    return formatted
 
 
 def security_schemes(description: str) -> Json:
@@ -129,7 +143,7 @@ def _operation(endpoint: Endpoint, schema_of: Json, components: Json) -> Json:
     }
     if DRY_RUN in endpoint.parameters:
         responses = operation["responses"]
-        responses["200"] = _with_preview(responses.get("200"), schema_of[repr(Preview)])
+        responses["200"] = _with_preview(endpoint, responses.get("200"), schema_of)
     for status in errors_of(endpoint):
         operation["responses"][str(status)] = _error(status)
     if (
@@ -261,15 +275,20 @@ def _success(endpoint: Endpoint, status: int, schema_of: Json) -> Json:
     return response
 
 
-def _with_preview(usual: Json | None, preview: Json) -> Json:
+def _with_preview(endpoint: Endpoint, usual: Json | None, schema_of: Json) -> Json:
     """Return the response 200 of a route that has a dry run, given its usual one, if any.
 
     OpenAPI has no optional response body. An empty response therefore gets no schema, with which a
     generated client would fail to parse it.
     """
+    preview = schema_of[repr(Preview)]
     if usual is None:
+        # openapi-generator decodes every success as the type of the lowest status, so that type
+        # must also fit the body of the usual status, such as 201.
+        if endpoint.reply is not None:
+            preview = {"anyOf": [preview, schema_of[repr(endpoint.reply)]]}
         return {
-            "description": "The result of a dry run.",
+            "description": "The result of a dry run, which is a Preview.",
             "headers": _reply_headers(),
             "content": {"application/json": {"schema": preview}},
         }

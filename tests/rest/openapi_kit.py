@@ -38,6 +38,7 @@ def complaints(value: Any, schema: Json, document: Json, at: str = "$") -> list[
         "prefixItems",
         "minimum",
         "maximum",
+        "format",
     }
     found = [f"{at}: this test doesn't know {word!r}" for word in set(schema) - known]
     if "$ref" in schema:

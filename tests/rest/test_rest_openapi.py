@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import tomllib
 from typing import Any
@@ -445,3 +446,29 @@ def test_a_dry_run_is_described_beside_the_usual_answer(rest: Rest) -> None:
         else:
             schema = described["content"]["application/json"]["schema"]
             assert complaints(preview, schema, document) == [], endpoint.name
+
+
+def test_the_type_of_the_lowest_success_status_fits_the_others(rest: Rest) -> None:
+    """openapi-generator gives an operation one return type, which it takes from that status."""
+    created = 0
+    for methods in document_of(rest)["paths"].values():
+        for operation in methods.values():
+            successes = sorted(status for status in operation["responses"] if status < "300")
+            contents = (operation["responses"][status].get("content", {}) for status in successes)
+            schemas = [c["application/json"]["schema"] for c in contents if "application/json" in c]
+            for schema in schemas[1:]:
+                assert schema in schemas[0].get("anyOf", schemas[:1]), operation["operationId"]
+                created += 1
+    assert created > 10
+
+
+def test_every_number_is_declared_with_64_bits(rest: Rest) -> None:
+    found = set()
+
+    def note(schema: Json) -> Json:
+        if schema.get("type") in ("integer", "number"):
+            found.add((schema["type"], schema.get("format")))
+        return schema
+
+    json.loads(json.dumps(document_of(rest)), object_hook=note)
+    assert found == {("integer", "int64"), ("number", "double")}

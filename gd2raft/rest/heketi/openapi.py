@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from http import HTTPStatus
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
 from gd2raft.rest.heketi.bodies import Body
-from gd2raft.rest.openapi import TEMPLATE, security_schemes
+from gd2raft.rest.openapi import TEMPLATE, security_schemes, with_number_formats
 from gd2raft.rest.routes import Endpoint
 
 Json = dict[str, Any]
@@ -35,7 +35,7 @@ def document(endpoints: Sequence[Endpoint], version: str) -> Json:
         paths.setdefault(endpoint.path, {})[endpoint.method.lower()] = _operation(
             endpoint, schema_of
         )
-    return {
+    described = {
         "openapi": "3.1.0",
         "info": {
             "title": "gd2raft for heketi's clients",
@@ -52,6 +52,7 @@ def document(endpoints: Sequence[Endpoint], version: str) -> Json:
         },
         "security": [{"jwt": []}],
     }
+    return cast(Json, with_number_formats(described))
 
 
 def _operation(endpoint: Endpoint, schema_of: Json) -> Json:
