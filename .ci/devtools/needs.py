@@ -69,3 +69,20 @@ class Needs(NamedTuple):
 DEMO = Needs(GLUSTERFS | {"curl": "curl"})  # The demo ends by suggesting a curl command.
 FIRST_TIER = Needs(FOR_FIRST_TIER, "test")
 EVERYTHING = Needs(FOR_SYSTEM_TIER, "dev", FOR_SERVERS)
+
+
+def of_benchmark(words: list[str]) -> Needs:
+    """Return what `./dev bench` needs for these arguments."""
+    if "-h" in words or "--help" in words:
+        return Needs({}, "test" if words[0] == "peers" else "dev")
+    if words[0] != "peers":
+        return EVERYTHING
+    # argparse also accepts the beginning of an option, and a value after an equals sign.
+    options = [word.partition("=")[0] for word in words if word.startswith("--")]
+    programs = dict(GLUSTERFS)
+    if any("--glusterd".startswith(option) for option in options):
+        programs |= {"ip": "iproute2", "nft": "nftables"}
+    if any("--against".startswith(option) for option in options):
+        programs |= {"git": "git"}
+    draws_plot = any("--write-docs".startswith(option) for option in options)
+    return Needs(programs, "dev" if draws_plot else "test")

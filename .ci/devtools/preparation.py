@@ -36,7 +36,7 @@ CROWD_PYTHON = "3.13"
 SETUP_WAIT_S = 900.0  # for another ./dev that is setting up the same checkout
 
 
-def python_for_crowd() -> Path:
+def python_for_crowd(extra: str) -> Path:
     """Return the interpreter for benchmarks that fork up to a thousand daemons.
 
     From Python 3.12 on, forked daemons can keep sharing their parent's memory, which halves their
@@ -46,7 +46,7 @@ def python_for_crowd() -> Path:
     if tuple(map(int, version.split(".")[:2])) >= (3, 12):  # bench/crowd/immortal.py
         return PYTHON
     try:
-        return venv_of(CROWD_PYTHON, "dev")
+        return venv_of(CROWD_PYTHON, extra)
     except Stop as error:
         say(f"{error}. Continuing with Python {version}, so each daemon needs twice the memory.")
         return PYTHON

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from rich.console import Console
@@ -16,6 +16,9 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 
 class Findings:
     """`found` is what the JSON object has."""
+
+    labels: Mapping[str, str] | None = None
+    """The results to print as they arrive, with their descriptions. None prints all by their keys."""
 
     def __init__(self, **first: Any) -> None:
         self.found: dict[str, Any] = first
@@ -49,9 +52,12 @@ class Findings:
 
     def note(self, **numbers: Any) -> None:
         self.found |= numbers
-        self.say(
-            ", ".join(
-                f"{name} {value:.4g}" if isinstance(value, float) else f"{name} {value}"
-                for name, value in numbers.items()
-            )
-        )
+        shown = []
+        for name, value in numbers.items():
+            text = f"{value:.4g}" if isinstance(value, float) else str(value)
+            if self.labels is None:
+                shown.append(f"{name} {text}")
+            elif name in self.labels:
+                shown.append(f"{self.labels[name]}: {text}")
+        if shown:
+            self.say("; ".join(shown))

@@ -76,6 +76,29 @@ def scheduled_s(pids: Iterable[int]) -> tuple[float, float]:
     return ran / 1e9, waited / 1e9
 
 
+def with_descendants(pids: Iterable[int]) -> set[int]:
+    """Return these processes, their children, and so on."""
+    found: set[int] = set()
+    waiting = list(pids)
+    while waiting:
+        pid = waiting.pop()
+        found.add(pid)
+        with contextlib.suppress(OSError):  # The process may have exited.
+            for task in Path(f"/proc/{pid}/task").iterdir():
+                waiting.extend(map(int, (task / "children").read_text().split()))
+    return found
+
+
+def are_idle(pids: Iterable[int], window_s: float, cores_max: float) -> bool:
+    """Watch these processes and their descendants, and return whether they stay idle."""
+    roots = list(pids)
+    before = with_descendants(roots)
+    used_before_s = cpu_s(before)
+    time.sleep(window_s)
+    after = with_descendants(roots)
+    return after == before and cpu_s(after) - used_before_s <= cores_max * window_s
+
+
 def pss_mib(pids: Iterable[int]) -> list[float]:
     """Return the proportional memory of each process, leaving out those that have exited."""
     found = []

@@ -28,6 +28,7 @@ from typing import Any
 from bench.common import kernel
 from bench.crowd import immortal, traces
 from bench.crowd.board import Board
+from bench.crowd.zygote import CLOSE_UNUSED
 from bench.rig.ours import CLIENT_PORT, RestFailed, decoded, request, settings
 from bench.rig.sides import NotDone, wait_for
 from gd2raft.config import Config
@@ -313,6 +314,10 @@ class Crowd:
                 for task in Path(f"/proc/{self.pids[number]}/task").iterdir():
                     os.sched_setscheduler(int(task.name), policy, os.sched_param(priority))
 
+    def close_unused_connections(self) -> None:
+        """Each daemon confirms this by writing its counters."""
+        self.traffic(list(self.pids), CLOSE_UNUSED)
+
     def last_words(self, count: int = 40) -> list[str]:
         """Return the newest log lines of all daemons, sorted by time."""
         lines = []
@@ -403,12 +408,14 @@ class Crowd:
         """Process ids."""
         return [pid for number in list(numbers) if (pid := self.pids.get(number)) is not None]
 
-    def traffic(self, numbers: Iterable[int]) -> dict[int, dict[str, dict[str, int]]]:
+    def traffic(
+        self, numbers: Iterable[int], how: int = signal.SIGUSR2
+    ) -> dict[int, dict[str, dict[str, int]]]:
         """Number -> method -> frames and bytes in and out, since that daemon started."""
         wanted = [number for number in numbers if number in self.pids]
         began = time.time()
         for pid in set(self._alive(wanted)):
-            os.kill(pid, signal.SIGUSR2)
+            os.kill(pid, how)
         found = {}
         for number in wanted:
             path = self.place(number) / "traffic.json"

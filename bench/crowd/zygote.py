@@ -7,8 +7,8 @@ one process. Each daemon's configuration is in the directory of that name beside
 DIRECTORY itself is used briefly, and must not exist. The zygote prints `started NUMBER PID` and
 `ended PID STATUS`. It exits with all daemons when stdin closes or its parent exits.
 
-Each daemon gets a probe that changes nothing. It records when the peer reached each revision
-(board.py), and writes the message counters to a file on SIGUSR2.
+Each daemon gets a probe. It records when the peer reached each revision (board.py), and writes the
+message counters to a file on SIGUSR2. On CLOSE_UNUSED, it lets unused connections expire early.
 """
 
 from __future__ import annotations
@@ -35,6 +35,8 @@ if TYPE_CHECKING:
     from gd2raft.store.interface import Store
 
 PR_SET_PDEATHSIG = 1
+CLOSE_UNUSED = signal.SIGRTMIN
+UNUSED_S = 5.0
 WARM_HOSTS = ("255.1", "255.2")
 """Addresses in NETWORK for the warm-up before the first fork."""
 
@@ -166,6 +168,7 @@ class Probe:
             if os.getpid() != self._zygote:
                 self._daemons[int(parts.config.state.parent.name)] = parts
             asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, self._tell)
+            asyncio.get_running_loop().add_signal_handler(CLOSE_UNUSED, self._close_unused)
 
         pool_switch.PoolSwitch._committed = committed  # type: ignore[method-assign,assignment]
         pool_switch.PoolSwitch._store_changed = store_changed  # type: ignore[method-assign,assignment]
@@ -177,6 +180,17 @@ class Probe:
             pool = parts.pool
             if pool.is_open and pool.member.store is store:
                 self._board.reached(number, store.revision, time.monotonic())
+
+    def _close_unused(self) -> None:
+        """Close now what each daemon would close within 90 s, such as the connections of a join."""
+        now = asyncio.get_running_loop().time()
+        for parts in self._daemons.values():
+            pool = parts.link.connections
+            for address, used_at in pool._used_at.items():
+                if now - used_at >= UNUSED_S:
+                    pool._used_at[address] = now - pool._limits.idle_s - 1
+            pool._sweep()
+        self._tell()
 
     def _tell(self) -> None:
         for parts in self._daemons.values():

@@ -23,9 +23,9 @@ from typing import Any
 from bench.common import report
 from bench.peers import child_run
 from bench.peers.child_run import ROOT
+from bench.peers.experiments import USUAL
 from bench.rig.sides import NotDone
 
-EXPERIMENTS = "memory,rest,commands,spread,lists,leader"
 FULL_PEERS, QUICK_PEERS = 1000, 100
 ROWS = {
     "form_s": "form the pool, s",
@@ -115,7 +115,7 @@ def environment_of(commit: str | None) -> Iterator[dict[str, str]]:
 
 def _measure(root: Path, side: str, options: argparse.Namespace) -> dict[str, Any]:
     print(f"bench peers: measuring {side} with {options.peers} peers", file=sys.stderr)
-    found = child_run.measure(root, options.peers, options, "--only", options.only or EXPERIMENTS)
+    found = child_run.measure(root, options.peers, options, "--only", options.only or USUAL)
     if "failed" in found:
         raise NotDone(f"the run of {side} failed; the messages above give the cause")
     if missing := [name for name in _rows(options) if not found.get(name)]:

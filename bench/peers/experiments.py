@@ -20,7 +20,9 @@ from bench.common.kernel import available_mib
 from bench.common.report import percentile
 from bench.crowd import immortal
 from bench.crowd.crowd import Crowd
+from bench.crowd.zygote import UNUSED_S
 from bench.peers import detach as peers_detach
+from bench.peers.peers_report import ROWS
 from bench.peers.pool import CURRENT_S, FAST_RATE, Pool
 from gd2raft.log_shipping import fan_out
 
@@ -41,9 +43,11 @@ Other activity at the same time is counted too.
 FEED = ("follow.frames", "follow.run")
 ALWAYS = ("start", "form")
 EXPERIMENTS = {name: name for name in (*ALWAYS, "memory", "rest", "commands", "spread", "fast", "commits", "lists")} | {
-    "leader": "kill_leader", "relay": "kill_relay", "tenth": "kill_tenth", "storm": "storm", "detach": "detach", "thirty": "thirty", "behind": "behind",
+    "hosting": "commands_on_the_leader", "leader": "kill_leader", "relay": "kill_relay", "tenth": "kill_tenth", "storm": "storm", "detach": "detach", "thirty": "thirty", "behind": "behind",
 }  # fmt: skip
 """In their order, and the methods that make them. The last leaves the daemons largest."""
+USUAL = "memory,rest,commands,spread,lists,leader"
+"""The experiments of a run that selects none. They take about two minutes in a small pool."""
 KILLING = ("leader", "relay", "tenth", "behind", "storm", "detach")
 BRICKS = 30
 JOINED_AT_ONCE = 50
@@ -72,6 +76,7 @@ BEHIND, MISSED_AT_ONCE = 10_000, 100
 class Experiments(Pool):
     """Runs the experiments on one pool, from forming it to stopping it."""
 
+    labels: Mapping[str, str] | None = dict(ROWS)
     term = 1
     """The latest Raft term that is accounted for."""
 
@@ -162,10 +167,7 @@ class Experiments(Pool):
             form_joining_cpu_s=joining_cpu_s,
             voters_cpu_s_since_start=self.crowd.cpu_s(self.voters()),
         )
-        self.formed_at = time.monotonic()
         self.join_last()
-        if self.size <= JOINED_AT_ONCE:  # Only here do the connections of a few joins matter.
-            self.formed_at = time.monotonic()
 
     def join_one(self) -> None:
         """Time one join. The new peer has priority, like the peers of a measured volume."""
@@ -212,7 +214,9 @@ class Experiments(Pool):
     # at rest
 
     def rest(self) -> None:
-        time.sleep(max(0.0, self.formed_at + AFTER_FORMING_S - time.monotonic()))
+        time.sleep(UNUSED_S)
+        self.crowd.close_unused_connections()
+        time.sleep(SETTLED_S)
         before, counted = self.crowd.cpu_s(), self.total(self.crowd.traffic(self.alive()))
         began = time.monotonic()
         time.sleep(IDLE_S)
@@ -234,14 +238,11 @@ class Experiments(Pool):
     def commands(self) -> None:
         """Time the commands of a replica 3 volume on three learners, sent to a fourth peer.
 
-        Smaller pools use voters. The three peers get priority too. Each command is sent once all
-        peers have the previous one.
+        Smaller pools use voters. The three peers get priority too. Each command is sent once the
+        work of the previous one has ended.
         """
-        status = self.status()
-        voters = {self.number_of(peer) for peer in status["voters"]}
-        others = [n for n in self.alive() if n not in voters] or self.alive()
-        hosts = others[:3] if len(others) >= 3 else self.alive()[:3]
-        self.crowd.go_first(hosts)
+        voters = self.voters()
+        hosts = self.choose_hosts()
         leader = self.leader()
         unconcerned = [n for n in self.alive() if n not in hosts and n not in voters][:10]
         concerned = [leader, *(n for n in hosts if n != leader)]
@@ -251,8 +252,7 @@ class Experiments(Pool):
         bystanders = self.sent_total(unconcerned)
         for number in range(COMMANDS):
             for what, method, path, body in self.life_of(f"bench{number}", hosts, 3):
-                # what the last one left to do is not this one's
-                self.everybody_current(30, every=0.1)
+                self.settle(concerned)
                 before, used = self.sent_by_peer(concerned), self.crowd.cpu_s([leader])
                 with self.sample(what, leader=[leader], hosts=hosts):
                     self.crowd.ask(leader, method, path, body)
@@ -266,11 +266,20 @@ class Experiments(Pool):
             messages_of_bystanders=self.sent_total(unconcerned)[0] - bystanders[0],
             leader_cpu_ms_per_create=1000 * statistics.median(cpu),
         )
-        self.commands_on_the_leader(leader, [n for n in hosts if n != leader][:2])
 
-    def commands_on_the_leader(self, leader: int, others: list[int]) -> None:
+    def choose_hosts(self) -> list[int]:
+        """Choose three peers for a volume, preferring learners, and give them priority."""
+        voters = self.voters()
+        learners = [n for n in self.alive() if n not in voters]
+        hosts = learners[:3] if len(learners) >= 3 else self.alive()[:3]
+        self.crowd.go_first(hosts)
+        return hosts
+
+    def commands_on_the_leader(self) -> None:
         """Count messages when the leader has a brick, for comparison with a pool of three."""
-        hosts = [leader, *others]
+        leader = self.leader()
+        others = [n for n in self.choose_hosts() if n != leader]
+        hosts = [leader, *others[:2]]
         frames: dict[str, list[int]] = defaultdict(list)
         for number in range(
             3
@@ -288,7 +297,7 @@ class Experiments(Pool):
         times: dict[str, list[float]] = defaultdict(list)
         for number in range(3):
             for what, method, path, body in self.life_of(f"thirty{number}", hosts, BRICKS):
-                self.everybody_current(30, every=0.1)
+                self.settle(hosts)
                 began = time.monotonic()
                 self.crowd.ask(leader, method, path, body)
                 times[what].append(time.monotonic() - began)

@@ -1,15 +1,13 @@
-"""The section of bench/RESULTS.md about many peers and its plot, from the results that are kept
-in bench/results. Measures nothing.
-"""
+"""The tables and the plot of `bench peers`, from the results that are stored in bench/results."""
 
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from bench.common import report
-from bench.common.curve import Curve, fit
 from bench.crowd.crowd import ALONE
 
 Result = dict[str, Any]
@@ -24,10 +22,12 @@ ROWS = (
     *((f"{what}_ms", f"{what}, ms") for what in ("create", "start", "set", "stop", "delete")),
     ("messages_per_create", "messages for a create"),
     ("messages_of_bystanders", "messages of ten uninvolved peers meanwhile"),
+    ("cluster_status_ms", "cluster status, ms"),
     ("leader_cpu_ms_per_commit", "leader's CPU per commit at 50 per second, ms"),
     ("spread_p50_ms", "a change reaches every peer, median, ms"),
     ("spread_p99_ms", "a change reaches every peer, p99, ms"),
-    ("fast_behind_max_s", "largest lag at 50 changes per second, s"),
+    ("fast_rate", "changes per second, when 50 are attempted"),
+    ("fast_behind_max_s", "largest lag meanwhile, s"),
     ("leader_kill_s", "leader killed, until writes work again, s"),
     ("relay_kill_all_current_s", "a relay killed, until a change reaches every peer, s"),
     ("tenth_back_s", "a tenth of the peers restarted, until they are current, s"),
@@ -49,113 +49,108 @@ ROWS_OF_GLUSTERD = (
     ("packets_per_join", "packets for a join"),
     ("packets_per_set", "packets for a set"),
 )
-FITTED = ("form_s", "create_ms", "start_ms", "set_ms", "packets_per_create")
-EXTRAPOLATED = (100, 1000)
+ALWAYS_SHOWN = "unplanned_elections"
+"""This row counts failures, so every series shows its own."""
 
 
-def result_path(name: str, peers: int) -> Path:
-    return report.RESULTS / f"{name}-{peers}.json"
+def result_path(name: str, peers: int, left_out: Sequence[str] = ()) -> Path:
+    """Return where a run is stored. A partial run of gd2raft never replaces a whole one."""
+    suffix = "-partial" if left_out and name == "peers" else ""
+    return report.RESULTS / f"{name}-{peers}{suffix}.json"
 
 
 def keep(found: Result) -> None:
-    """Store the result of a run in bench/results, and write the section again."""
-    result_path(found["name"], found["peers"]).write_text(json.dumps(found, indent=1) + "\n")
+    """Store the result of a run in bench/results, and write the section and the plot again."""
+    path = result_path(found["name"], found["peers"], found["left_out"])
+    path.write_text(json.dumps(found, indent=1) + "\n")
     write_docs()
 
 
 def write_docs() -> None:
-    """Write the section of bench/RESULTS.md from all kept results."""
-    kept, rivals = _results("peers"), _results("glusterd")
-    series = _series(kept, "commit", "machine", "per_process")
-    widest = max(series, key=lambda runs: runs[-1]["peers"] / runs[0]["peers"], default=[])
-    plot(widest, max(_series(rivals, "machine"), key=len, default=[]))
-    lines = [
-        "## Many peers", "",
-        "- All daemons are real and run on one machine, forked from one process. The pool has one replica 3 volume with real bricks.",
-        "- The voters, the volume's peers, a joining peer and the client have a raised scheduling priority, as if they had their own machines. "
-        "[The design note](../docs/design/many-peers.md) explains the set-up.",
-        "- Messages for a join include all peers' messages during that time, such as those of peers that are still changing their upstream.",
-        "- Each table comes from one commit on one machine. Do not compare times between the tables.",
-        "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in bench/results/peers-N.json.", "",
-        *(line for runs in series for line in _runs(runs, f"Commit {runs[0]['commit']}", ROWS)),
-        *(_beside(rivals) if rivals else []),
-        "The plot shows the series of each daemon that covers the widest range of sizes. Dashed lines are extrapolations.", "", "![Many peers](../docs/plots/peers.svg)",
-    ]  # fmt: skip
-    report.submit("peers", "\n".join(lines))
+    plot()
+    report.submit("peers", section())
 
 
-def _results(name: str) -> list[Result]:
-    """Load the kept results, by size."""
-    kept = [json.loads(path.read_text()) for path in report.RESULTS.glob(f"{name}-*.json")]
-    return sorted(kept, key=lambda found: int(found["peers"]))
-
-
-def _series(kept: list[Result], *keys: str) -> list[list[Result]]:
-    """Group the results that agree in these keys, so that no table mixes unlike runs."""
-    groups: dict[tuple[object, ...], list[Result]] = {}
-    for found in kept:
-        groups.setdefault(tuple(found.get(key) for key in keys), []).append(found)
-    return list(groups.values())
-
-
-def _runs(runs: list[Result], subject: str, wanted: tuple[tuple[str, str], ...]) -> list[str]:
-    """Return the lines that introduce one series and show its table."""
-    about = f"{subject}, measured on {runs[0].get('date', '')} with {runs[0]['machine']}."
-    if (shared := runs[0].get("per_process", 1)) > 1:
-        about += f" **{shared} daemons share a process**, except the first {ALONE}."
-    for found in runs:
-        if "failed" in found:
-            about += f" The run with {found['peers']} peers failed: {found['failed'].splitlines()[0][:200]}"
-    rows = [["", *(f"{found['peers']} peers" for found in runs)]]
-    for name, text in wanted:
-        if any(found.get(name) is not None for found in runs):
+def table(runs: Sequence[Result], hidden: Sequence[str] = ()) -> list[list[str]]:
+    """Return a column for each run, and a row for each published figure that some run has."""
+    rows = [["", *(f"{found['peers']:,} peers" for found in runs)]]
+    for name, text in ROWS_OF_GLUSTERD if runs[0]["name"] == "glusterd" else ROWS:
+        if name not in hidden and any(found.get(name) is not None for found in runs):
             rows.append([text, *(_cell(found.get(name)) for found in runs)])
-    return [about, "", report.markdown(rows), "", *_partial_runs(runs)]
+    return rows
 
 
-def _partial_runs(runs: list[Result]) -> list[str]:
-    """Return the lines that say how to repeat the runs that left out experiments."""
-    lines = []
-    for found in runs:
-        if skipped := ",".join(found.get("left_out", ())):
-            shared = found.get("per_process", 1)
-            sharing = f"--per-process {shared} " if shared > 1 else ""
-            lines += [f"The run with {found['peers']} peers used `{sharing}--skip {skipped}`.", ""]
-    return lines
+def section() -> str:
+    """Return the section of bench/RESULTS.md. Each figure comes from the first series that has it."""
+    facts = [
+        "All daemons are real and run on one machine, forked from one process. The pool has one "
+        "replica 3 volume with real bricks, and the time of a command is the median of nine.",
+        "The voters, the relays, the volume's peers, a joining peer and the client have a raised "
+        "scheduling priority at every size, as if they had their own machines. "
+        "[The design note](../docs/design/many-peers.md#how-the-benchmark-runs-a-thousand-real-daemons) "
+        "explains the set-up.",
+        "Messages for a join include all peers' messages during that time, such as those of peers "
+        "that are still changing their upstream.",
+    ]
+    parts = ["![Scaling with the number of peers](../docs/plots/peers.svg)"]
+    shown: list[str] = []
+    for runs in _series("peers"):
+        rows = table(runs, shown)
+        if len(rows) > 1:
+            parts += [_origin(f"Commit {runs[0]['commit']}", runs), report.markdown(rows)]
+        shown += [name for name in runs[-1] if name != ALWAYS_SHOWN]
+    for runs in _series("glusterd")[:1]:
+        parts += _beside(runs)
+    return report.section("Many peers", facts, *parts)
 
 
-def _beside(rivals: list[Result]) -> list[str]:
-    """Return the lines about glusterd: its measurements, and the curves fitted to them."""
-    series = _series(rivals, "machine")
-    name_and_version = f"glusterd {rivals[-1]['version']}"
-    texts = dict(ROWS_OF_GLUSTERD)
-    rows = [["", "n peers", "residual", *(f"at {n}, extrapolated" for n in EXTRAPOLATED)]]
-    for name in FITTED:
-        if curve := fit(_points(max(series, key=len), name)):
-            rows.append(
-                [
-                    texts[name],
-                    str(curve),
-                    f"{100 * curve.residual:.0f} %",
-                    *(_cell(curve.at(n)) for n in EXTRAPOLATED),
-                ]
-            )
+def _series(name: str) -> list[list[Result]]:
+    """Group the stored results so that no table mixes unlike runs.
+
+    The series with the most sizes comes first, and the newer one of two that have equally many.
+    """
+    kept = [json.loads(path.read_text()) for path in report.RESULTS.glob(f"{name}-*.json")]
+    kept.sort(key=lambda found: int(found["peers"]))
+    keys = ["machine"] if name == "glusterd" else ["commit", "machine", "per_process", "left_out"]
+    groups: dict[str, list[Result]] = {}
+    for found in kept:
+        groups.setdefault(str([found.get(key) for key in keys]), []).append(found)
+    return sorted(groups.values(), key=lambda runs: (len(runs), runs[0]["date"]), reverse=True)
+
+
+def _origin(subject: str, runs: Sequence[Result]) -> str:
+    """Say where a series was measured, and how to repeat it."""
+    first = runs[0]
+    text = f"{subject}, measured on {first['date']} with {first['machine']}."
+    if first["name"] == "glusterd":
+        return f"{text} Repeat: `./dev bench peers --glusterd --peers N --write-docs`."
+    options = f"--peers {','.join(str(found['peers']) for found in runs)}"
+    if first["per_process"] > 1:
+        text += f" **{first['per_process']} daemons share a process**, except the first {ALONE}."
+        options += f" --per-process {first['per_process']}"
+    options += f" --skip {','.join(first['left_out'])}" if first["left_out"] else " --all"
+    return f"{text} Repeat: `./dev bench peers {options} --write-docs`."
+
+
+def _beside(runs: Sequence[Result]) -> list[str]:
+    """Return the paragraphs about glusterd."""
+    name_and_version = f"glusterd {runs[0]['version']}"
+    facts = [
+        "Each glusterd runs in its own network namespace, with the package's hook scripts and "
+        "without a raised priority. All of them share the cores and the disk.",
+        "The peers are probed one at a time. A replica 3 volume is created on the last three, "
+        "through the first peer's RPC. Times are medians of five.",
+        "Packets are counted on all peers until 2 s after the work is done, without pure "
+        "acknowledgements and idle traffic. They are not the same unit as the messages above. "
+        "Several messages can share a packet, and gd2raft's count excludes the commit and its "
+        "replication, which reaches each peer once.",
+    ]
     return [
-        f"### The same with {name_and_version}", "",
-        "- Each glusterd runs in its own network namespace, with the package's hook scripts. All of them share the cores and the disk, which is part of every time.",
-        "- The peers are probed one at a time. A replica 3 volume is created on the last three, through the first peer's RPC. Times are medians of five.",
-        "- Packets are counted on all peers until 2 s after the work is done, without pure acknowledgements and idle traffic. They correspond roughly to the messages above. However, several "
-        "messages can share a packet, and gd2raft's message counts exclude the commit and its replication.",
-        "- Repeat: `./dev bench peers --glusterd --peers N --write-docs`. The raw results are in bench/results/glusterd-N.json.", "",
-        *(line for runs in series for line in _runs(runs, name_and_version, ROWS_OF_GLUSTERD)),
-        "The following curves are fitted to the longest series, by least squares of the relative errors. Each uses those terms of c0 + c1 n + c2 n² that leave the smallest residual. "
-        "The last two columns are extrapolations, not measurements.",
-        "", report.markdown(rows), "",
-    ]  # fmt: skip
-
-
-def _points(kept: list[Result], name: str) -> list[tuple[float, float]]:
-    return [(found["peers"], found[name]) for found in kept if name in found]
+        f"### The same with {name_and_version}",
+        report.bullets(facts),
+        _origin(name_and_version, runs),
+        report.markdown(table(runs)),
+    ]
 
 
 def _cell(value: object) -> str:
@@ -172,74 +167,69 @@ def _cell(value: object) -> str:
     return f"{value:.3g}" if isinstance(value, float) and 0.0001 < value < 1000 else f"{value:.0f}"
 
 
+class Panel(NamedTuple):
+    title: str
+    unit: str
+    ours: str
+    theirs: str
+    their_note: str = ""
+
+
 PANELS = (
-    (
-        "seconds",
-        {"form_s": "form", "restart_all_s": "all restarted", "leader_kill_s": "leader killed"},
-        {"form_s": "form"},
-    ),
-    (
-        "milliseconds",
-        {
-            "create_ms": "create",
-            "set_ms": "set",
-            "delete_ms": "delete",
-            "spread_p99_ms": "a change reaches every peer, p99",
-        },
-        {"create_ms": "create", "set_ms": "set", "delete_ms": "delete"},
-    ),
-    (
-        "MiB for a daemon",
-        {"memory_mib_median": "median", "memory_mib_leader": "leader"},
-        {"memory_mib_median": "median"},
-    ),
-    (
-        "messages; glusterd: packets",
-        {
-            "messages_per_join": "a join",
-            "messages_per_create": "a create",
-            "messages_per_set": "a set",
-        },
-        {
-            "packets_per_join": "a join",
-            "packets_per_create": "a create",
-            "packets_per_set": "a set",
-        },
-    ),
-)
-"""Unit, lines of ours, lines of glusterd: these have the colours of ours in the same order."""
+    Panel("Traffic to create a volume", "messages or packets", "messages_per_create", "packets_per_create", ", packets"),
+    Panel("Time to create a volume", "milliseconds", "create_ms", "create_ms"),
+    Panel("Time to set an option", "milliseconds", "set_ms", "set_ms"),
+    Panel("Time to form the pool", "seconds", "form_s", "form_s"),
+)  # fmt: skip
+OUR_COLOUR, THEIR_COLOUR = "#1f6feb", "#d1601a"
 
 
-def plot(kept: list[Result], rivals: list[Result]) -> None:
-    """docs/plots/peers.svg: four panels over the number of peers, both axes logarithmic.
-
-    Of glusterd the points, and a curve, dashed where extrapolated.
-    """
-    furthest = max((found["peers"] for found in kept), default=1)
-    with report.figure("peers", 2, 2, figsize=(10, 7)) as panels:
-        for axes, (unit, lines, theirs) in zip(panels.flat, PANELS, strict=True):
-            for name, label in lines.items():
-                points = _points(kept, name)
-                axes.plot([n for n, _ in points], [value for _, value in points], "o-", label=label)
-            for number, (name, label) in enumerate(theirs.items()):
-                if points := _points(rivals, name):
-                    axes.plot(
-                        [n for n, _ in points],
-                        [value for _, value in points],
-                        "x",
-                        color=f"C{number}",
-                        label=f"glusterd: {label}",
-                    )
-                    if curve := fit(points):
-                        _draw(axes, curve, points[0][0], points[-1][0], furthest, f"C{number}")
-            axes.set(xscale="log", yscale="log", xlabel="peers", ylabel=unit)
+def plot() -> None:
+    """Draw docs/plots/peers.svg from the first series of each daemon, without extrapolating."""
+    ours = next(iter(_series("peers")), [])
+    theirs = next(iter(_series("glusterd")), [])
+    sizes = [3, 10, 30, 100, 300, 1000]
+    with report.figure("peers", 2, 2, figsize=(9, 6.4)) as panels:
+        for axes, panel in zip(panels.flat, PANELS, strict=True):
+            our_label = "gd2raft, messages" if panel.their_note else "gd2raft"
+            _draw(axes, ours, panel.ours, our_label, OUR_COLOUR, "o")
+            _draw(axes, theirs, panel.theirs, f"glusterd{panel.their_note}", THEIR_COLOUR, "s")
+            axes.set(xscale="log", yscale="log", title=panel.title)
+            axes.set(xlabel="peers in the pool", ylabel=panel.unit)
+            axes.set_xticks(sizes, [f"{size:,}" for size in sizes])
+            axes.margins(x=0.08, y=0.2)
+            axes.minorticks_off()
             axes.grid(alpha=0.3)
-            axes.legend(fontsize=7)
+            axes.legend(fontsize=9, loc="best")
+        panels.flat[0].figure.supxlabel(_caption(ours, theirs), fontsize=8.5)
 
 
-def _draw(axes: Any, curve: Curve, first: float, last: float, furthest: float, colour: str) -> None:
-    """Over what was measured, and dashed from there on."""
-    for begin, end, style in ((first, last, "-"), (last, furthest, "--")):
-        if end > begin:
-            places = [begin * (end / begin) ** (step / 50) for step in range(51)]
-            axes.plot(places, [curve.at(n) for n in places], style, color=colour, linewidth=0.8)
+def _draw(axes: Any, runs: Sequence[Result], key: str, label: str, colour: str, mark: str) -> None:
+    """Draw one line, and write its last value beside it."""
+    points = [(found["peers"], found[key]) for found in runs if key in found]
+    if not points:
+        return
+    axes.plot(*zip(*points, strict=True), marker=mark, color=colour, label=label)
+    axes.annotate(
+        _cell(points[-1][1]),
+        points[-1],
+        (0, 7),
+        textcoords="offset points",
+        ha="center",
+        color=colour,
+    )
+
+
+def _caption(ours: Sequence[Result], theirs: Sequence[Result]) -> str:
+    lines = [
+        "All daemons are real and share one machine. The volume has three bricks.",
+        "gd2raft's voters and relays, the volume's three peers and the client had a raised "
+        "scheduling priority. No glusterd had one.",
+    ]
+    if ours and theirs:
+        machines = [runs[0]["machine"].partition(", ")[0] for runs in (ours, theirs)]
+        lines.append(
+            f"gd2raft ran on {machines[0]}. glusterd {theirs[0]['version']} ran on {machines[1]}, "
+            f"with up to {theirs[-1]['peers']} peers."
+        )
+    return "\n".join(lines)

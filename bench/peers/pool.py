@@ -25,6 +25,7 @@ from bench.rig.sides import NotDone
 
 FAST_RATE = 50
 CURRENT_S = 60.0
+IDLE_WINDOW_S, IDLE_CORES_MAX = 0.1, 0.15
 FOLLOWED_BY = 5
 """A peer with this many incoming connections is a relay. Commands and joins open one or two."""
 OWN_RHYTHM = (
@@ -136,6 +137,21 @@ class Pool(Findings):
             lambda: all(board.revision(number) >= wanted for number in chosen),
             seconds,
             every,
+        )
+
+    def settle(self, numbers: Iterable[int]) -> None:
+        """Wait until the previous command has left nothing to do for these peers.
+
+        Hook scripts and new bricks continue after a command's answer, and they inherit their
+        daemon's priority. Waiting only until all peers have the change would favour large pools,
+        because that takes long enough there for the scripts to finish.
+        """
+        self.everybody_current(30, every=0.1)
+        pids = [self.crowd.pids[number] for number in numbers]
+        self.crowd.until(
+            "the volume's peers and their programs are idle",
+            lambda: kernel.are_idle(pids, IDLE_WINDOW_S, IDLE_CORES_MAX),
+            every=0.0,
         )
 
     @staticmethod

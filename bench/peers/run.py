@@ -2,8 +2,8 @@
 many.
 
 The daemons are whole ones, forked from a zygote (crowd/crowd.py), joined over the peer RPC, many by one
-request. Each experiment prints what it found at once; raw results go to bench/results/peers-N.json
-with --write-docs. Bricks are real ones. With --glusterd it is the opponent's pool instead
+request. Each experiment prints its main results at once, and --write-docs stores all of them in
+bench/results. Bricks are real ones. With --glusterd it is the opponent's pool instead
 (rivals.py).
 """
 
@@ -22,9 +22,8 @@ from typing import Any
 from bench.common import arguments, report
 from bench.common.ending import ended_by_signals
 from bench.crowd import crowd, traces
-from bench.peers import against, rivals, sizes, wide, wide_sizes
-from bench.peers.experiments import ALWAYS, BEHIND, EXPERIMENTS, Experiments, ours
-from bench.peers.peers_report import keep, result_path
+from bench.peers import against, peers_report, rivals, sizes, wide, wide_sizes
+from bench.peers.experiments import ALWAYS, BEHIND, EXPERIMENTS, USUAL, Experiments, ours
 from bench.peers.rivals import Rivals
 from bench.peers.wide_rivals import WideRivals
 from bench.rig.sides import NotDone
@@ -87,7 +86,8 @@ def left_out(options: argparse.Namespace) -> list[str]:
 
 def would_lose_results(options: argparse.Namespace) -> bool:
     """Return whether the run lacks an experiment that the published run of this size has."""
-    kept = result_path("glusterd" if options.glusterd else "peers", options.peers)
+    name = "glusterd" if options.glusterd else "peers"
+    kept = peers_report.result_path(name, options.peers, left_out(options))
     return kept.exists() and bool(
         {*left_out(options)} - {*json.loads(kept.read_text()).get("left_out", ())}
     )
@@ -97,6 +97,13 @@ def in_a_cell(text: str) -> str:
     """Shorten a value for a table cell. A failure was already printed in full."""
     line = " ".join(text.split())
     return line if len(line) <= CELL_CHARS else f"{line[:CELL_CHARS]} ..."
+
+
+def raw_rows(found: dict[str, Any]) -> list[list[str]]:
+    rows = [["what", str(found["peers"])]]
+    for name, value in found.items():
+        rows.append([name, f"{value:.4g}" if isinstance(value, float) else in_a_cell(str(value))])
+    return rows
 
 
 def pool_sizes(text: str) -> list[int]:
@@ -161,9 +168,11 @@ def main(words: list[str]) -> int:
     parser.add_argument(
         "--only",
         type=some,
-        help=f"these, with commas between: {', '.join(EXPERIMENTS)} (start and form always run)",
+        help=f"these, with commas between: {', '.join(EXPERIMENTS)} (start and form always run; "
+        f"default: {USUAL})",
     )
-    parser.add_argument("--skip", type=some, help="experiments to leave out")
+    parser.add_argument("--skip", type=some, help="run all experiments but these")
+    parser.add_argument("--all", action="store_true", help="run all experiments")
     parser.add_argument(
         "--behind",
         type=arguments.count,
@@ -181,9 +190,7 @@ def main(words: list[str]) -> int:
         help="where the daemons' directories go (default: the system's for temporary files, "
         "or /dev/shm with --wide)",
     )
-    arguments.output(
-        parser, "write bench/results/peers-N.json (glusterd-N.json), and the table and plots"
-    )
+    arguments.output(parser, "store the results in bench/results, and write the table and the plot")
     options = parser.parse_args(words)
     if options.against and (options.glusterd or options.only not in (None, "form") or options.skip):
         parser.error("--against cannot be combined with --glusterd, --skip or any --only but form")
@@ -211,12 +218,19 @@ def main(words: list[str]) -> int:
     only, skip = ({*(words or "").split(",")} - {""} for words in (options.only, options.skip))
     if only and only <= skip:
         parser.error("--skip leaves nothing of --only")
+    if options.all and (
+        options.only is not None or options.skip or options.against or options.wide
+    ):
+        parser.error("--all takes no option that selects other experiments")
+    has_own_experiments = options.against or options.wide or options.glusterd
+    if options.only is None and not (options.all or options.skip or has_own_experiments):
+        options.only = USUAL
     each = (argparse.Namespace(**vars(options) | {"peers": size}) for size in wanted)
     replaces = options.write_docs and not (options.against or options.wide)
     if replaces and any(map(would_lose_results, each)):
         parser.error(
             "--write-docs would replace published results with fewer "
-            "experiments; use the command under their table, or make whole runs"
+            "experiments; use the command under their table, or make whole runs with --all"
         )
     if reason := refusal(options):
         print(f"bench peers: {reason}", file=sys.stderr)
@@ -231,21 +245,14 @@ def main(words: list[str]) -> int:
         found = measured(options)
     if found is None:
         return 1
-    rows = [
-        ["what", str(options.peers)],
-        *(
-            [name, f"{value:.4g}" if isinstance(value, float) else in_a_cell(str(value))]
-            for name, value in found.items()
-        ),
-    ]
-    report.show(rows)
+    report.show(raw_rows(found) if options.wide else peers_report.table([found]))
     if options.write_docs and "failed" in found:
         print(
             "bench peers: nothing is written into docs/, since it did not come to its end",
             file=sys.stderr,
         )
     elif options.write_docs:
-        (wide_sizes.write_unstarted if options.unstarted else keep)(found)
+        (wide_sizes.write_unstarted if options.unstarted else peers_report.keep)(found)
     if options.json:
         print(json.dumps(found))
     return 1 if "failed" in found else 0

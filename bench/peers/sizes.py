@@ -1,4 +1,4 @@
-"""`bench peers --peers SMALL,LARGE`: how much longer operations take in the larger pool."""
+"""`bench peers --peers SMALL,...,LARGE`: runs several sizes, and compares the outer two."""
 
 from __future__ import annotations
 
@@ -29,18 +29,26 @@ def compare(sizes: list[int], options: argparse.Namespace) -> int:
     more = ["--behind", str(options.behind), "--per-process", str(options.per_process)]
     more += ["--only", options.only] if options.only is not None else []
     more += ["--skip", options.skip] if options.skip else []
-    try:
-        runs = [child_run.measure(child_run.ROOT, size, options, *more) for size in sizes]
-    except NotDone as error:
-        print(f"bench peers: {error}", file=sys.stderr)
-        return 1
+    more += ["--all"] if options.all else []
+    runs = []
+    for size in sizes:
+        print(f"A pool of {size} peers:", file=sys.stderr)
+        try:
+            run = child_run.measure(child_run.ROOT, size, options, *more)
+        except NotDone as error:
+            print(f"bench peers: {error}", file=sys.stderr)
+            return 1
+        if options.write_docs and "failed" not in run:
+            peers_report.keep(run)  # A failure of a larger pool must not cost this result.
+        runs.append(run)
     found = combined(runs)
-    report.show(_rows(found))
+    print()
+    if (sizes[0], sizes[-1]) == GOAL_SIZES:
+        report.show(_goals(found))
+        print()
+    report.show(peers_report.table(runs))
     if options.json:
         print(json.dumps(found), flush=True)
-    if options.write_docs and "failed" not in found:
-        for run in runs:
-            peers_report.keep(run)
     return int("failed" in found)
 
 
@@ -60,12 +68,11 @@ def combined(runs: list[dict[str, Any]], keys: Mapping[str, str] = TIMES) -> dic
     }
 
 
-def _rows(found: dict[str, Any]) -> list[list[str]]:
+def _goals(found: dict[str, Any]) -> list[list[str]]:
     both = found["small"], found
     rows = [["ms", *(f"{run['peers']} peers" for run in both), "ratio", "goal"]]
     for name, ratio in found["large_over_small"].items():
         times = (report.milliseconds(run[f"{name}_ms"]) for run in both)
         goal = f"{GOALS[name]:g} {'met' if ratio <= GOALS[name] else 'MISSED'}"
         rows.append([name.replace("_", " "), *times, f"{ratio:.2f}", goal])
-    has_goals = tuple(run["peers"] for run in both) == GOAL_SIZES
-    return rows if has_goals else [row[:-1] for row in rows]
+    return rows

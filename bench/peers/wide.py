@@ -76,6 +76,8 @@ def wide(stack: contextlib.ExitStack, options: argparse.Namespace, directory: Pa
 class Wide(Experiments):
     """`stack` unmounts what this mounts, before the daemons' directories are removed."""
 
+    labels = None
+
     def __init__(
         self, crowd: Crowd, options: argparse.Namespace, stack: contextlib.ExitStack
     ) -> None:

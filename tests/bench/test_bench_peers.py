@@ -17,13 +17,13 @@ import pytest
 from searches import LONG, long_only
 
 from bench.common import arguments, kernel, report
-from bench.common.curve import fit
 from bench.crowd import crowd, traces
 from bench.crowd.board import REMEMBERED, Board
 from bench.peers import against, peers_report, rivals, run, wide_sizes
 from bench.peers.sizes import combined
 from bench.rig import namespaces, theirs
 from bench.rig.sides import NotDone, wait_for
+from devtools import needs
 from devtools.base import Stop
 from devtools.preparation import CROWD_PYTHON, one_at_a_time
 from devtools.python_packages import find_python
@@ -193,12 +193,15 @@ def test_a_kernel_limit_is_restored_when_the_last_benchmark_that_needs_it_exits(
 
 @pytest.fixture
 def published(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Create a manual with a full run of 30 peers and a partial run of 2,000."""
+    """Create a manual with a whole run of 30 peers, and partial runs of 30 and 2,000."""
     monkeypatch.setattr(report, "DOCS", tmp_path)
     monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
     monkeypatch.setattr(report, "RESULTS", tmp_path)
     peers_report.result_path("peers", 30).write_text("{}")
-    peers_report.result_path("peers", 2000).write_text('{"left_out": ["fast", "thirty"]}')
+    left_out = ["fast", "thirty"]
+    for size in (30, 2000):
+        path = peers_report.result_path("peers", size, left_out)
+        path.write_text(json.dumps({"left_out": left_out}))
 
 
 @pytest.mark.fast
@@ -219,6 +222,7 @@ def test_a_partial_run_may_replace_only_a_run_with_no_more_experiments(peers, sk
     [
         (["--only", "rest", "--skip", "rest"], "leaves nothing"),
         (["--only", "rest", "--write-docs"], "whole runs"),
+        (["--all", "--skip", "rest"], "other experiments"),
         (["--unstarted"], "needs --wide"),
         (["--wide", "--only", "rest"], "another run"),
         (["--wide", "--write-docs"], "two sizes"),
@@ -248,19 +252,30 @@ def test_concurrent_crowds_have_different_addresses_and_their_number_is_limited(
 
 
 @pytest.mark.fast
-def test_a_fitted_curve_has_only_the_terms_that_the_points_support() -> None:
-    sizes = (3, 8, 16, 32, 48)
-    square, line, flat = (
-        fit([(n, value(n)) for n in sizes])
-        for value in (lambda n: 4 + n * n / 2, lambda n: 30 * n, lambda _: 7.0)
-    )
-    assert square and line and flat
-    assert (str(square), str(line), str(flat)) == ("4 + 0.5 n²", "30 n", "7")
-    counted = fit([(n, 8 * (n - 1) + n * (n - 1)) for n in sizes])
-    assert counted and str(counted) == "-8 + 7 n + 1 n²"
-    noisy = fit([(n, (40 + 3 * n * n) * (1.1 if n == 16 else 1)) for n in sizes])
-    assert noisy and 0.01 < noisy.residual < 0.1 and noisy.at(1000) == pytest.approx(3e6, rel=0.1)
-    assert fit([(3, 1.0)]) is None, "one point is on every curve"
+def test_a_process_is_not_idle_while_its_grandchild_works() -> None:
+    """A hook script of the previous command must not run during the next timed one."""
+    script = "sh -c 'echo $$; while :; do :; done'; exec sleep 600"
+    with subprocess.Popen(["sh", "-c", script], stdout=subprocess.PIPE, text=True) as parent:
+        assert parent.stdout
+        worker = int(parent.stdout.readline())
+        try:
+            assert worker in kernel.with_descendants([os.getpid()])
+            wait_for("work is seen", lambda: not kernel.are_idle([parent.pid], 0.05, 0.001), 60)
+            os.kill(worker, signal.SIGKILL)
+            wait_for("the rest is seen", lambda: kernel.are_idle([parent.pid], 0.05, 0.001), 60)
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(worker, signal.SIGKILL)
+            parent.kill()
+
+
+@pytest.mark.fast
+def test_the_benchmark_installs_only_what_its_options_use() -> None:
+    assert needs.of_benchmark(["peers", "--peers", "10,100"]) == (needs.GLUSTERFS, "test", ())
+    assert "nft" in needs.of_benchmark(["peers", "--glusterd"]).programs
+    assert "git" in needs.of_benchmark(["peers", "--against=1.2.0"]).programs
+    assert needs.of_benchmark(["peers", "--write-docs"]).extra == "dev"
+    assert needs.of_benchmark(["integrity"]) is needs.EVERYTHING
 
 
 @pytest.mark.system  # It needs nft.
@@ -274,44 +289,27 @@ def test_more_glusterds_than_the_machine_can_hold_are_refused_before_anything_is
 
 
 @pytest.mark.fast
-@long_only
-def test_the_report_lists_glusterd_after_gd2raft_and_labels_extrapolated_figures(
+def test_the_report_takes_each_figure_from_the_series_with_the_most_sizes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(report, "DOCS", tmp_path)
-    monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
     monkeypatch.setattr(report, "RESULTS", tmp_path)
-    for name, sizes in (("peers", (3, 1000)), ("glusterd", (3, 8, 32))):
-        for n in sizes:
-            everywhere = {
-                "form_s": 1.0,
-                "memory_mib_median": 20.0,
-                "messages_per_create": 4,
-                "packets_per_create": 8 * n,
-            }
-            found = {
-                **everywhere,
-                "peers": n,
-                "create_ms": 20.0 + n * n,
-                "commit": "c",
-                "machine": "m",
-                "version": "10.3",
-                "left_out": ["behind", "thirty"] if n == 1000 else [],
-            }
-            peers_report.result_path(name, n).write_text(json.dumps(found))
-    peers_report.write_docs()
-    page = (tmp_path / "RESULTS.md").read_text()
-    assert (
-        page.index("| create, ms | 29 | 1000020 |")
-        < page.index("glusterd 10.3")
-        < page.index("| create, ms | 29 | 84 | 1044 |")
-    )
-    assert (
-        "at 1000, extrapolated" in page
-        and "| create, ms | 20 + 1 n² | 0 % | 10020 | 1000020 |" in page
-    )
-    assert "The run with 1000 peers used `--skip behind,thirty`." in page
-    assert (tmp_path / "plots" / "peers.svg").exists()
+    same = {"commit": "c", "machine": "m", "date": "d", "version": "10.3", "per_process": 1}
+    series = [
+        ("peers", (10, 1000), [], {"create_ms": 7.0, "catch_up_s": 2.0}),
+        ("peers", (10, 100, 1000), ["behind"], {"create_ms": 20.0}),
+        ("glusterd", (3, 32), [], {"create_ms": 400.0}),
+    ]
+    for name, sizes, left_out, figures in series:
+        for size in sizes:
+            found = same | figures | {"name": name, "peers": size, "left_out": left_out}
+            peers_report.result_path(name, size, left_out).write_text(json.dumps(found))
+    lines = peers_report.section().splitlines()
+    assert [line for line in lines if line.startswith(("| create", "| catching"))] == [
+        "| create, ms | 20 | 20 | 20 |",
+        "| catching up on 10,000 missed changes, s | 2 | 2 |",
+        "| create, ms | 400 | 400 |",
+    ]
+    assert any("--peers 10,100,1000 --skip behind --write-docs" in line for line in lines)
 
 
 @pytest.mark.real
@@ -402,7 +400,7 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     (scripts / "1/delete/pre").mkdir(parents=True)
     (scripts / "1/delete/pre/S10nothing").write_text("#!/bin/sh\n")
     (scripts / "1/delete/pre/S10nothing").chmod(0o755)
-    size, experiments = 4, "memory,commands"
+    size, experiments = 4, "memory,commands,hosting"
     figures = ["form_s", "memory_gib", "create_ms", "start_ms", "delete_ms"]
     if LONG:
         size, experiments = 7, f"{experiments},leader,tenth,storm"
