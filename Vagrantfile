@@ -2,7 +2,7 @@
 
 # Defines four Debian 12 virtual machines: three peers, each with a disk for bricks, and a client that mounts their volume.
 # `./dev bundle && vagrant up` creates them and then runs docs/deploy/site.yml, which requires ansible-core on the host.
-# `vagrant provision` runs the playbook again. docs/deploy/README.md describes what has been tested.
+# `vagrant provision` runs the playbook again. docs/deploy/README.md lists the limits of its tests.
 
 # The last machine runs the playbook for all of them, so libvirt must not start them in parallel.
 ENV['VAGRANT_NO_PARALLEL'] = 'yes'

@@ -21,6 +21,10 @@ BY_CELL = {
     "moves": "bench.moves.results",
 }
 """By section, the module that has its `Attempt` and `section(attempts)`."""
+FROM_RAW_RESULTS = {"peers": "bench.peers.peers_report"}
+"""By section, the module whose `section()` combines the results of several runs."""
+WITHOUT_TABLE = ("diagnose-",)
+"""The tables of these sections list single cases, which stay in the records."""
 UNRECORDED = (
     "This result predates the stored records, so it does not show how often the run was tried."
 )
@@ -66,10 +70,12 @@ def _latest(section: str, runs: Sequence[Run], file: str) -> str:
     command = shlex.join(["./dev", "bench", file.removesuffix(".runs.jsonl"), *last.arguments])
     # A section's default command is its name, but one benchmark can write several sections.
     text = last.sections[section].replace(f"`./dev bench {section} --write-docs`", f"`{command}`")
-    return (
-        f"{text}\n\nThis is the latest result of [the stored runs](results/{file}). "
-        f"Runs that ended without a failure: {sum(not run.failed for run in own)} of {len(own)}."
-    )
+    if section in FROM_RAW_RESULTS:
+        text = importlib.import_module(FROM_RAW_RESULTS[section]).section()
+    if section.startswith(WITHOUT_TABLE):
+        text = text.partition("\n\n|")[0]
+    passed = sum(not run.failed for run in own)
+    return f"{text}\n\n[Stored runs](results/{file}) without a failure: {passed} of {len(own)}."
 
 
 def sections() -> dict[str, str]:
@@ -82,19 +88,22 @@ def sections() -> dict[str, str]:
     for path in sorted(report.RESULTS.glob("*.runs.jsonl")):
         runs = records.load(path, Run)
         found |= {name: _latest(name, runs, path.name) for run in runs for name in run.sections}
-    return found
+    return {name: text for name, text in found.items() if name not in report.ONLY_STORED}
 
 
 def differing() -> list[str]:
     """Name the sections that neither follow from records nor say that they have none."""
-    shown, generated = report.read_sections(report.PAGE), sections()
+    generated = sections()
+    shown: dict[str, str] = {}
+    for page in report.pages():
+        shown |= report.read_sections(page)
     claimed = {name for name, text in shown.items() if text and UNRECORDED not in text}
     return sorted(name for name in {*claimed, *generated} if shown.get(name) != generated.get(name))
 
 
 def write() -> None:
     for name, text in sections().items():
-        report.replace_section(report.PAGE, name, text)
+        report.replace_section(report.page_of(name), name, text)
 
 
 def main(words: list[str]) -> int:

@@ -100,9 +100,10 @@ def origin(name: str, attempts: Sequence[Record]) -> list[str]:
     """Return sentences that say when and where the attempts ran."""
     days = sorted(each.began[:10] for each in attempts)
     period = " to ".join(dict.fromkeys([days[0], days[-1]]))
+    machines = sorted({each.machine.partition(", Python")[0] for each in attempts if each.machine})
     return [
-        f"{period}. This section is generated from [the stored attempts](results/{name}.jsonl).",
-        *sorted({f"{each.machine}." for each in attempts if each.machine}),
+        f"{period}. [The stored attempts](results/{name}.jsonl) have every cell, with its commit and seed.",
+        *(f"{machine}." for machine in machines),
     ]
 
 

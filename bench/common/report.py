@@ -26,6 +26,10 @@ DOCS = ROOT / "docs"
 RESULTS = ROOT / "bench" / "results"
 PAGE = ROOT / "bench" / "RESULTS.md"
 HEADING = "# Benchmark results\n\nWritten by `./dev bench NAME --write-docs`; every section says how to repeat it.\n"
+FILE_ACCESS = ("share", "check", "wsync", "size-", "diagnose-", "files", "caches-")
+"""Sections whose names begin like this measure access to files, and have a page of their own."""
+ONLY_STORED = ("commands-basic",)
+"""These sections would repeat another table, so they stay in the records."""
 _MEASURED = (".", ":(exclude)*.md", ":(exclude)docs/plots", ":(exclude)bench/results")
 
 
@@ -226,11 +230,22 @@ def bullets(lines: Sequence[str]) -> str:
 def submit(name: str, text: str) -> None:
     """Write a section of bench/RESULTS.md, and add it to the record of this run."""
     draft.sections[name] = text
-    replace_section(PAGE, name, text)
+    if name not in ONLY_STORED:
+        replace_section(page_of(name), name, text)
+
+
+def pages() -> tuple[Path, Path]:
+    return PAGE, PAGE.with_name("RESULTS-files.md")
+
+
+def page_of(section_name: str) -> Path:
+    main, files = pages()
+    return files if section_name.startswith(FILE_ACCESS) else main
 
 
 def read_sections(page: Path) -> dict[str, str]:
-    return dict(re.findall(r"<!-- bench:(\S+) -->\n(.*?)\n?<!-- end -->", page.read_text(), re.S))
+    text = page.read_text() if page.exists() else ""
+    return dict(re.findall(r"<!-- bench:(\S+) -->\n(.*?)\n?<!-- end -->", text, re.S))
 
 
 def replace_section(page: Path, name: str, body: str) -> None:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
@@ -99,11 +100,9 @@ def _cell(row: Sequence[Attempt], volume_type: str) -> str:
     return "not run" if operation and TYPES[volume_type] in operation.types else "-"
 
 
-def table(
-    attempts: Sequence[Attempt], types: Sequence[str], *, by_commit: bool = True
-) -> list[list[str]]:
-    """Return one row for each operation, and with `by_commit` for each of its commits."""
-    groups = records.grouped(attempts, lambda a: (a.operation, a.daemon if by_commit else ""))
+def table(attempts: Sequence[Attempt], types: Sequence[str]) -> list[list[str]]:
+    """Return one row for each operation and commit."""
+    groups = records.grouped(attempts, lambda a: (a.operation, a.daemon))
     rows = [
         [operation, ", ".join(records.grouped(row, lambda each: each.daemon))]
         + [_cell(row, name) for name in types]
@@ -113,74 +112,64 @@ def table(
     return [["operation", "commit", *types], *sorted(rows, key=lambda row: places.get(row[0], 0))]
 
 
-def _names(some: Sequence[Attempt], attempts: Sequence[Attempt]) -> str:
-    """List cells, and abbreviate a whole column or row of `attempts` with an asterisk."""
-    chosen = {each.name for each in some}
-    others = [each for each in attempts if each.name not in chosen]
-
-    def shortest(one: Attempt) -> str:
-        if all(each.volume_type != one.volume_type for each in others):
-            return f"*/{one.volume_type}"
-        whole_row = all(each.operation != one.operation for each in others)
-        return f"{one.operation}/*" if whole_row else one.name
-
-    return ", ".join(sorted({f"`{shortest(each)}`" for each in some}))
+def _is_current(attempts: Sequence[Attempt]) -> Callable[[Attempt], bool]:
+    """Return a test for whether an attempt ran at the latest commit of its cell."""
+    latest = {(each.name, each.glusterfs): each.commit for each in attempts}
+    return lambda each: each.commit == latest[each.name, each.glusterfs]
 
 
-def _options(attempts: Sequence[Attempt]) -> list[str]:
-    return [
-        f"The benchmark set `{option}` in "
-        f"{_names([each for each in attempts if option in each.options], attempts)}."
-        for option in sorted({option for each in attempts for option in each.options})
-    ]
+def _overview(current: Sequence[Attempt], earlier: Sequence[Attempt]) -> list[list[str]]:
+    """Return one row for each operation, with its passes under each version of GlusterFS."""
+    versions = sorted({each.glusterfs for each in current})
+    places = {name: place for place, name in enumerate(OPERATIONS)}
+    operations = sorted({each.operation for each in current}, key=lambda n: (places.get(n, 0), n))
+    rows = [["operation", *(f"GlusterFS {version}" for version in versions), "earlier commits"]]
+    for operation in operations:
+        own = [each for each in current if each.operation == operation]
+        groups = [[each for each in own if each.glusterfs == version] for version in versions]
+        groups.append([each for each in earlier if each.operation == operation])
+        rows.append([operation, *(_passes(group) if group else "-" for group in groups)])
+    return rows
 
 
-def _limits_met(attempts: Sequence[Attempt]) -> list[str]:
-    excused = [each for each in attempts if each.outcome == LIMIT]
-    return [
-        f"{reason.capitalize()}: {', '.join(names)}."
-        for reason in limits.REASONS
-        if (names := sorted({f"`{one.name}`" for one in excused if reason in one.reason}))
-    ]
-
-
-def _part(title: str, stored: Sequence[Attempt]) -> list[str]:
-    latest = {each.name: each.commit for each in stored}
-    attempts = [each for each in stored if each.commit == latest[each.name]]
-    earlier = [each for each in stored if each.commit != latest[each.name]]
-    by_row = records.grouped(earlier, lambda each: each.operation)
-    heading, *rows = table(attempts, list(TYPES), by_commit=False)
-    rows = [[*row, _passes(by_row[row[0]]) if row[0] in by_row else "-"] for row in rows]
-    seeds = ", ".join(dict.fromkeys(str(each.seed) for each in attempts))
-    failures = [
-        f"**{each.outcome}:** `{each.name}` with seed {each.seed}: " + records.quoted(each.reason)
-        for each in attempts
+def _notes(current: Sequence[Attempt]) -> list[str]:
+    """Name each failure, and count the limits that were met and the options that were set."""
+    notes = [
+        f"**{each.outcome}:** `{each.name}` with GlusterFS {each.glusterfs}, commit {each.commit} "
+        f"and seed {each.seed}: {records.quoted(each.reason)}"
+        for each in current
         if each.outcome in (FAILED, REFUSED)
     ]
-    return [
-        f"**{title}: {totals(attempts)}**",
-        report.markdown([[*heading, "earlier"], *rows]),
-        *([f"Earlier commits ran {totals(earlier)}"] if earlier else []),
-        report.bullets(
-            [f"Seeds: {seeds}.", *failures, *_limits_met(attempts), *_options(attempts)]
-        ),
-    ]
+    excused = [each for each in current if each.outcome == LIMIT]
+    for reason in limits.REASONS:
+        if count := sum(reason in each.reason for each in excused):
+            notes.append(f"{reason.capitalize()} ({count} of the attempts).")
+    options = Counter(option for each in current for option in each.options)
+    if options:
+        counted = (f"`{option}` in {count}" for option, count in sorted(options.items()))
+        notes.append(f"Of the {len(current)} attempts, the benchmark set {', '.join(counted)}.")
+    return notes
 
 
 def section(attempts: Sequence[Attempt]) -> str:
-    """Show each cell at its latest commit, and count all other attempts."""
+    """Count the attempts at each cell's latest commit, and apart from them all others."""
     facts = [
         *records.origin("integrity", attempts),
-        "A cell shows its worst outcome, and then its passes and attempts at its latest commit. "
-        "`ok` and `limit` count as passes. The last column counts the row at earlier commits.",
+        "[The method](../docs/reference/details/integrity.md) explains the operations and the "
+        "outcomes. The table shows passes and attempts on up to eight volume types. A cell that "
+        "met only a limit of GlusterFS counts as a pass.",
         "Repeat: `./dev bench integrity --write-docs`.",
     ]
-    parts = []
-    groups = records.grouped(attempts, lambda each: (each.glusterfs, each.against))
-    for (version, against), own in sorted(groups.items()):
-        if against:
-            rows = ", ".join(f"`{name}`" for name in records.grouped(own, lambda a: a.operation))
-            parts.append(f"Under {against} with GlusterFS {version}, {rows} ran {totals(own)}")
-        else:
-            parts += _part(f"GlusterFS {version}", own)
-    return "\n\n".join([report.bullets(facts), *parts])
+    ours = [each for each in attempts if not each.against]
+    is_current = _is_current(ours)
+    current = [each for each in ours if is_current(each)]
+    earlier = [each for each in ours if not is_current(each)]
+    parts = [f"**The latest commits ran {totals(current)}**"] if current else []
+    parts += [report.markdown(_overview(current, earlier)), report.bullets(_notes(current))]
+    if earlier:
+        parts.append(f"Earlier commits ran {totals(earlier)}")
+    theirs = [each for each in attempts if each.against]
+    for against, own in records.grouped(theirs, lambda each: each.against).items():
+        rows = ", ".join(f"`{name}`" for name in records.grouped(own, lambda a: a.operation))
+        parts.append(f"Under {against}, {rows} ran {totals(own)}")
+    return "\n\n".join([report.bullets(facts), *filter(None, parts)])

@@ -9,6 +9,7 @@ from bench.moves.files import BYTES, HARMS, LONGEST, MISSING
 from bench.moves.rows import ROWS
 
 TIMED, WAIT_MAX_S = ("small-tree", "tree", "saves", "saves-shrink", "touches"), 10
+TREES = ("small-tree", "tree", "idle")
 
 
 class Attempt(records.Record, frozen=True, kw_only=True):
@@ -73,16 +74,50 @@ def table(attempts: Sequence[Attempt]) -> list[list[str]]:
     return rows
 
 
+def _overview(attempts: Sequence[Attempt]) -> list[list[str]]:
+    """Return a row for each row of the benchmark, with the passes and the harm of each mover."""
+    current = [each for own in _current(attempts).values() for each in own if not each.unfinished]
+    movers = sorted({each.cell.split("/")[2] for each in attempts})
+    rows = [["row", *movers]]
+    by_row = records.grouped(attempts, lambda each: each.cell.split("/")[0])
+    for name, own in sorted(by_row.items()):
+        cells = []
+        for mover in movers:
+            every = [each for each in own if each.cell.endswith(f"/{mover}")]
+            harms = [sum(each.harm.values()) for each in every if each in current]
+            texts = []
+            if every and mover != "glusterd":
+                texts.append(f"{sum(not each.has_failed for each in every)}/{len(every)}")
+            if harms:
+                texts.append(f"({max(harms)})")
+            cells.append(" ".join(texts) or "-")
+        rows.append([name, *cells])
+    return rows
+
+
+def _durations(attempts: Sequence[Attempt]) -> list[str]:
+    """Say how long each mover took for the trees, as the longest of its current attempts."""
+    by_row: dict[str, list[str]] = {}
+    for (cell, _), own in _current(attempts).items():
+        row, _, mover = cell.split("/")
+        seconds = max(each.figures.get("seconds", 0) for each in own)
+        if row in TREES and seconds:
+            by_row.setdefault(row, []).append(f"{seconds:g} s ({mover})")
+    return [f"The rebalance of `{row}` took {', '.join(times)}." for row, times in by_row.items()]
+
+
 def section(attempts: Sequence[Attempt]) -> str:
     facts = [
         *records.origin("moves", attempts),
-        "[The method](../docs/design/migration.md#the-judge) explains the cells.",
-        "An attempt has passed if it had none of the harms that its mover promises to prevent. "
+        "[The method](../docs/design/migration.md#the-judge) explains the rows.",
+        "The table shows passes and attempts at all commits. An attempt has passed if it had none "
+        "of the harms that its mover promises to prevent. "
         "Nothing is promised in `fill-fast`, `fill-images` and `working-directory`, or for "
         "GlusterFS's process in `open-directory` and `touches`.",
-        "`passed` counts the attempts at all commits. Each other number is one attempt at the "
-        "cell's latest commit, and each figure is the highest among those.",
+        "In parentheses is the most harm in one attempt at a cell's latest commit. It adds up "
+        "wrong files, missing and surplus names, double locks and failed calls.",
         *(f"{each}." for each in violations(attempts)),
         "Repeat: `./dev bench moves --write-docs`.",
     ]
-    return report.section("A rebalance under both daemons", facts, report.markdown(table(attempts)))
+    parts = [report.markdown(_overview(attempts)), report.bullets(_durations(attempts))]
+    return report.section("A rebalance under both daemons", facts, *filter(None, parts))

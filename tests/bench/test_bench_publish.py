@@ -44,7 +44,7 @@ def test_an_edited_or_invented_section_is_noticed(page: Path) -> None:
     records.append(records.published("integrity"), [cell("grow/arbiter", "FAILED")])
     publish.write()
     assert publish.differing() == []
-    page.write_text(page.read_text().replace("FAILED 0/1", "ok 1/1"))
+    page.write_text(page.read_text().replace("| 0/1 |", "| 1/1 |"))
     report.replace_section(page, "invented", "It is fast.")
     assert publish.differing() == ["integrity", "invented"]
 
@@ -71,10 +71,10 @@ def test_a_repeated_cell_hides_neither_its_failure_nor_the_rest_of_its_row() -> 
     first = [cell("grow/distribute", "FAILED", reason="'f' is missing")]
     first += [cell("grow/distribute", "ok"), cell("grow/replica2", "ok")]
     text = results.section(first)
-    assert "| grow | abc | FAILED 1/2 | ok 1/1 |" in text and "'f' is missing" in text
+    assert "| grow | 2/3 | - |" in text and "'f' is missing" in text
     theirs = cell("grow/replica2", "FAILED", "def", against="glusterd")
     text = results.section([*first, cell("grow/distribute", "ok", "def"), theirs])
-    assert "| grow | abc, def | ok 1/1 | ok 1/1 |" in text and "| not run | 1/2 |" in text
+    assert "| grow | 2/2 | 1/2 |" in text
     assert "Earlier commits ran 1 cells in 2 attempts, of which 1 failed" in text
     assert "Under glusterd" in text and "'f' is missing" not in text
 
@@ -100,7 +100,8 @@ def test_a_result_names_its_limits_and_options() -> None:
     assert options == ["group virt"]
     excused = cell("grow/replica2", "limit", reason=limits.REPEATED_APPEND.reason, options=options)
     text = results.section([excused, cell("grow/arbiter", "ok")])
-    assert "moves the file: `grow/replica2`." in text and "`group virt` in `*/replica2`." in text
+    assert "moves the file (1 of the attempts)." in text
+    assert "Of the 2 attempts, the benchmark set `group virt` in 1." in text
 
 
 @pytest.mark.root
@@ -113,7 +114,7 @@ def test_a_resumed_run_does_not_repeat_a_failed_cell(
     records.append(records.published("integrity"), [stored])
     assert entry.main(["integrity", "grow/arbiter", "--seed", "7", "--write-docs", "--json"]) == 1
     assert json.loads(capsys.readouterr().out.splitlines()[-1])["attempts"] == 1
-    assert "FAILED 0/1" in page.read_text()
+    assert "| grow | 0/1 |" in page.read_text()
 
 
 def test_a_repeated_round_of_repairs_keeps_its_failure() -> None:

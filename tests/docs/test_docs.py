@@ -41,7 +41,7 @@ PAGES = [
     *sorted(DOCS.glob("operate/*.md")),
     *sorted(DOCS.glob("reference/details/*.md")),
 ]
-LINKED = [*ROOT.glob("*.md"), ROOT / "bench" / "RESULTS.md", *DOCS.rglob("*.md")]
+LINKED = [*ROOT.glob("*.md"), *ROOT.glob("bench/*.md"), *DOCS.rglob("*.md")]
 RUN = (
     "pool",
     "pool-file",

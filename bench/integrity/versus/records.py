@@ -173,8 +173,6 @@ def section(attempts: Sequence[Attempt]) -> str:
     facts = [
         *records.origin("versus", attempts),
         "[The method](../docs/reference/details/versus.md) explains the faults and the verdicts.",
-        "Each number is one attempt, and `?` is one that did not finish. A cell without a row of "
-        "numbers had one attempt under each daemon, and no harm.",
         "Repeat: `./dev bench integrity --versus glusterd --write-docs`.",
     ]
     parts = []
@@ -182,8 +180,6 @@ def section(attempts: Sequence[Attempt]) -> str:
         latest, earlier = _latest(own)
         for each in latest:
             parts += [f"**GlusterFS {version}, {each.totals()}**", report.markdown(each.table())]
-            if details := each.details():
-                parts.append(report.markdown([["every attempt of", GD2RAFT, GLUSTERD], *details]))
         if earlier:
             parts.append(_count_earlier(earlier))
     return report.section("Faults under both daemons", facts, *parts)
