@@ -10,10 +10,11 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
+import re
 import runpy
 import sys
 import tomllib
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from pathlib import Path
 from typing import Any, cast
 
@@ -27,6 +28,7 @@ from gd2raft.core.volumes.options import Option
 from gd2raft.daemon.registry import registry
 from gd2raft.pool_file.document import Document
 from gd2raft.pool_file.schema import json_schema
+from gd2raft.rest.openapi import openapi
 from gd2raft.rest.routes import Endpoint
 from gd2raft.rest.server import RestServer
 from gd2raft.rest.v1.permissions import is_open_to_restricted
@@ -202,14 +204,17 @@ def _values(option: Option) -> str:
 
 
 def rest() -> str:
+    endpoints = asyncio.run(_endpoints())
+    bodies = runpy.run_path(str(HERE / "request_bodies.py"))["fields"](openapi(endpoints, ""))
+    routes = sorted(bodies, key=lambda route: route.split()[1])
     rows = [
         (
-            f"`{each.method} {each.path}`",
+            _route_cell(f"{each.method} {each.path}", bodies),
             "anyone" if each.public else each.least_role,
             "yes" if each.public or is_open_to_restricted(each) else "no",
             each.summary,
         )
-        for each in asyncio.run(_endpoints())
+        for each in sorted(endpoints, key=lambda each: each.path)
     ]
     return "\n\n".join(
         (
@@ -218,13 +223,23 @@ def rest() -> str:
             " describes their fields, errors and headers. The manual explains"
             " [how to call the API](../rest.md). The table gives the least"
             " [role](../security.md#users-and-roles), and whether a user who is restricted to one"
-            " volume can call the route for that volume.",
-            _table(
-                ("route", "role", "restricted user", ""),
-                sorted(rows, key=lambda row: row[0].split()[1]),
+            " volume can call the route for that volume. A route that takes a body links to its"
+            " fields.",
+            _table(("route", "role", "restricted user", ""), rows),
+            "## Request bodies",
+            "A body is JSON. `a[].b` is the field `b` of each item of the list `a`. A field that is"
+            " not required has the default that is shown, or else is empty or absent.",
+            *(
+                f"### `{route}`\n\n{_table(('field', 'type', 'default'), bodies[route])}"
+                for route in routes
             ),
         )
     )
+
+
+def _route_cell(route: str, with_body: Container[str]) -> str:
+    anchor = re.sub(r"[^\w\- ]", "", route.lower()).replace(" ", "-")
+    return f"[`{route}`](#{anchor})" if route in with_body else f"`{route}`"
 
 
 async def _endpoints() -> tuple[Endpoint, ...]:

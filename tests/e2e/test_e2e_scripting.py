@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import pty
@@ -45,6 +46,21 @@ def shells(pool: Pool, tmp_path: Path) -> Iterator[dict[str, Shell]]:
     yield shells
     for shell in shells.values():
         shell.close()
+
+
+def test_the_first_example_of_the_rest_page_works(tmp_path: Path) -> None:
+    (block,) = (each for each in blocks(ROOT / "docs/rest.md") if each.mark == "example")
+    with open_pool(1, tmp_path, "loopback") as own:
+        peer = own.start()[0]
+        until((peer.state / "tls/services/made.json").exists, "the peer has a certificate")
+        with contextlib.closing(Shell(tmp_path, no_proxy="*", **as_root(own))) as shell:
+            for step in block.steps:
+                command = step.command.replace("node1", peer.address)
+                command = command.replace(":/bricks/", f":{peer.bricks}/")
+                command = command.replace("/run/gd2raft/", f"{peer.state}/tls/services/")
+                output = shell.run(command)
+                assert output.code == 0, (command, output.lines)
+                assert not step.output or output.lines == step.output, command
 
 
 def test_the_examples_of_the_page_work(
