@@ -94,13 +94,15 @@ def section(attempts: Sequence[Attempt]) -> str:
         title = (
             "**Commit {}, seed {}, GlusterFS {}, `{}`: {passed} of {attempts} attempts passed.**"
         )
-        parts += [title.format(*own[0].run, **totals(own)), report.markdown(table(own))]
+        counts = totals(own)
+        outcomes = ", ".join(f"{counts[name]} `{name}`" for name in COUNTS if counts[name])
+        parts.append(f"{title.format(*own[0].run, **counts)} {outcomes}".strip())
         if failures := [
             f"Round {each.number} ({each.layout}) is `{failure}`: {records.quoted(sentences[0])}"
             for each in sorted(own, key=lambda each: each.number)
             for failure, sentences in each.complaints.items()
         ]:
-            parts.append(report.bullets(failures))
+            parts.append(report.bullets(list(dict.fromkeys(failures))))
     if earlier := [each for own in runs[shown:] for each in own]:
         parts.append(
             "In earlier runs, {passed} of {attempts} attempts passed.".format(**totals(earlier))
