@@ -27,6 +27,7 @@ _MAX_WATCHES = Path("/proc/sys/fs/inotify/max_user_watches")
 # The fanotify constants. Its _DELETE has the same value.
 _CLOEXEC, _NONBLOCK, _REPORT_FID = 0x1, 0x2, 0x200
 _ADD, _FLUSH, _FILESYSTEM, _IGNORE = 0x1, 0x80, 0x100, 0x440
+_IGNORE_ALWAYS = 0x20 | 0x40  # Unlike _IGNORE, this works before Linux 6.0, but only for one file.
 _MODIFY, _ON_CHILD = 0x2, 0x08000000
 _OVERFLOW = 0x4000
 _ANY_CHANGE = _MODIFY | _ATTRIBUTES | _CREATE | _DELETE | _MOVED | _IS_DIRECTORY
@@ -240,6 +241,11 @@ class Writers:
         events, name = ctypes.c_uint64(_ANY_CHANGE), os.fsencode(path)
         return bool(_libc.fanotify_mark(self._fd, _ADD | _FILESYSTEM, events, _AT_FDCWD, name) == 0)
 
+    def ignore(self, path: str) -> None:
+        """Stop reporting the changes of one existing file. Thread-safe."""
+        events = ctypes.c_uint64(_MODIFY | _ATTRIBUTES)
+        _libc.fanotify_mark(self._fd, _ADD | _IGNORE_ALWAYS, events, _AT_FDCWD, os.fsencode(path))
+
     def take(self) -> set[int] | None:
         """Return the pids that have changed something since the last call, or None if unknown."""
         if self._fd < 0:
@@ -261,7 +267,8 @@ class Writers:
 
     def forget(self) -> None:
         """Stop watching all file systems."""
-        _libc.fanotify_mark(self._fd, _FLUSH | _FILESYSTEM, ctypes.c_uint64(0), _AT_FDCWD, b"/")
+        for marks in (_FLUSH | _FILESYSTEM, _FLUSH):  # The second has the ignored files.
+            _libc.fanotify_mark(self._fd, marks, ctypes.c_uint64(0), _AT_FDCWD, b"/")
 
     def close(self) -> None:
         if self._fd >= 0:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 from kit import stale_copies as copies
+from kit.disks import shell
 from kit.pool import MakePool, Pool
 from kit.waiting import pause, until
 from searches import long_only
@@ -25,7 +27,7 @@ OPTIONS = {
     "performance.write-behind": "off",
     "performance.open-behind": "off",
 }
-SETTLED_S = counter.PAUSE_MAX_S + 2 * counter.LOOK_S
+SETTLED_S = counter.STEADY_S + 2 * counter.LOOK_S
 
 
 def stamps(pool: Pool) -> list[tuple[int, int]]:
@@ -77,6 +79,27 @@ def test_a_reader_causes_no_write_of_a_stamp(make_pool: MakePool, layout) -> Non
     until(lambda: stays_unwritten(pool, read, SETTLED_S), "reads leave the stamps alone")
 
 
+def test_a_pool_at_rest_leaves_its_state_and_logs_alone(make_pool: MakePool) -> None:
+    pool = make_pool(3)
+    for peer in pool.peers:
+        peer.altered(ONLY_CHANGES.replace("1e9", "1.0"), after_imports=True)
+    copies.filled(pool.start().form(), "v", {"storage.health-check-interval": "1"}, replica=3)
+
+    def written_at() -> dict[Path, int]:
+        tops = (peer.brick_directory("v").parents[1] for peer in pool.peers)
+        files = (file for top in tops for file in top.rglob("*") if "bricks" not in file.parts)
+        return {file: file.lstat().st_mtime_ns for file in files}
+
+    def is_at_rest() -> bool:
+        before, generations = written_at(), stamps(pool)
+        pause(2 * SETTLED_S)
+        assert stamps(pool) != generations
+        assert [file for file, at in written_at().items() if before.get(file) != at] == []
+        return True
+
+    until(is_at_rest, "nothing but the bricks is written", 90)
+
+
 @long_only
 def test_each_kind_of_change_raises_the_generation(make_pool: MakePool) -> None:
     pool = make_pool(1)
@@ -107,3 +130,30 @@ def test_every_use_raises_the_generation_if_changes_may_go_unreported(
     root = copies.filled(pool.start(), "v", OPTIONS | aio)
     before = stamps(pool)[0][1]
     until(lambda: os.statvfs(root) and stamps(pool)[0][1] > before + 5, "the generation rises")
+
+
+@long_only
+def test_a_light_writer_causes_few_flushes(make_pool: MakePool) -> None:
+    pool = make_pool(3, "namespaces")
+    pool[0].bricks.mkdir(exist_ok=True)
+    image = pool[0].directory / "disk.img"
+    shell(
+        pool[0],
+        f"truncate -s 1G {image}; mkfs.xfs -q {image}",
+    )
+    shell(pool[0], f"mount -o loop {image} {pool[0].bricks}")
+    device = Path(shell(pool[0], f"findmnt -no SOURCE {pool[0].bricks}")).name
+    root = copies.filled(pool.start().form(), "v", replica=3)
+
+    def flushes() -> int:
+        return int(Path(f"/sys/block/{device}/stat").read_text().split()[15])
+
+    with (root / "log").open("ab", buffering=0) as log:
+        pause(10)
+        before, began = flushes(), time.monotonic()
+        for _ in range(60):
+            log.write(b"a line\n")
+            pause(1)
+        hourly = (flushes() - before) * 3600 / (time.monotonic() - began)
+    print(f"{hourly:.0f} flushes an hour")
+    assert 0 < hourly <= 1900

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 from types import SimpleNamespace
 
 import pytest
 
+from gd2raft.gluster.generations import counter as counter_module
 from gd2raft.gluster.generations import usage
 from gd2raft.gluster.generations.counter import Counter
 
@@ -39,7 +41,7 @@ def test_an_idle_brick_is_skipped_unless_it_may_have_changed(
         stamp=object(),
         held=False,
     )
-    counter._store = lambda _, advance, __: asyncio.sleep(0, advance)
+    counter._store = lambda _, changed, *__: asyncio.sleep(0, changed)
 
     async def stored():
         counter._count([local])
@@ -56,3 +58,17 @@ def test_an_idle_brick_is_skipped_unless_it_may_have_changed(
         assert await stored() == advances
 
     asyncio.run(scenario())
+
+
+def test_a_brick_that_keeps_changing_is_written_at_once_at_first_and_then_rarely(monkeypatch):
+    now, writes = 1000.0, []
+    monkeypatch.setattr(usage, "Writers", lambda _: None)
+    monkeypatch.setattr(counter_module, "loop_time", lambda: now)
+    counter = Counter(None, SimpleNamespace(news=None), None)
+    while now < 1000.0 + 3600:
+        writes.append(now)
+        counter._pause("a", now, 0.25)
+        now = counter._due["a"]
+    assert writes[:8] == [1000.0 + number / 4 for number in range(8)]
+    assert max(later - earlier for earlier, later in itertools.pairwise(writes)) == 4.0
+    assert len(writes) < 1000

@@ -1,7 +1,8 @@
 """Raises the generation of each brick that changes, and reports it to the brick's witnesses.
 
 A rollback is detected if the brick reached a new generation after the backup. A change raises the
-generation at once, and any other use only after READ_S.
+generation at once, and any other use only after READ_S. Each write of a stamp flushes the disk, so
+a brick that keeps changing is written only every STEADY_S.
 """
 
 from __future__ import annotations
@@ -32,7 +33,9 @@ PROBE_S = 2.0
 SHARE_MAX, DISK_SHARE_MAX = 0.02, 0.04
 """The shares of the daemon's time and of a disk's time that counting may take."""
 PAUSE_MAX_S = 2.0
-"""A brick on a slow disk still gets a new generation this often."""
+"""A slow disk lengthens the pause between two writes of a stamp up to this time."""
+STEADY_S, BURST = 4.0, 8
+"""A stamp is written once in STEADY_S on average. A quiet brick saves up to BURST writes."""
 PAUSE_PER_BRICK_S = 0.02
 """Limits a peer with many bricks to 50 generations a second."""
 RETRY_S = 0.5
@@ -55,6 +58,7 @@ class Counter(Worker):
         self._advanced: dict[str, float] = {}  # When each brick got its latest generation, by id.
         self._probed: dict[str, float] = {}
         self._due: dict[str, float] = {}  # When each brick may be written again, by id.
+        self._paid_until: dict[str, float] = {}  # How far each brick has used up its writes, by id.
         self._idle: set[str] = set()  # The bricks that were found idle since the latest poll.
         self._talking: set[str] = set()  # The peers with a query under way.
 
@@ -79,8 +83,9 @@ class Counter(Worker):
                 self._report(running)
             await asyncio.sleep(max(LOOK_S, (time.thread_time() - began) / SHARE_MAX))
             if not running and not self._context.processes.keys():
-                for known in (self._read, self._advanced, self._probed, self._due):
+                for known in (self._advanced, self._probed, self._due, self._paid_until):
                     known.clear()
+                self._read.clear()
                 await wait_event(self._wake, None)
             elif not busy:
                 await wait_event(self._wake, poll_at + LOOK_S - loop_time())
@@ -101,33 +106,39 @@ class Counter(Worker):
             if brick.id in self._idle and not (local.seen or self._usage.has_changed(brick.path)):
                 continue  # Another process has written to the disk.
             self._idle.discard(brick.id)
-            if local.lock.locked() or now < self._due.get(brick.id, 0.0):
+            # A new process must record its run at once.
+            must_pause = now < self._due.get(brick.id, 0.0) and not self._usage.is_new(brick.path)
+            if local.lock.locked() or must_pause:
                 busy = True
                 continue
             if use := self._usage.take(local.volume, brick.path):
                 self._read.add(brick.id)
             overdue = brick.id in self._read and now - self._advanced.get(brick.id, 0.0) >= READ_S
-            advance = use is Use.CHANGED or overdue
             is_reported = self._usage.is_reported(local.volume, brick.path)
-            if advance or use or local.seen or local.stamp is None or local.held:
-                self._tasks.spawn(self._store(local, advance, len(running) * PAUSE_PER_BRICK_S))
+            if overdue or use or local.seen or local.stamp is None or local.held:
+                pause_min_s = len(running) * PAUSE_PER_BRICK_S
+                changed = use is Use.CHANGED
+                self._tasks.spawn(self._store(local, changed, overdue, pause_min_s))
             elif is_reported:
                 self._idle.add(brick.id)
             busy |= bool(use) or not is_reported
         return busy
 
-    async def _store(self, local: LocalBrick, advance: bool, pause_min_s: float) -> None:
+    async def _store(
+        self, local: LocalBrick, changed: bool, overdue: bool, pause_min_s: float
+    ) -> None:
         began, path = loop_time(), local.brick.path
         async with local.lock:
             try:
                 if self._usage.is_new(path):
-                    advance = True
+                    changed = True
                     await DISKS.run(path, self._usage.watch, path, budget=BRIEF)
+                advance = changed or overdue
                 if await self._may_continue(local):
                     if not (advance or local.has_news):
                         await self._probe(local.brick)
                         return
-                    await local.store(advance=advance)
+                    await local.store(advance=advance, changed=changed)
                     self._report([local])
                     if advance:
                         self._advanced[local.brick.id] = began
@@ -136,8 +147,15 @@ class Counter(Worker):
                 log.debug("cannot store a generation", brick=path, error=str(error))
                 self._usage.assume_change(path)
                 pause_min_s = max(pause_min_s, PAUSE_MAX_S)
-        pause_s = min(PAUSE_MAX_S, (loop_time() - began) / DISK_SHARE_MAX)
-        self._due[local.brick.id] = began + max(pause_s, pause_min_s)
+        self._pause(local.brick.id, began, pause_min_s)
+
+    def _pause(self, brick_id: str, began: float, pause_min_s: float) -> None:
+        """Set the time of a brick's next write, after one that `began` at that time."""
+        for_disk_s = min(PAUSE_MAX_S, (loop_time() - began) / DISK_SHARE_MAX)
+        paid_until = max(began, self._paid_until.get(brick_id, 0.0)) + STEADY_S
+        self._paid_until[brick_id] = min(paid_until, began + BURST * STEADY_S)
+        affordable_at = self._paid_until[brick_id] - (BURST - 1) * STEADY_S
+        self._due[brick_id] = max(began + for_disk_s, began + pause_min_s, affordable_at)
 
     async def _probe(self, brick: model.Brick) -> None:
         if (now := loop_time()) - self._probed.get(brick.id, 0.0) >= PROBE_S:

@@ -145,8 +145,11 @@ class LocalBrick:
                 self.stamp = replace(stamp, ended=None, unverified=unverified)
                 await self.store(advance=False)
 
-    async def store(self, *, advance: bool) -> None:
+    async def store(self, *, advance: bool, changed: bool = False) -> None:
         """Write the stamp, with a new generation or only with those of the witnesses.
+
+        The peer remembers the generation only if the brick has `changed` or started, so that a pool
+        at rest leaves its system disks alone.
 
         Raises OSError. A generation is reported to the witnesses only after this has succeeded.
         """
@@ -154,7 +157,9 @@ class LocalBrick:
         stamp, news, path = self.stamp, dict(self.seen), self.brick.path
         port = self._context.processes.port_of(path) or stamp.own.port
         if not self._has_run:
-            stamp, advance = stamp.started(secrets.token_hex(6), self.brick.epoch), True
+            stamp = stamp.started(secrets.token_hex(6), self.brick.epoch)
+            advance = True
+            changed = True
         stamp = replace(stamp, seen=self._seen_of_witnesses({**stamp.seen, **news}))
 
         def write(stamp: Stamp) -> Stamp:
@@ -168,7 +173,7 @@ class LocalBrick:
         self.stamp = await DISKS.run(path, write, stamp, budget=BRIEF)
         self._has_run = True
         self.seen = {brick: g for brick, g in self.seen.items() if news.get(brick) != g}
-        if advance:
+        if changed:
             self._remember(self._relevant(replace(self.memory, last=self.stamp.own)))
 
     def _seen_of_witnesses(self, seen: dict[str, Generation]) -> dict[str, Generation]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import enum
+import os
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -18,6 +19,8 @@ from gd2raft.process.file_watch import Writers
 
 UNREPORTED_WRITES = ("storage.linux-aio", "storage.linux-io_uring")
 """With these options a brick writes through interfaces that the kernel may not report."""
+HEALTH_CHECK = ".glusterfs/health_check"
+"""A brick writes this file every 30 seconds, which changes nothing that a backup could lack."""
 
 
 class Use(enum.IntEnum):
@@ -81,8 +84,13 @@ class Usage:
 
         Raise the generation afterwards, because the changes up to this call are not reported.
         """
-        if (brick := self._bricks.get(path)) is not None:
-            brick.watched = self._writers.watch(path)
+        if (brick := self._bricks.get(path)) is None:
+            return
+        brick.watched = self._writers.watch(path)
+        with contextlib.suppress(OSError):  # The health checks then count as changes.
+            health_check = os.path.join(path, HEALTH_CHECK)
+            os.close(os.open(health_check, os.O_RDONLY | os.O_CREAT | os.O_NOFOLLOW, 0o644))
+            self._writers.ignore(health_check)
 
     def assume_change(self, path: str) -> None:
         if (brick := self._bricks.get(path)) is not None:
