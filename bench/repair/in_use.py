@@ -9,6 +9,7 @@ import contextlib
 import os
 import random
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -23,6 +24,8 @@ from bench.repair.volume import Volume
 LARGE, LARGE_BYTES, DAMAGED_OFFSET = "large", 14 << 20, 11_751_614
 SMALL_FILES, SMALL_BYTES = 6, 5000
 LOST_SHARE = 0.3
+DAMAGE_AFTER_S = 1.1
+"""Self-heal compares whole seconds when it looks for the copy that changed last."""
 WRITER_PAUSE_S = 0.2
 DIRTY = "trusted.afr.dirty"
 
@@ -39,6 +42,7 @@ def play(volume: Volume, seed: int, result: Result) -> None:
     files[LARGE] = draw.randbytes(LARGE_BYTES)
     with volume.mounted() as mount:
         (mount / LARGE).write_bytes(files[LARGE])
+    time.sleep(DAMAGE_AFTER_S)
     result.story += _damage(volume, draw, files)
     repairs = Repairs(volume.call, volume.name)
     with volume.mounted() as mount, _writing(mount):
