@@ -29,7 +29,9 @@ async def volume_clients(
     """Return the volume's clients, omitting bricks that are down or do not answer."""
     now, group = time.time(), CLIENT_GROUP + volume.name
     own = [b for b in volume.bricks() if b.peer_id == peer_id and processes.status(b.path).online]
-    connected = await asyncio.gather(*(_connected(volume, brick, processes) for brick in own))
+    connected = await asyncio.gather(
+        *(connected_clients(volume, brick, processes) for brick in own)
+    )
     refused = await asyncio.gather(*(_refused(volume, b, processes, server) for b in own))
     served = [client for client in server.clients() if client.group == group]
     return VolumeClients(
@@ -70,9 +72,10 @@ async def mounted_from(
     return {host for host, name in clients_in(reported) if not is_service(name)}
 
 
-async def _connected(
+async def connected_clients(
     volume: model.Volume, brick: model.Brick, processes: ProcessManager
 ) -> list[tuple[str, str]] | None:
+    """Return the address and the process name of a brick's clients, or None without an answer."""
     client = BrickOpClient(processes.socket_of(brick.path), timeout_s=ASK_S)
     try:
         reply = await client.status(volume.name, brick.served_as, StatusOf.CLIENTS)

@@ -149,6 +149,7 @@ HISTORY = {
     r"features/snapshot/volumes/\S+ (source|copies)": "A snapshot describes the volume as it was.",
     r"copies/\S+ (volume|source)": "A peer removes the disk copies of a snapshot later.",
     r"features/check/runs/\S+ layout": "A result applies only to the bricks that were checked.",
+    r"features/check/former/": "It describes a server that may return with its former brick.",
     r"features/refill/progress/\S+ bricks": "A measurement applies only while its brick exists.",
     r"features/share/config/nodes/\S+ address": "Its peer corrects it from its interfaces.",
     "SHARE_VOLUME_OPEN": "Its advice repeats that address until then.",

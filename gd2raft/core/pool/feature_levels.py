@@ -103,6 +103,7 @@ Feature = Literal[
     "kept-formats",
     "prepared-moves",
     "sharded-subdirectories",
+    "former-bricks",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -213,6 +214,8 @@ FEATURES: Mapping[Feature, int] = {
     "prepared-moves": 9,
     # An older leader would keep the record of these mounts when it deletes the volume.
     "sharded-subdirectories": 9,
+    # An older daemon would neither watch for a replaced server nor report its bricks' clients.
+    "former-bricks": 10,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

@@ -25,6 +25,7 @@ async def request(
     cause: Cause,
     *crashed: str,
     changed_since: float = 0.0,
+    missed_since: float = 0.0,
     unproven: bool = False,
 ) -> bool:
     """Ask for a check that begins after this moment. Return False if that must be repeated."""
@@ -34,6 +35,7 @@ async def request(
     old = records.due_of(view, name)
     before = old.crashed if old else ()
     times = (changed_since, old.changed_since if old else 0.0)
+    missed_times = (missed_since, old.missed_since if old else 0.0)
     due = Due(
         volume=name,
         id=str(uuid.uuid4()),
@@ -41,6 +43,7 @@ async def request(
         since=old.since if old and before else time.time(),
         crashed=tuple(sorted({*before, *crashed})),
         changed_since=min(filter(None, times), default=0.0),
+        missed_since=min(filter(None, missed_times), default=0.0),
         unproven=unproven or bool(old and old.unproven),
     )
     return await store(context, view, due)

@@ -129,7 +129,9 @@ class Bricks:
     def changed_since(self, brick: model.Brick) -> float:
         """Return the time from which a check distrusts the contents of a brick's files, or 0."""
         run = self._run
-        return run.changed_since if run.stage == "files" and brick.peer_id in run.crashed else 0.0
+        if run.stage != "files":
+            return 0.0
+        return run.changed_since if brick.peer_id in run.crashed else run.missed_since
 
     def crashed_at(self, place: str) -> tuple[str, ...]:
         """Return the peers whose crashes may explain a problem. They explain no older one."""

@@ -230,6 +230,7 @@ def _new_run(
         noted=len(due.pending) if due else 0,
         crashed=due.crashed if due else (),
         changed_since=due.changed_since if due else 0.0,
+        missed_since=due.missed_since if due else 0.0,
         earlier=earlier,
         checked=old.checked if old else 0.0,
         deep_checked=old.deep_checked if old else 0.0,

@@ -105,6 +105,8 @@ def urgent_cause(view: model.View, volume: model.Volume, due: Due) -> str:
     """
     if due.unproven:
         return "a possible crash"
+    if due.missed_since:
+        return "the return of a replaced server"
     if due.crashed:
         return f"the crash of {listed(sorted(map(view.host, due.crashed)), 3)}"
     job = jobs.of_volume(view, volume) if due.cause == "rebalance" else None

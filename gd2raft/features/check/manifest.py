@@ -19,6 +19,7 @@ from gd2raft.features.check import (
     due_checks,
     first_heals,
     first_start,
+    former_bricks,
     local_bricks,
     lookups,
     monitoring,
@@ -52,19 +53,22 @@ FEATURE = Feature(
     records=records.KEY_SPACES,
     commands=commands.COMMANDS,
     amend=combined(
-        {"volume-delete": commands.delete_volume}, first_heals.AMENDMENTS, departures.AMENDMENTS
+        {"volume-delete": commands.delete_volume},
+        first_heals.AMENDMENTS,
+        former_bricks.AMENDMENTS,
+        departures.AMENDMENTS,
     ),
     follow_ups=commands.FOLLOW_UPS,
     admission=(
         Admission(requests=(commands.VolumeRepair,), prepare=_refuse_older_peers),
         Admission(requests=(VolumeSet,), cautions=_misspelled_switch),
     ),
-    health=(*monitoring.CHECKS, refill_room.CHECK),
+    health=(*monitoring.CHECKS, refill_room.CHECK, former_bricks.CHECK),
     damage=(damaged_bricks.SOURCE,),
     pool_file=(pool_file.SECTION,),
     routes=rest.ROUTES,
     replies=rest.REPLIES,
-    queries=(local_bricks.QUERY, problem_lists.QUERY),
+    queries=(local_bricks.QUERY, problem_lists.QUERY, former_bricks.CLIENTS),
     volfiles=(lookups.VOLFILES,),
     controllers=(
         runner.CONTROLLER,
@@ -75,6 +79,7 @@ FEATURE = Feature(
         pending_files.CONTROLLER,
         first_heals.CONTROLLER,
         first_start.CONTROLLER,
+        former_bricks.CONTROLLER,
     ),
     metrics=(monitoring.collect,),
 )

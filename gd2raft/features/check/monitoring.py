@@ -39,7 +39,8 @@ MISSED = Code(
 PENDING = Code(
     CHECK_PENDING,
     Severity.WARNING,
-    "A peer has crashed or lost power, or a rebalance has failed to move a file. Until the "
+    "A peer has crashed or lost power, a replaced server has returned, or a rebalance has failed "
+    "to move a file. Until the "
     "automatic check has finished, deleted or replaced files can reappear or be unreadable. See [automatic checks](../operate/check.md#automatic-checks).",
     "Leave the files and names alone that changed just before the crash if the bricks lack wsync, or "
     "if a second peer or its daemon was down too. On a dispersed volume, the fragments that the "

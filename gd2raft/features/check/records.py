@@ -5,6 +5,7 @@ Keys, below features/check/:
     schedules/VOLUME    Schedule
     due/VOLUME          Due, until an automatic check has finished
     filling/VOLUME      Filling, until new bricks have finished their first heal
+    former/VOLUME       FormerBricks, while a server may return whose brick was replaced
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ RUNS = f"{model.FEATURES}check/runs/"
 SCHEDULES = f"{model.FEATURES}check/schedules/"
 DUE = f"{model.FEATURES}check/due/"
 FILLING = f"{model.FEATURES}check/filling/"
+FORMER = f"{model.FEATURES}check/former/"
 
 DEFAULT_RATE = 64 << 20
 """The bytes per second that a check reads from each brick."""
@@ -65,7 +67,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     then_repair: A repair begins when this check ends.
     cause: Why the daemon has started it. Such a run gives way to any other.
     due, crashed: The id and the crashed peers of the Due that it serves.
-    changed_since: That of the Due.
+    changed_since, missed_since: Those of the Due.
     noted: How many pending files that Due had when the run began.
     stopping: Why the run must end early.
     absent: The ids of the bricks that are left out because they are offline.
@@ -95,6 +97,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     due: str = ""
     crashed: tuple[str, ...] = ()
     changed_since: float = 0.0
+    missed_since: float = 0.0
     noted: int = 0
     stopping: str = ""
     absent: tuple[str, ...] = ()
@@ -181,6 +184,7 @@ class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     `crashed` has the ids of peers. `rounds` counts the checks that left something for another one.
     `pending` has the gfids that waited for self-heal, and a `limited` check examines only those.
     Files that have changed on those peers after `changed_since` are compared by their contents.
+    So are those that have changed on other peers after `missed_since` (see former_bricks.py).
     `unproven` means that a peer cannot tell whether it has crashed, so no repair follows unasked.
     """
 
@@ -193,6 +197,7 @@ class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     pending: tuple[str, ...] = ()
     limited: bool = False
     changed_since: float = 0.0
+    missed_since: float = 0.0
     unproven: bool = False
 
 
@@ -203,12 +208,41 @@ class Filling(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     bricks: tuple[int, ...]
 
 
+class FormerBrick(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A brick that was replaced while its peer was offline.
+
+    index: The client index, which the successor has taken over.
+    name, peer_id, addresses: Those of the former brick and its peer.
+    absent_at, returned_at: When that server was known to be away, and when it was seen again.
+    stray: The address of a client on that server that does not use the successor.
+    """
+
+    index: int
+    name: str
+    peer_id: str
+    addresses: tuple[str, ...] = ()
+    absent_at: float = 0.0
+    returned_at: float = 0.0
+    stray: str = ""
+
+
+class FormerBricks(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    volume: str
+    bricks: tuple[FormerBrick, ...]
+
+
 KEY_SPACES = (
     KeySpace(RUNS, Run),
     KeySpace(SCHEDULES, Schedule),
     KeySpace(DUE, Due),
     KeySpace(FILLING, Filling),
+    KeySpace(FORMER, FormerBricks),
 )
+
+
+def former_bricks(view: model.View, volume: str) -> tuple[FormerBrick, ...]:
+    record = model.read(view.reader, FORMER + volume, FormerBricks)
+    return record.bricks if record else ()
 
 
 def unfilled(view: model.View, volume: str) -> tuple[int, ...]:

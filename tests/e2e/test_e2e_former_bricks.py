@@ -1,0 +1,57 @@
+"""A replaced server returns with its old graph, and its successor gets the writes that it missed."""
+
+from __future__ import annotations
+
+import signal
+
+import pytest
+from kit.backups import findings
+from kit.disks import shell
+from kit.pool import MakePool
+from kit.waiting import until
+
+pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(500)]
+
+NAMES = [f"f{number}" for number in range(20)]
+
+
+@pytest.mark.parametrize("command", ["peer replace", "replace-brick"])
+def test_writes_through_an_old_graph_reach_the_successor(make_pool: MakePool, command: str) -> None:
+    pool = make_pool(4, "namespaces").start().form(3 if command == "peer replace" else 4)
+    first, _, former, successor = pool.peers
+    pool.made("v", peers=(0, 1, 2), replica=3, options={"network.ping-timeout": "3"})
+    pool.online("v")
+    old_mount = pool.mount("v", 2).path
+    for name in NAMES:
+        (old_mount / name).write_text("old")
+
+    former.machine.unplug()
+    former.process.send_signal(signal.SIGSTOP)
+    until(lambda: "PEER_OFFLINE" in findings(first), "the peer is offline", 60, every=1)
+    if command == "peer replace":
+        shell(successor, f"mount -t tmpfs disk {former.bricks}")  # The machines share their files.
+        first.gd2_done("peer", "replace", former.address, successor.address, "force")
+        new_brick = successor.machine.seen(former.brick_directory("v"))
+    else:
+        bricks = former.brick("v"), successor.brick("v")
+        first.gd2_done("volume", "replace-brick", "v", *bricks, "commit", "force")
+        new_brick = successor.brick_directory("v")
+    until(lambda: all((new_brick / n).read_text() == "old" for n in NAMES), "it is filled", 90)
+    first.gd2_done("volume", "heal", "v", "--wait")
+
+    former.machine.plug()
+    states = [old_mount / f".meta/graphs/active/v-client-{n}/private" for n in range(3)]
+    until(lambda: all("connected = 1" in s.read_text() for s in states), "it reconnects", 60)
+    for name in NAMES:
+        with (old_mount / name).open("r+") as file:
+            file.write("new")
+    assert {(new_brick / name).read_text() for name in NAMES} == {"old"}
+    until(lambda: "FORMER_BRICK" in findings(first), "health reports the former brick", every=1)
+
+    former.process.send_signal(signal.SIGCONT)
+    until(lambda: all((new_brick / n).read_text() == "new" for n in NAMES), "it is repaired", 120)
+    pool.mounts[0].detach()
+    unsettled = {"FORMER_BRICK", "CHECK_PENDING", "VOLUME_DAMAGED"}
+    until(lambda: not unsettled & findings(first).keys(), "the volume is settled", 120, every=1)
+    new_mount = pool.mount("v", 3).path
+    assert {(new_mount / name).read_text() for name in NAMES} == {"new"}
