@@ -91,7 +91,7 @@ def kubernetes(neighbours: int) -> Iterator[Cluster]:
     """Start a cluster that has busybox and the sidecars as images, and no outside network."""
     programs, runtime = tools.kubernetes(), tools.runtime()
     sidecars = [tools.go_program(name) for name in SIDECARS]
-    with systemd_machine.systemd_machine(1 << 20, neighbours=neighbours, controllers=True) as node:
+    with systemd_machine.systemd_machine(1 << 20, neighbours=neighbours) as node:
         # `runc exec` enters the root of the mount namespace, so a chroot is not enough.
         move = ["mount", "--no-mtab", "--move", node.host.directory / "root", "/"]
         subprocess.run(["nsenter", f"--target={node.pid}", "--mount", "--pid", *move], check=True)

@@ -3,6 +3,9 @@
 It is a host of a rig with its own root, pid namespace and cgroup namespace. The units that would
 touch the shared kernel (sysctl, udev, modules, kernel file systems) are masked. /dev is private and
 has what GlusterFS needs. There is no outside network.
+
+systemd mounts every cgroup hierarchy that the kernel has, and creates its slices in each. The
+machine therefore gets a group of its own in all of them, below the group of the test.
 """
 
 from __future__ import annotations
@@ -28,17 +31,14 @@ HERE = "/root/here"
 """The directory in which all commands run."""
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty", "ptmx", "fuse", "kmsg")
 
-# The arguments are the host's directory, a new control group, the version of its hierarchy ("1" or
-# "2"), and the names of devices.
+# The arguments are the host's directory, the cgroup version ("1" or "2"), and the names of devices.
 _BOOT_SCRIPT = r"""
 set -e
-root=$1/root group=$2 version=$3
-shift 3
-mkdir "$group"
-echo $$ > "$group/cgroup.procs"
-for own in $CONTROLLERS; do
+root=$1/root version=$2
+shift 2
+for own in $CGROUPS; do
   mkdir "$own"
-  for file in cpuset.cpus cpuset.mems; do [ ! -e "$own/$file" ] || cat "$own/../$file" > "$own/$file"; done
+  for file in cpuset.cpus cpuset.mems; do [ "$version" = 2 ] || [ ! -e "$own/$file" ] || cat "$own/../$file" > "$own/$file"; done
   echo $$ > "$own/cgroup.procs"
 done
 exec unshare --mount --cgroup --pid --fork --kill-child=KILL bash -c '
@@ -46,8 +46,8 @@ set -e
 root=$0 version=$1
 shift
 mount --make-rprivate /
-umount -R -l "$root/proc" "$root/sys" "$root/run" "$root/dev" "$root/bricks"
-rmdir "$root/bricks"
+umount -R -l "$root/proc" "$root/sys" "$root/run" "$root/dev"
+if mountpoint -q "$root/bricks"; then umount -l "$root/bricks"; rmdir "$root/bricks"; fi
 mount -t proc proc "$root/proc"
 mount --bind "$root/proc/sys" "$root/proc/sys"
 mount -o remount,bind,ro "$root/proc/sys"
@@ -72,9 +72,18 @@ for unit in systemd-sysctl.service systemd-modules-load.service systemd-random-s
   ln -sf /dev/null "$root/etc/systemd/system/$unit"
 done
 printf "[Unit]\nDescription=nothing but what is started\nDefaultDependencies=no\n" > "$root/etc/systemd/system/quiet.target"
-exec env -i container=rig PATH="$PATH" chroot "$root" /lib/systemd/systemd --system --unit=quiet.target --log-target=console
+exec env -i container=rig PATH="$PATH" chroot "$root" /lib/systemd/systemd --system --unit="$TARGET" --log-target=console
 ' "$root" "$version" "$@"
 """
+_LAST_STEP = """[Unit]
+DefaultDependencies=no
+Requires=shutdown.target umount.target final.target
+After=shutdown.target umount.target final.target
+[Service]
+Type=oneshot
+ExecStart=/bin/touch /run/down
+"""
+"""Replaces the last step of a reboot, which would address the shared kernel."""
 
 
 class ShellResult(NamedTuple):
@@ -83,10 +92,41 @@ class ShellResult(NamedTuple):
 
 
 class SystemdMachine:
-    def __init__(self, rig: Rig, process: Process) -> None:
+    def __init__(self, rig: Rig, disk: str) -> None:
         self.rig = rig
         self.host = rig.hosts[0]
-        self._process = process
+        self._disk = disk
+        self._groups = own_groups(
+            Path("/proc/self/cgroup").read_text(), _cgroup_version(), f"gd2-test-{os.getpid()}"
+        )
+
+    def power_on(self, target: str) -> None:
+        variables = [
+            f"LOOP={self._disk}",
+            f"CGROUPS={' '.join(map(str, self._groups))}",
+            f"TARGET={target}",
+        ]
+        arguments = [self.host.directory, _cgroup_version(), *DEVICES]
+        words = ["env", *variables, "bash", "-c", _BOOT_SCRIPT, "boot", *arguments]
+        self._process: Process = self.host.popen(words, log="systemd.log")
+
+    def power_off(self) -> None:
+        self._process.kill()
+        self._process.wait(BOOT_S)
+        until(lambda: all(map(_emptied, self._groups)), "the groups are empty", BOOT_S)
+
+    def reboot(self) -> None:
+        """Shut down in order, and boot with fstab and the enabled units of GlusterFS and gd2raft."""
+        self.done(
+            "find /etc/systemd/system -path '*.wants/*' ! -name 'gluster*' ! -name 'gd2raft*' -delete"
+            " && systemctl enable remote-fs.target"
+        )
+        self.path("/run/systemd/system/systemd-reboot.service").write_text(_LAST_STEP)
+        self.done("systemctl daemon-reload && systemctl start --no-block reboot.target")
+        until(self.path("/run/down").exists, "the machine has shut down", COMMAND_S)
+        self.power_off()
+        self.power_on("multi-user.target")
+        until(self.booted, "the machine has booted", COMMAND_S)
 
     @property
     def pid(self) -> int:
@@ -167,59 +207,51 @@ def why_not() -> str:
     """Return why systemd cannot be process 1 of a machine here, or "" if it can."""
     if not os.access(INIT, os.X_OK):
         return "systemd is not installed (Debian: systemd)"
-    base, _ = _hierarchy()
-    if base is None or not os.access(base, os.W_OK) or os.statvfs(base).f_flag & os.ST_RDONLY:
-        return "control groups can't be made here"
+    for group in own_groups(Path("/proc/self/cgroup").read_text(), _cgroup_version(), "new"):
+        if not os.access(group.parent, os.W_OK):
+            return f"control groups can't be made in {group.parent}"
     return ""
 
 
-def _hierarchy() -> tuple[Path | None, str]:
-    """Return the location and the version of systemd's control groups."""
-    top = Path("/sys/fs/cgroup")
-    if (top / "cgroup.controllers").exists():
-        return top, "2"
-    return (top / "systemd", "1") if (top / "systemd").is_dir() else (None, "")
+def _cgroup_version() -> str:
+    return "2" if Path("/sys/fs/cgroup/cgroup.controllers").exists() else "1"
+
+
+def own_groups(memberships: str, version: str, name: str) -> list[Path]:
+    """Name a group below each one in `memberships`, which is the text of /proc/PID/cgroup."""
+    groups = []
+    for line in memberships.splitlines():
+        _, controllers, path = line.split(":", 2)
+        hierarchy = controllers.removeprefix("name=")
+        if version == "1" and not hierarchy:
+            hierarchy = "unified"
+            if not Path("/sys/fs/cgroup/unified").is_dir():
+                continue
+        groups.append(Path(f"/sys/fs/cgroup/{hierarchy}{path}", name))
+    return groups
 
 
 @contextlib.contextmanager
 def systemd_machine(
-    disk_bytes: int, system: Path = Path("/"), neighbours: int = 0, controllers: bool = False
+    disk_bytes: int, system: Path = Path("/"), neighbours: int = 0
 ) -> Iterator[SystemdMachine]:
     """Boot a machine with an empty disk of that size as /dev/sdb.
 
     `system` is the directory with its root, which is not modified. The default is this machine's
-    root. `neighbours` is the number of further hosts in its rig, which have no systemd. With
-    `controllers`, it gets its own group in every hierarchy of cgroup v1, as containers require.
+    root. `neighbours` is the number of further hosts in its rig, which have no systemd.
     """
-    base, version = _hierarchy()
-    assert base is not None
     with Rig(1 + neighbours) as rig:
-        host, group = rig.hosts[0], base / f"gd2-test-{os.getpid()}"
-        others = _controller_groups(group.name) if controllers else []
+        host = rig.hosts[0]
         make_root(host, system)
         host.run(["mkdir", "-p", f"{host.directory}/root{HERE}"])
         with _loop(host.directory / "disk", disk_bytes) as loop:
-            words = ["bash", "-c", _BOOT_SCRIPT, "boot", host.directory, group, version, *DEVICES]
-            variables = [f"LOOP={loop}", f"CONTROLLERS={' '.join(map(str, others))}"]
-            process = host.popen(["env", *variables, *words], log="systemd.log")
+            machine = SystemdMachine(rig, loop)
+            machine.power_on("quiet.target")
             try:
-                machine = SystemdMachine(rig, process)
                 until(machine.booted, "systemd is process 1", BOOT_S)
                 yield machine
             finally:
-                process.kill()
-                process.wait(BOOT_S)
-                until(lambda: all(map(_emptied, [group, *others])), "the groups are empty", BOOT_S)
-
-
-def _controller_groups(name: str) -> list[Path]:
-    """Name a group below each of this process's own, so that their limits still apply."""
-    lines = (line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines())
-    return [
-        Path(f"/sys/fs/cgroup/{controllers}{path}", name)
-        for _, controllers, path in lines
-        if controllers not in ("", "name=systemd")
-    ]
+                machine.power_off()
 
 
 @contextlib.contextmanager
