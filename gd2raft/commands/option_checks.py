@@ -14,7 +14,7 @@ from gd2raft.core.model import Peer, Volume
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.security.option_reach import SECRET_OPTIONS
 from gd2raft.core.security.secret_options import HIDDEN
-from gd2raft.core.volumes import option_conflicts, options
+from gd2raft.core.volumes import idle_options, option_conflicts, options
 from gd2raft.core.volumes.option_conflicts import implied
 from gd2raft.core.volumes.option_values import ValueRefused, integer
 from gd2raft.core.volumes.options import ADDRESS_FAMILY, user_xlators
@@ -75,13 +75,15 @@ def with_options(
     """
     changed = dict(stored)
     names = []
+    after = idle_options.after_change(view.options, stored, wanted)
     with refusals.of_options(refusals.OPTIONS_HELP):
         for name, value in wanted.items():
-            full, kept = options.resolve(
+            full, kept = idle_options.resolve(
                 view.options,
                 op_versions.meant(view, name),
                 value,
                 volume_type,
+                after,
                 replicas=replicas if volume_type == "replicate" else 1,
             )
             if full in view.options.options:
@@ -200,6 +202,8 @@ def check_usable(view: View, before: Mapping[str, str], after: Mapping[str, str]
     for conflict in option_conflicts.conflicts(after, op_version):
         if conflict not in known:
             raise Refused(conflict, code="bad-option")
+    for message in idle_options.awakened(view.options, before, after):
+        raise Refused(message, code="bad-option")
 
 
 def _check_user_xlators(changed: Mapping[str, str]) -> None:

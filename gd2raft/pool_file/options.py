@@ -18,7 +18,7 @@ from gd2raft.core.plan import NotFound, View
 from gd2raft.core.pool_file import Action, Invalid, PoolSection, located
 from gd2raft.core.security import volume_tls
 from gd2raft.core.security.secret_options import shown_options
-from gd2raft.core.volumes import option_values, options, tcp_timeouts
+from gd2raft.core.volumes import idle_options, option_values, options, tcp_timeouts
 from gd2raft.core.volumes.option_effects import SHARD, UNSHARDED
 
 Options = dict[str, str | None]
@@ -59,6 +59,7 @@ def _differences(
     """Return the wanted options that differ from the stored ones, validated and by full name."""
     found: Options = {}
     seen: set[str] = set()
+    after = idle_options.after_change(view.options, stored, wanted)
     for key, value in wanted.items():
         with located(key), refusals.of_options(refusals.OPTIONS_HELP):
             if value is None and ":" in key and key not in stored:
@@ -69,8 +70,9 @@ def _differences(
             seen.add(name)
             value = value and unmasked(name, value, stored)
             if _differs(view.options.options.get(name), stored.get(name), value):
-                resolved = value is not None and options.resolve(view.options, name, value, kind)
-                found[name] = resolved[1] if resolved else None
+                if value is not None:
+                    _, value = idle_options.resolve(view.options, name, value, kind, after)
+                found[name] = value
     return found
 
 

@@ -255,3 +255,36 @@ def test_ipv6_requires_peers_that_have_it() -> None:
     check_family(six, [msgspec.structs.replace(peer, own_names=("10.0.0.1", "fd00::1"))])
     with pytest.raises(Refused, match="no IPv6 address"):
         check_family(six, [msgspec.structs.replace(peer, own_names=("10.0.0.1",))])
+
+
+@pytest.mark.parametrize(
+    ("switch", "name", "value"),
+    [
+        ("write-behind", "performance.write-behind-window-size", "0B"),
+        ("write-behind", "performance.write-behind-window-size", "256KB"),
+        ("read-ahead", "performance.read-ahead-page-count", "17"),
+        ("io-cache", "performance.cache-refresh-timeout", "61"),
+        ("readdir-ahead", "performance.rda-request-size", "1KB"),
+        ("stat-prefetch", "performance.md-cache-timeout", "601"),
+        ("features.shard", "features.shard-block-size", "1MB"),
+    ],
+)
+def test_a_range_applies_only_while_the_xlator_is_on(switch: str, name: str, value: str) -> None:
+    """glusterd 10.3 accepts each value while the xlator is off, and refuses to turn it on."""
+    pool = Pool()
+    pool.volume("v", "node1:/b/1", force=True, options={switch: "on"})
+    with pytest.raises(Refused, match="out of range"):
+        pool.do("volume-set", None, volume="v", options={name: value})
+    pool.do("volume-set", None, volume="v", options={name: value, switch: "off"})
+    stored = pool.view().volume("v")
+    assert stored is not None and stored.options[name] == value
+    with pytest.raises(Refused, match=name):
+        pool.do("volume-set", None, volume="v", options={switch: "on"})
+
+
+def test_a_reset_does_not_turn_on_an_xlator_with_a_value_out_of_range() -> None:
+    pool = Pool()
+    options = {"stat-prefetch": "off", "md-cache-timeout": "601"}
+    pool.volume("v", "node1:/b/1", force=True, options=options)
+    with pytest.raises(Refused, match="md-cache-timeout"):
+        pool.do("volume-reset", None, volume="v", options=["performance.stat-prefetch"])
