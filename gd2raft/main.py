@@ -67,14 +67,14 @@ def serve(config: Config, warnings: list[str], on_ready: Callable[[], None] = la
 
     from gd2raft.daemon import event_loop
     from gd2raft.daemon.daemon import Daemon
-    from gd2raft.daemon.logs import set_up
+    from gd2raft.daemon.logs import DRAIN_S, set_up
     from gd2raft.daemon.start import CantStart
     from gd2raft.takeover.first_start import refusal
 
     if why := refusal(config):
         print(f"gd2raft: {why}", file=sys.stderr)
         return 2
-    set_up(config.logdir, config.logfile, config.loglevel)
+    log_stream = set_up(config.logdir, config.logfile, config.loglevel)
     log = structlog.get_logger("gd2raft")
     for warning in warnings:
         log.warning(
@@ -89,8 +89,11 @@ def serve(config: Config, warnings: list[str], on_ready: Callable[[], None] = la
             "again",
             why=str(error),
         )
+        log_stream.drain(DRAIN_S)  # The reason is the last line of stderr.
         print(f"gd2raft: {error}", file=sys.stderr)
         return 1
+    finally:
+        log_stream.drain(DRAIN_S)
     return 0
 
 

@@ -13,6 +13,7 @@ not cut a peer off from the others.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import functools
 import ssl
@@ -59,7 +60,7 @@ async def open_tls(state: Path, peer_id: str, pool_id: str, pool_key: str) -> Pe
             return PeerTls(key_file, certificate_file)
         key = key_file.read_text() if key_file.exists() else ""
         order = Order(pool_id=pool_id, purpose="peers", secrets=(pool_key,), name=peer_id, key=key)
-        _save(await issue(order), key_file, certificate_file)
+        await asyncio.to_thread(_save, await issue(order), key_file, certificate_file)
         return PeerTls(key_file, certificate_file)
     except (CannotIssue, OSError, ValueError) as error:  # SSLError is an OSError.
         raise CannotIssue(

@@ -23,7 +23,7 @@ from typing import NamedTuple
 import structlog
 
 from gd2raft.certificates.issuing import CannotIssue, issue
-from gd2raft.certificates.orders import Order
+from gd2raft.certificates.orders import Issued, Order
 from gd2raft.certificates.own_certificate import server_context
 from gd2raft.durable_files import write_atomically
 from gd2raft.tasks import wait_event
@@ -117,21 +117,21 @@ class ServiceTls:
                 https=True,
             )
             issued = await issue(order)
-            self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-            write_atomically(self._directory / "ca.pem", issued.authority.encode(), 0o644)
-            write_atomically(
-                self._directory / "own.pem",
-                (issued.key + issued.certificate + shown.chain).encode(),
-                0o600,
-            )
-            made = {"for": shown.digest(), "until": order.now + VALID_S, "files": self._digest()}
-            write_atomically(self._directory / "made.json", json.dumps(made).encode(), 0o600)
+            await asyncio.to_thread(self._save, issued, shown, order.now + VALID_S)
             log.info("issued a new certificate for clients", hosts=list(shown.hosts))
             self.context = None
         if self.context is None:
             self.context = server_context(str(self._directory / "own.pem"))
             if self._public is not None:
-                self._publish(self._public / "ca.pem")
+                await asyncio.to_thread(self._publish, self._public / "ca.pem")
+
+    def _save(self, issued: Issued, shown: Shown, until: float) -> None:
+        self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        write_atomically(self._directory / "ca.pem", issued.authority.encode(), 0o644)
+        own = issued.key + issued.certificate + shown.chain
+        write_atomically(self._directory / "own.pem", own.encode(), 0o600)
+        made = {"for": shown.digest(), "until": until, "files": self._digest()}
+        write_atomically(self._directory / "made.json", json.dumps(made).encode(), 0o600)
 
     def _publish(self, copy: Path) -> None:
         try:

@@ -19,8 +19,11 @@ from gd2raft.core.security import volume_authority
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.durable_files import write_durably
 from gd2raft.membership import Membership
+from gd2raft.process.disk_calls import DISKS, Budget
 
 DIRECTORY = Path("tls") / "volumes"
+WRITES = Budget("writes of certificates", 1)
+"""A write whose caller was cancelled must end before the next begins, or the files would differ."""
 MADE_FOR = "made-for"
 
 
@@ -72,7 +75,9 @@ class VolumeTls:
             never_changed = not authority.signer and (place / "glusterfs.ca").exists()
             if not never_changed and _text(place / MADE_FOR) != digest:
                 await self._write(place, authority, issuers)
-                write_durably(place / MADE_FOR, digest.encode())
+                await DISKS.run(
+                    place, write_durably, place / MADE_FOR, digest.encode(), budget=WRITES
+                )
 
     async def _write(self, place: Path, authority: Authority, issuers: str) -> None:
         """Write the three files. The key is kept, so that it always matches the certificate."""
@@ -86,10 +91,7 @@ class VolumeTls:
             if not authority.root:
                 _check_same_root(place, link.authority)
                 trusted += link.authority
-        place.mkdir(mode=0o700, parents=True, exist_ok=True)
-        write_durably(place / "glusterfs.key", own.key.encode())
-        write_durably(place / "glusterfs.pem", shown.encode(), 0o644)
-        write_durably(place / "glusterfs.ca", trusted.encode(), 0o644)
+        await DISKS.run(place, _save, place, own.key, shown, trusted, budget=WRITES)
 
     def _order(self, authority: Authority, secret: str) -> Order:
         member = self._member
@@ -103,6 +105,13 @@ def _check_same_root(place: Path, root: str) -> None:
             f"the files in {place} date from before the pool was recovered and are kept until you "
             "run `gd2 client rekey commit`; the clients' new files work only after that"
         )
+
+
+def _save(place: Path, key: str, shown: str, trusted: str) -> None:
+    place.mkdir(mode=0o700, parents=True, exist_ok=True)
+    write_durably(place / "glusterfs.key", key.encode())
+    write_durably(place / "glusterfs.pem", shown.encode(), 0o644)
+    write_durably(place / "glusterfs.ca", trusted.encode(), 0o644)
 
 
 def _text(path: Path) -> str:

@@ -8,6 +8,7 @@ import gc
 import os
 import signal
 import socket
+import sys
 from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
 from typing import Any
@@ -117,6 +118,7 @@ class Daemon:
         await parts.rest.start()
         gc.freeze()  # The code and the loaded state are permanent, so collections can skip them.
         gc.enable()  # main.py disabled it for the startup.
+        sys.dont_write_bytecode = True  # A late import must not write to the disk on the loop.
         for listener in listeners:
             self._spawn(self._accept(listener, parts))
         self._supervise("HTTPS certificate renewal", parts.service_tls.run)

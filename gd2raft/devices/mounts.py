@@ -7,13 +7,14 @@ import os
 from gd2raft.devices import command_lines
 from gd2raft.devices.run_command import ProvisionFailed, Words, run
 from gd2raft.mount_table import is_mounted
+from gd2raft.process.disk_calls import DISKS
 
 UMOUNT_S = 20.0
 
 
 async def mount(words: Words, directory: str) -> None:
     """Create the mount point and run the mount command. Raises ProvisionFailed."""
-    make_point(directory)
+    await DISKS.run(directory, make_point, directory)
     await run(words)
 
 
@@ -34,7 +35,7 @@ async def unmount(directory: str, *, keep_point: bool = False) -> None:
     try:
         # A read-only file system refuses to remove even a missing directory.
         if not keep_point and os.path.lexists(directory):
-            os.rmdir(directory)
+            await DISKS.run(directory, os.rmdir, directory)
     except FileNotFoundError:
         pass
     except OSError as error:

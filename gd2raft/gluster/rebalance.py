@@ -519,7 +519,9 @@ class Rebalances:
         note = self._notes.of(job)
         earlier = note.earlier if note.pid in (0, pid) else note.seen.plus(note.earlier)
         if (now, pid, earlier) != (note.seen, note.pid, note.earlier) and note.result is None:
-            self._notes.keep(job, msgspec.structs.replace(note, earlier=earlier, seen=now, pid=pid))
+            self._notes.keep_progress(
+                job, msgspec.structs.replace(note, earlier=earlier, seen=now, pid=pid)
+            )
         return now.plus(earlier)
 
     async def _command(self, volume: str, what: str) -> Mapping[str, str]:

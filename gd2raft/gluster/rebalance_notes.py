@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import threading
+from concurrent.futures import Future
 from pathlib import Path
 
 import msgspec
@@ -10,6 +12,7 @@ import structlog
 from gd2raft.core.volumes.jobs import Job, Kind, Progress, Status
 from gd2raft.durable_files import write_atomically
 from gd2raft.gluster.half_moved import Flagged
+from gd2raft.process.threads import THREADS
 
 log = structlog.get_logger("rebalance")
 
@@ -42,6 +45,7 @@ class Notes:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         self._notes: dict[str, Note] = {}  # By volume.
+        self._saving = threading.Lock()
 
     def of(self, job: Job) -> Note:
         note = self._notes.get(job.volume)
@@ -55,10 +59,23 @@ class Notes:
         return Note(job.id, paused=searches and self._path(job).exists())
 
     def keep(self, job: Job, note: Note) -> None:
+        """Save a note before returning, because a restarted daemon must know what was decided."""
         self._notes[job.volume] = note
+        self._save(job)
+
+    def keep_progress(self, job: Job, note: Note) -> None:
+        """Save a note in the background, so that polling never makes the daemon wait for its disk."""
+        self._notes[job.volume] = note
+        if not self._saving.locked():
+            THREADS.submit(Future(), lambda: self._save(job))
+
+    def _save(self, job: Job) -> None:
         path = self._path(job)
         try:
-            write_atomically(path, msgspec.json.encode(note))
+            with (
+                self._saving
+            ):  # The newest note is read under the lock, so no older one replaces it.
+                write_atomically(path, msgspec.json.encode(self._notes[job.volume]))
         except OSError as error:
             log.warning(
                 "cannot save the progress of a rebalance; check the disk that holds this path",

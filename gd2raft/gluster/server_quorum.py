@@ -3,9 +3,13 @@
 The core's `Judge` makes the decision, and reconciler.py starts and stops the bricks. Nothing runs
 here while no volume enables server quorum.
 
-This peer pings the others, because `timeoutmultiplier` lengthens the leader's leases beyond the
-clients' timeouts. Rounds of pings overlap, so a slow answer still counts, and the end of a break is
-noticed at once. Only a large pool without a multiplier relies on the leases while they suffice.
+As in glusterd, a peer counts for as long as its machine holds a connection, whatever delays its
+daemon. While too few do, this peer pings the others. Rounds of pings overlap, so a slow answer still
+counts, and the end of a break is noticed at once.
+
+In a pool of more than HELD_MAX peers, connections to all would cost too much. Such a pool relies on
+the leader's leases while they suffice, unless `timeoutmultiplier` lengthens them beyond the clients'
+timeouts. It holds connections only to peers that it had to ping.
 """
 
 from __future__ import annotations
@@ -14,6 +18,8 @@ import asyncio
 import contextlib
 import random
 from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Set as AbstractSet
+from typing import Protocol
 
 import structlog
 
@@ -28,13 +34,25 @@ LOOK_EVERY_S = 1.0
 PINGS_AT_ONCE, PINGS_PER_S = 32, 50
 ROUND_S = 8.0
 """Time limit for one round of pings. It must be shorter than the grace period."""
-SMALL_POOL = 9
+HELD_MAX = 32
+STALL_S = 3.0
+"""A longer time between two evaluations means that this daemon itself was stalled."""
 ANSWER_S = 1.5
 """An answer counts until this long after the next round was due."""
 ELECTION_S = 4.0
 """A pool of more than PINGS_AT_ONCE peers first waits this long for a new leader."""
 
 log = structlog.get_logger("quorum")
+
+
+class Machines(Protocol):
+    """Connections to other peers that last for as long as their machines hold them."""
+
+    def watch(self, peer_ids: AbstractSet[str]) -> None: ...
+
+    def connected(self) -> frozenset[str]: ...
+
+    async def close(self) -> None: ...
 
 
 class ServerQuorum(Worker):
@@ -52,15 +70,18 @@ class ServerQuorum(Worker):
         membership: Membership,
         running: Callable[[str], bool],
         ping: Callable[[str], Awaitable[bool]],
+        machines: Machines,
         on_change: Callable[[], None],
     ) -> None:
         self._membership = membership
         self._running = running
         self._on_change = on_change
         self._ping = ping
+        self._machines = machines
+        self._looked_at = 0.0
         self._answered: dict[str, float] = {}  # When each peer last answered a ping.
         self._interval_s = LOOK_EVERY_S
-        self._short_since: float | None = None  # Since when the leases have not been enough.
+        self._short_since: float | None = None  # Since when pings have been necessary.
         self._volumes: list[str] = []
         self._judge = Judge()
         self._asked = asyncio.Event()
@@ -71,12 +92,17 @@ class ServerQuorum(Worker):
         This applies even with a stale state, because that is all that a partitioned peer has.
         """
 
+    async def close(self) -> None:
+        await super().close()
+        await self._machines.close()
+
     def decide(self, volumes: Sequence[model.Volume]) -> None:
         """Update the decision. `volumes` are all started volumes with local bricks."""
         if not (asking := [volume for volume in volumes if asks(volume)]):
             self._asked.clear()
             self._standing = None
             self._answered.clear()
+            self._machines.watch(frozenset())
             self.stopped = frozenset()
             return
         self._asked.set()
@@ -112,16 +138,24 @@ class ServerQuorum(Worker):
         members = {peer.id for peer in view.peers()}
         return members, needed(len(members), view.global_options().get(RATIO))
 
-    def _leased(self) -> frozenset[str]:
+    def _known(self) -> frozenset[str]:
         """Return the peers that need no ping. The first decision cannot wait for one."""
-        is_large = len(self._membership.online()) > SMALL_POOL and multiplier() == 1
+        is_large = len(self._membership.online()) > HELD_MAX and multiplier() == 1
+        connected = self._machines.connected()
         if (is_large or self._standing is None) and self._membership.store.status().quorum:
-            return self._membership.online()
-        return frozenset({self._membership.peer_id})
+            return connected | self._membership.online()
+        return connected | {self._membership.peer_id}
+
+    def _watch_machines(self) -> None:
+        others = self._members()[0] - {self._membership.peer_id}
+        if len(others) >= HELD_MAX:
+            pinged = [peer_id for peer_id in self._answered if peer_id in others]
+            others = set(pinged[:HELD_MAX])
+        self._machines.watch(others)
 
     def _live(self) -> frozenset[str]:
         since = loop_time() - self._interval_s - ANSWER_S
-        return self._leased().union(p for p, at in self._answered.items() if at > since)
+        return self._known().union(p for p, at in self._answered.items() if at > since)
 
     def _look(self) -> Standing:
         """Evaluate the quorum. It is assumed to hold while any peer still runs glusterd."""
@@ -129,7 +163,11 @@ class ServerQuorum(Worker):
         uncounted = going is not None and going.under_way
         members, least = self._members()
         live = len(self._live() & members)
-        standing = self._judge.note(uncounted or live >= least, loop_time())
+        now = loop_time()
+        if now - self._looked_at > STALL_S:
+            self._judge.resume(now)
+        self._looked_at = now
+        standing = self._judge.note(uncounted or live >= least, now)
         if standing is not self._standing:
             self._standing = standing
             tell = log.warning if standing is Standing.LOST else log.info
@@ -145,15 +183,15 @@ class ServerQuorum(Worker):
     def _to_ping(self) -> tuple[list[str], int]:
         """Return the peers for the next round, and how many of them must answer."""
         members, least = self._members()
-        leased = self._leased() & members
-        if (wanted := least - len(leased)) <= 0:
+        known = self._known() & members
+        if (wanted := least - len(known)) <= 0:
             self._short_since = None
             return [], 0
         self._short_since = self._short_since or loop_time()
         if len(members) > PINGS_AT_ONCE and loop_time() - self._short_since < ELECTION_S:
             return [], 0
         # Peers that answered last come first. The rest are shuffled, so that each gets its turn.
-        order = sorted(members - leased, key=lambda p: (-self._answered.get(p, 0), random.random()))
+        order = sorted(members - known, key=lambda p: (-self._answered.get(p, 0), random.random()))
         return (order[:wanted] if len(self._live() & members) >= least else order), wanted
 
     async def _ping_one(self, peer_id: str) -> bool:
@@ -166,6 +204,7 @@ class ServerQuorum(Worker):
         try:
             while await self._asked.wait():
                 began = loop_time()
+                self._watch_machines()
                 if began >= due:
                     peers, wanted = self._to_ping()
                     self._interval_s = max(LOOK_EVERY_S, wanted / PINGS_PER_S)

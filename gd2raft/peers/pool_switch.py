@@ -337,11 +337,12 @@ class PoolSwitch:
         await self.pool.switching.acquire()
         try:
             self.pool.other_secrets = ()
-            if secret is None:
-                self.pool.secret = identities.new_secret(self._state)
-            else:
-                identities.save_secret(self._state, secret)
-                self.pool.secret = secret
+            async with self.pool.saving_secret:
+                if secret is None:
+                    self.pool.secret = identities.new_secret(self._state)
+                else:
+                    identities.save_secret(self._state, secret)
+                    self.pool.secret = secret
             left, self.pool.identity = self.pool.identity, identities.save(self._state, identity)
         except BaseException:
             self.pool.switching.release()
@@ -398,8 +399,10 @@ class PoolSwitch:
             try:
                 await self._close_member(member)
                 if secret != self.pool.secret:
-                    identities.save_secret(self._state, secret)
-                    self.pool.secret, self.pool.other_secrets = secret, ()
+                    async with self.pool.saving_secret:
+                        identities.save_secret(self._state, secret)
+                        self.pool.secret = secret
+                        self.pool.other_secrets = ()
                 await self.open()
                 await self.pool.member.start()
                 self._switched()

@@ -66,7 +66,7 @@ class SecretChange:
         pool.change_secret(new)
         log.info("the pool's secret has changed")
         try:
-            pool.save_secret()
+            await pool.save_secret()
         except IdentityError as error:
             log.error(
                 "cannot save the pool's new secret, trying again; check the state disk "
@@ -82,7 +82,7 @@ class SecretChange:
         """Retry saving the secret. A daemon that restarts meanwhile derives it from the old one."""
         while self._pool.secret == new:
             try:
-                self._pool.save_secret()
+                await self._pool.save_secret()
             except IdentityError:
                 await asyncio.sleep(RETRY_S)
             else:

@@ -97,12 +97,12 @@ class MountPlace:
                 "run `modprobe fuse`; in a container, pass in the device (docker run --device "
                 "/dev/fuse --cap-add SYS_ADMIN)",
             )
+        path = str(self.logdir / f"{volume}-mount.log")
+        log = path if await DISKS.run(self.logdir, log_errors.can_log, path) else NO_LOG
         if directory is None:
             directory = self._new_directory(volume)
         else:
             directory.mkdir(parents=True, exist_ok=True)
-        path = str(self.logdir / f"{volume}-mount.log")
-        log = path if log_errors.can_log(path) else NO_LOG
         offset = log_errors.size_of(log)
         process = await self._start(volfile_id or volume, client_pid, directory, log, options)
         try:

@@ -5,7 +5,7 @@ These rules protect a daemon from a slow or dead peer:
 * Calls and replies wait, within their deadline, while more than send_pause_bytes are unsent.
 * A notification is dropped if it would queue more than notify_bytes_max. The sender is informed.
 * The connection is aborted if more than send_bytes_max are unsent, or after dead_after_s of
-  silence.
+  silence. `outlast_stalls` leaves the second decision to the two kernels.
 
 This module does not run the handshake and does not interpret methods.
 """
@@ -14,12 +14,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 from collections.abc import Callable
 from typing import Any
 
 import structlog
 
-from gd2raft.rpc import wire
+from gd2raft.rpc import tcp_probes, wire
 from gd2raft.rpc.dispatch import Endpoint, IncomingCalls
 from gd2raft.rpc.errors import BadReply, FrameError, Overloaded, RemoteError, RpcClosed, RpcTimeout
 from gd2raft.rpc.handshake import Agreed
@@ -167,6 +168,24 @@ class Connection(asyncio.BufferedProtocol):
             for notice in notices:
                 self._traffic.sent(notice.name, len(notice.frame))
         return True
+
+    def outlast_stalls(self) -> None:
+        """Keep the connection for as long as the other machine does, even if its daemon is silent."""
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        if self._transport is not None and not self.closed:
+            tcp_probes.start(self._transport.get_extra_info("socket"))
+
+    @property
+    def machine_silent_s(self) -> float:
+        """Return how long ago the other machine answered a probe of `outlast_stalls`."""
+        if self._transport is None or self.closed:
+            return math.inf
+        try:
+            return tcp_probes.silent_s(self._transport.get_extra_info("socket"))
+        except OSError:  # The socket has closed, and the TLS transport has yet to learn of it.
+            return math.inf
 
     async def wait_closed(self) -> None:
         await self._closed.wait()

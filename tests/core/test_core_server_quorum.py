@@ -180,3 +180,14 @@ def test_only_the_quorum_setting_itself_can_be_changed_without_quorum() -> None:
 def test_a_new_volume_needs_no_quorum() -> None:
     request = {"name": "v2", "bricks": ["p1:/new"], "force": True, "options": ASKING}
     planned(state_with(ASKING), "volume-create", request, ("p1",))
+
+
+def test_a_daemon_that_was_stalled_gets_time_to_reconnect_before_it_stops_bricks() -> None:
+    judge = Judge()
+    judge.note(True, 0.0)
+    judge.note(False, 1.0)
+    judge.resume(100.0)
+    assert judge.note(False, 100.0) is Standing.HELD
+    assert judge.note(False, 100.0 + server_quorum.RECONNECT_S) is Standing.LOST
+    judge.resume(200.0)
+    assert judge.note(False, 200.0) is Standing.LOST, "a stall must not start stopped bricks"

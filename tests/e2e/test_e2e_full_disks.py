@@ -40,7 +40,8 @@ def test_without_space_for_logs_the_daemon_keeps_working_and_health_names_the_di
         assert f"{logs}, is full" in found[0]["what"]
         filler.unlink()
         assert peer.gd2_done("--json", "health").json["healthy"]
-        assert "lines are missing here" in (machine.seen(logs) / "gd2.log").read_text()
+        log = machine.seen(logs) / "gd2.log"
+        until(lambda: "lines are missing here" in log.read_text(), "the log counts the lost lines")
         peer.kill()
     for pid in peer.brick_pids():
         peer.kill_process(pid)

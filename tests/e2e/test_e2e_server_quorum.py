@@ -7,12 +7,14 @@ import signal
 import time
 
 import pytest
+from kit.disks import shell
 from kit.network import health_says
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import pause, until
 
 from gd2raft.core.pool.server_quorum import GRACE_S
+from gd2raft.rpc.limits import RpcLimits
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -205,6 +207,38 @@ def test_three_of_five_servers_are_a_quorum_without_a_leader_and_after_a_reboot(
     again = pool.mount("asks", places[0])
     assert (again.path / "file").read_text() == "written without a leader"
     (again.path / "other").write_text("written after the reboot")
+
+
+def test_a_stalled_daemon_counts_until_its_machine_is_cut_off(make_pool: MakePool) -> None:
+    pool = make_pool(3, "namespaces")
+    first, stalled, ended = pool.peers
+    first.altered(
+        f"from gd2raft.core.pool import server_quorum; server_quorum.GRACE_S = {SHORT_S}",
+        after_imports=True,
+    )
+    pool.start().form().made("asks", options={TYPE: "server"})
+    pool.online("asks")
+    mount, before = pool.mount("asks", 0), serving(first)
+    until(lambda: probed_connections(first) == 2, "the peer holds a connection to both others")
+
+    os.kill(stalled.pid, signal.SIGSTOP)
+    try:
+        ended.kill()
+        ended.kill_process(serving(ended)["asks"])
+        pause(RpcLimits().dead_after_s + 2 * SHORT_S)  # Every other connection has been closed.
+        (mount.path / "file").write_text("written during the stall")
+        assert serving(first) == before
+        stalled.machine.unplug()
+        until(lambda: not serving(first), "the brick has stopped", LOST_S)
+        stalled.machine.plug()
+    finally:
+        os.kill(stalled.pid, signal.SIGCONT)
+    until(lambda: "asks" in serving(first), "the brick is back")
+
+
+def probed_connections(peer: Peer) -> int:
+    listing = shell(peer, "ss -Hnto state established dport = :24008")
+    return listing.count("timer:(keepalive")
 
 
 def test_a_cut_off_brick_stops_before_its_clients_give_up_whatever_the_multiplier(

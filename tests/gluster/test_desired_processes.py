@@ -6,7 +6,7 @@ import random
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import msgspec
 import pytest
@@ -64,7 +64,11 @@ def desired_of(known: KnownPool, rebalances: Any) -> DesiredProcesses:
     """Return the desired processes of peer 1."""
     processes: Any = Processes()
     quorum = ServerQuorum(
-        membership=known, running=lambda path: False, ping=AsyncMock(), on_change=lambda: None
+        membership=known,
+        running=lambda path: False,
+        ping=AsyncMock(),
+        machines=Mock(),
+        on_change=lambda: None,
     )
     return DesiredProcesses(
         membership=known, host="h", port=1, bind_address="", workdir=Path("/w"),

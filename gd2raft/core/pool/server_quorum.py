@@ -5,8 +5,9 @@ stops the volume's bricks, so that clients cannot write to an isolated part of t
 that change the volume are refused. Other volumes are not affected. As in glusterd, quorum is more
 than half of all peers, or the percentage `cluster.server-quorum-ratio`, rounded up.
 
-A peer counts as online if its daemon is reachable, whether or not it votes and whether or not there
-is a leader (see gluster/server_quorum.py). `now` is always in seconds on a monotonic clock.
+A peer counts for as long as its machine holds the connection to its daemon, whether or not it votes
+and whether or not there is a leader (see gluster/server_quorum.py). `now` is always in seconds on a
+monotonic clock.
 """
 
 from __future__ import annotations
@@ -25,6 +26,8 @@ GRACE_S = 22.0
 It is missed about three seconds after a break. glusterd stops a cut-off brick after 19 to 24 s, and
 clients give up on the other bricks after 42 s at the earliest.
 """
+RECONNECT_S = 5.0
+"""The time that a daemon gets after its own stall to reach the other peers again."""
 
 
 class Standing(enum.Enum):
@@ -63,6 +66,15 @@ class Judge:
     def __init__(self) -> None:
         self._held = False  # Quorum has been met since startup or since it was last lost.
         self._missing_since: float | None = None
+
+    def resume(self, now: float) -> None:
+        """Leave RECONNECT_S of a running grace period after a stall of this daemon.
+
+        The other peers have closed their connections to it meanwhile, which says nothing about the
+        network.
+        """
+        if self._held and self._missing_since is not None:
+            self._missing_since = max(self._missing_since, now + RECONNECT_S - GRACE_S)
 
     def note(self, met: bool, now: float) -> Standing:
         if met:

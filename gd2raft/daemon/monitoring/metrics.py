@@ -20,12 +20,14 @@ from gd2raft.core.monitoring.exposition import gauge, head, sample
 from gd2raft.core.monitoring.health_checks import PoolObservation, findings
 from gd2raft.core.transactions.phases import Phase, Transaction
 from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
+from gd2raft.daemon.monitoring.loop_stalls import LoopStalls
 from gd2raft.daemon.monitoring.usage_metrics import usage
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.rpc.traffic import Traffic
 
 HEALTH = "gd2raft_health_findings"
+LONGEST_STALL = "gd2raft_event_loop_longest_stall_seconds"
 IDENTITY, MAINTENANCE = "gd2raft_peer_info", "gd2raft_peer_maintenance"
 
 
@@ -44,7 +46,9 @@ class DaemonMetrics:
         processes: ProcessManager,
         traffic: Traffic,
         features: FeatureMetrics,
+        stalls: LoopStalls,
     ) -> None:
+        self._stalls = stalls
         self._features = features
         self._pool = pool
         self._processes = processes
@@ -58,7 +62,10 @@ class DaemonMetrics:
         return member, member.current, status, member.online(), running, leads and self._muted()
 
     async def counters(self) -> str:
-        return usage(self._traffic) + await self._features.text()
+        of_features = await self._features.text()
+        text = "Longest time for which the daemon could not run or answer, within the last minute."
+        stall = gauge(LONGEST_STALL, text, round(self._stalls.longest_s(), 3))
+        return usage(self._traffic) + stall + of_features
 
     async def close(self) -> None:
         await self._features.close()

@@ -41,6 +41,7 @@ from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.controllers.voter_survey import VoterSurvey
 from gd2raft.daemon.history_rpc import HistoryRpc
 from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
+from gd2raft.daemon.monitoring.loop_stalls import LoopStalls
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.metrics import DaemonMetrics
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
@@ -213,6 +214,7 @@ class Parts:
             self.registry,
             RecoveryApi(pool, self.recovery_listener),
         )
+        self.stalls = LoopStalls(lambda: pool.store.status().role != "learner")
         self.rest = RestServer(
             self.api,
             self.registry.endpoints,
@@ -223,6 +225,7 @@ class Parts:
                 self.local.processes,
                 self.link.traffic,
                 FeatureMetrics(self.local.context, self.registry.metrics),
+                self.stalls,
             ),
             quorum_lost_at=lambda: self.observer.quorum_lost_at(),
         )
@@ -358,6 +361,7 @@ class Parts:
             self.undo_worker,
             self.controllers,
             self.observer,
+            self.stalls,
         ]
         self.to_close: list[Any] = [
             *(

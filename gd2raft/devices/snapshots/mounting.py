@@ -31,7 +31,7 @@ async def mount(copy: DiskCopy, location: Location) -> None:
     direct = replace(copy, location=location).natural_path == copy.path
     root = copy.mount if direct else f"{copy.mount}/{HIDDEN}"
     if not is_mounted(root):
-        mounts.make_point(root)
+        await DISKS.run(root, mounts.make_point, root)
         await mounts.mount((*await backends.of(location).attach(location), root), root)
     if copy.mark:
         brick = f"{root}/{location.subdir}"
@@ -54,4 +54,4 @@ async def unmount(copy: DiskCopy, location: Location, *, detach: bool = True) ->
     await mounts.unmount(copy.mount)
     if os.path.basename(copy.mount).startswith("brick"):
         with contextlib.suppress(OSError):  # Other bricks of the volume may still be mounted there.
-            os.rmdir(os.path.dirname(copy.mount))
+            await DISKS.run(copy.mount, os.rmdir, os.path.dirname(copy.mount))

@@ -74,13 +74,13 @@ class Accounts:
             self._servers[secondary.user] = await asyncio.start_unix_server(
                 partial(serve, home), path
             )
-            path.chmod(0o600)
-            os.chown(path, user.pw_uid, -1)
+            await asyncio.to_thread(path.chmod, 0o600)
+            await asyncio.to_thread(os.chown, path, user.pw_uid, -1)
 
     async def _remove(self, name: str) -> None:
         if server := self._servers.pop(name, None):
             server.close()
-        (HOMES / name / ".ssh/authorized_keys").unlink(missing_ok=True)
+        await asyncio.to_thread((HOMES / name / ".ssh/authorized_keys").unlink, missing_ok=True)
         if user := await asyncio.to_thread(_find_user, name):
             await _log_out(user)
             if (ran := await tools.run("userdel", "--force", name)).code != 0:
@@ -112,7 +112,8 @@ def _find_user(name: str) -> pwd.struct_passwd | None:
 
 
 async def _add_user(home: Path) -> pwd.struct_passwd:
-    home.mkdir(parents=True, exist_ok=True)  # The directory records that the user may exist.
+    # The directory records that the user may exist.
+    await asyncio.to_thread(home.mkdir, parents=True, exist_ok=True)
     # sshd needs a shell for the forced command, and rejects an account whose password is locked.
     flags = ("--system", "--no-create-home", "--shell", "/bin/sh", "--password", "*")
     about = ("--home-dir", home, "--comment", "gd2raft geo-replication")

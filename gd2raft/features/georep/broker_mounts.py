@@ -7,6 +7,7 @@ The mounts outlive the daemon, and the links are the only record of them.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import pwd
@@ -46,8 +47,8 @@ class BrokerMount(NamedTuple):
 
 async def mount(place: MountPlace, root: Path, user: pwd.struct_passwd, volume: str) -> Path:
     """Mount the volume for the user, and return the link. Raises MountFailed or OSError."""
-    _prepare(root)
-    private = Path(tempfile.mkdtemp(prefix=PREFIX, dir=root))
+    await asyncio.to_thread(_prepare, root)
+    private = Path(await asyncio.to_thread(tempfile.mkdtemp, prefix=PREFIX, dir=root))
     made = BrokerMount(root / LINKS / private.name, private / volume, user.pw_uid)
     log_file = str(place.logdir / f"{volume}-mountbroker.log")
     offset = log_errors.size_of(log_file)
@@ -58,8 +59,8 @@ async def mount(place: MountPlace, root: Path, user: pwd.struct_passwd, volume: 
         *("--fuse-mountopts=nosuid,nodev", "--aux-gfid-mount", "--acl", "--client-pid=-1"),
     )
     try:
-        made.point.mkdir()
-        made.link.symlink_to(Path("..", made.point.relative_to(root)))
+        await asyncio.to_thread(made.point.mkdir)
+        await asyncio.to_thread(made.link.symlink_to, Path("..", made.point.relative_to(root)))
         await run_command.run([*command, str(made.point)], MOUNT_S)
     except (OSError, run_command.ProvisionFailed) as error:
         await unmount(made, "--lazy")
@@ -68,7 +69,8 @@ async def mount(place: MountPlace, root: Path, user: pwd.struct_passwd, volume: 
             f"cannot mount volume {volume}: {why}; check that its bricks are online with `gd2 "
             f"volume status {volume}`"
         ) from error
-    os.chown(private, user.pw_uid, 0)  # Until now, the user could not tamper with the mount point.
+    # Until now, the user could not tamper with the mount point.
+    await asyncio.to_thread(os.chown, private, user.pw_uid, 0)
     return made.link
 
 
@@ -94,13 +96,17 @@ async def unmount(made: BrokerMount, *flags: str) -> bool:
             await run_command.run(["umount", "--no-canonicalize", *flags, str(made.point)])
         except run_command.ProvisionFailed:
             return not is_mounted(made.point)
+    await asyncio.to_thread(_remove, made)
+    return True
+
+
+def _remove(made: BrokerMount) -> None:
     made.link.unlink(missing_ok=True)
     with contextlib.suppress(OSError):
         made.point.rmdir()
     if made.volume:
         with contextlib.suppress(OSError):
             made.point.parent.rmdir()
-    return True
 
 
 def _prepare(root: Path) -> None:

@@ -17,6 +17,7 @@ import os
 import time
 from collections import deque
 from collections.abc import Iterator
+from concurrent.futures import Future
 from functools import cached_property
 from pathlib import Path
 from typing import NamedTuple
@@ -39,6 +40,7 @@ from gd2raft.gluster.services import Volfiles
 from gd2raft.gluster.volgen_input import describer_of
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
+from gd2raft.process.threads import THREADS
 from gd2raft.steps import walking
 from gd2raft.steps.threads import in_thread
 
@@ -225,7 +227,8 @@ class Crawls:
         self._notes[note.volume_id, note.path] = note
 
     def _remove(self, key: tuple[str, str]) -> None:
-        _file(self._directory, *key).unlink(missing_ok=True)
+        # Nothing waits for this. A note that remains is an orphan, which the next start removes.
+        THREADS.submit(Future(), _file(self._directory, *key).unlink)
         self._notes.pop(key, None)
 
 

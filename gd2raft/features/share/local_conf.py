@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import os
 import re
-import tempfile
 from typing import NamedTuple
 
 from gd2raft.features.share import files, programs
@@ -19,11 +19,12 @@ class Settings(NamedTuple):
 
 async def read() -> Settings:
     """Return the global modules, and the settings that shares ignore for the sake of safety."""
-    with tempfile.NamedTemporaryFile("w") as conf:
+    with open(os.memfd_create("smb.conf"), "w") as conf:
+        path = f"/proc/{os.getpid()}/fd/{conf.fileno()}"
         given = FIXED | {"include": str(files.INCLUDED)}
         print("[global]", *map(" = ".join, given.items()), sep="\n", file=conf, flush=True)
         try:
-            output = await programs.run("testparm", "-svl", "--section-name=global", conf.name)
+            output = await programs.run("testparm", "-svl", "--section-name=global", path)
         except StepFailed as error:
             return Settings(problems=(f"cannot read {files.INCLUDED}: {error}",))
     found = dict(re.findall(r"^\t(.+?) = (.*)$", output, re.MULTILINE))

@@ -133,7 +133,7 @@ class Server:
         if unused := [unit for unit in _mount_units() if files.UNITS / unit not in wanted]:
             await _systemctl("stop", *unused)
             for unit in unused:
-                (files.UNITS / unit).unlink()
+                await asyncio.to_thread((files.UNITS / unit).unlink)
         if unused or _units(self._loaded) != _units(wanted):
             await _systemctl("daemon-reload")
         self._loaded = dict(wanted)
@@ -144,14 +144,14 @@ class Server:
         mounts = (files.UNITS / unit for unit in _mount_units())
         own = (files.NODES, files.ADDRESSES, files.SCRIPT, files.INTERFACE_OPTIONS, files.PASSWORDS)
         for path in (*own, files.FENCE_UNIT, *drop_ins, *mounts):
-            path.unlink(missing_ok=True)
+            await asyncio.to_thread(path.unlink, missing_ok=True)
         for path in REPLACED:
             if _saved(path).exists():
-                _saved(path).replace(path)
+                await asyncio.to_thread(_saved(path).replace, path)
             elif checks.is_ours(path):
-                path.unlink()
+                await asyncio.to_thread(path.unlink)
         await _systemctl("daemon-reload")
-        self._installed.unlink()
+        await asyncio.to_thread(self._installed.unlink)
         self._loaded, self.problem = {}, ""
 
     def _machine(self) -> files.Machine:

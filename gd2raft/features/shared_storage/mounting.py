@@ -54,7 +54,7 @@ class SharedMount:
                     await _unmount()
                     if not commands.is_enabled(view):
                         await asyncio.to_thread(_remove_from_fstab)
-                    NOTE.unlink()
+                    await asyncio.to_thread(NOTE.unlink)
             except (OSError, run_command.ProvisionFailed) as error:
                 raise MountFailed(
                     f"cannot mount or unmount {MOUNT_POINT}: {error}; fix that, and the daemon "
@@ -68,7 +68,7 @@ class SharedMount:
             await _unmount()
             await self._mount(volume)
         if noted != volume.id:
-            NOTE.write_text(volume.id)
+            await asyncio.to_thread(NOTE.write_text, volume.id)
 
     def _client_runs(self) -> bool:
         """Look for the process, because the mount fails in the same way while its bricks are down."""
@@ -80,7 +80,7 @@ class SharedMount:
         place = self._context.mounts
         log_file = str(place.logdir / f"{NAME}-mount.log")
         offset = log_errors.size_of(log_file)
-        Path(MOUNT_POINT).mkdir(parents=True, exist_ok=True)
+        await asyncio.to_thread(Path(MOUNT_POINT).mkdir, parents=True, exist_ok=True)
         server = ("-s", place.host, f"--volfile-server-port={place.port}")
         own = (f"--volfile-id=/{volume.name}", f"--log-file={log_file}", "--process-name=fuse")
         try:

@@ -13,9 +13,10 @@ import os
 import shutil
 import signal
 import tempfile
-from collections.abc import Iterator
+from concurrent.futures import Future
 from glob import glob
 from pathlib import Path
+from typing import IO
 
 import msgspec
 
@@ -24,9 +25,11 @@ from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.glfsheal_output import PENDING, SPLIT_BRAIN, report_of
 from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.installed import LIBEXEC_PLACES
 from gd2raft.process.log_errors import can_log
 from gd2raft.process.packages import install_hint
+from gd2raft.process.threads import THREADS
 from gd2raft.queries.built_in import (
     GlfshealArguments,
     GlfshealResult,
@@ -37,6 +40,7 @@ from gd2raft.queries.built_in import (
 from gd2raft.tasks import cancel_tasks
 
 PLACES = tuple(f"{place}/glfsheal" for place in LIBEXEC_PLACES)
+TMP = "/tmp"
 LOG_DIRECTORY = "/var/log/glusterfs"
 """The log directory that is compiled into glfsheal."""
 MEND_DISK = "free space on that disk or remount it read-write, or run the command on another peer"
@@ -106,31 +110,35 @@ async def run(
             "GlusterFS's program glfsheal is not installed on this peer; install it (Debian: "
             "glusterfs-server)"
         )
-    if not can_log(f"{LOG_DIRECTORY}/glfsheal-{volume.name}.log"):
+    if not await DISKS.run(LOG_DIRECTORY, can_log, f"{LOG_DIRECTORY}/glfsheal-{volume.name}.log"):
         raise QueryFailed(
             f"glfsheal cannot run because it cannot write its log in {LOG_DIRECTORY}", MEND_DISK
         )
-    with _volfile(graph) as volfile:
+    file = await DISKS.run(TMP, _volfile, graph)
+    try:
+        volfile = f"/proc/{os.getpid()}/fd/{file.fileno()}"
         command = [*by_lines(), program, volume.name, *words, "volfile-path", volfile]
         return await _run(command, to_end)
+    finally:
+        THREADS.submit(Future(), file.close)  # Closing deletes the file, which writes to the disk.
 
 
-@contextlib.contextmanager
-def _volfile(graph: str) -> Iterator[str]:
-    """Write the volfile to an anonymous file and yield a path to it.
+def _volfile(graph: str) -> IO[bytes]:
+    """Write the volfile to an anonymous file, which the caller must close.
 
     The volfile holds the credentials of trusted clients. This way also needs no run directory.
     """
     with contextlib.ExitStack() as stack:
         try:
             # There is no fallback, because glfsheal itself fails silently without a writable /tmp.
-            file = stack.enter_context(tempfile.TemporaryFile(buffering=0, dir="/tmp"))
+            file = stack.enter_context(tempfile.TemporaryFile(buffering=0, dir=TMP))
             file.write(graph.encode())
         except OSError as error:
             raise QueryFailed(
                 f"cannot write glfsheal's volfile to /tmp: {error.strerror}", MEND_DISK
             ) from error
-        yield f"/proc/{os.getpid()}/fd/{file.fileno()}"
+        stack.pop_all()
+        return file
 
 
 def by_lines() -> list[str]:

@@ -47,6 +47,8 @@ class PoolMembership:
         self.other_secrets: tuple[str, ...] = ()  # Also accepted during a secret rotation.
         self.tls: PeerTls
         self.member: Member
+        self.saving_secret = asyncio.Lock()
+        """Keeps a slow write of this pool's secret from replacing the secret of the next pool."""
         self.switching = asyncio.Lock()  # Held while identity, tls and member are replaced.
 
     async def switched(self) -> None:
@@ -83,9 +85,10 @@ class PoolMembership:
         self.other_secrets = (*(s for s in self.other_secrets if s != secret), self.secret)
         self.secret = secret
 
-    def save_secret(self) -> None:
+    async def save_secret(self) -> None:
         """Write the current secret to disk. Raises IdentityError."""
-        identities.save_secret(self._state, self.secret)
+        async with self.saving_secret:
+            await asyncio.to_thread(identities.save_secret, self._state, self.secret)
 
     async def open_tls(self) -> None:
         """Load this peer's key and certificate, creating them if missing. Raises CannotIssue."""

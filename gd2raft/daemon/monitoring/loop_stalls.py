@@ -1,0 +1,63 @@
+"""Measures for how long the event loop was unable to run, from the lateness of a timer.
+
+A stall is understated by at most the timer's interval, because it may begin just after a tick.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from typing import NamedTuple
+
+import structlog
+
+from gd2raft.tasks import Worker, loop_time
+
+VOTER_TICK_S, LEARNER_TICK_S = 0.05, 1.0
+"""A voter's stall can cost an election. A learner is woken less often, because it is mostly idle."""
+WINDOW_S = 60.0
+LOGGED_S = 1.0
+
+log = structlog.get_logger("daemon")
+
+
+class Stall(NamedTuple):
+    ended_at: float
+    seconds: float
+
+
+class LoopStalls(Worker):
+    """`votes` returns whether this peer is a voter."""
+
+    task_name = "event loop watch"
+
+    def __init__(self, votes: Callable[[], bool]) -> None:
+        self._votes = votes
+        self._stalls: deque[Stall] = deque()  # Each one is later and shorter than the one before.
+
+    def longest_s(self) -> float:
+        """Return the longest stall that has ended within the last WINDOW_S."""
+        since = loop_time() - WINDOW_S
+        return next((stall.seconds for stall in self._stalls if stall.ended_at >= since), 0.0)
+
+    async def _run(self) -> None:
+        while True:
+            tick_s = VOTER_TICK_S if self._votes() else LEARNER_TICK_S
+            due = loop_time() + tick_s
+            await asyncio.sleep(tick_s)
+            now = loop_time()
+            self._note(Stall(now, max(0.0, now - due)))
+
+    def _note(self, stall: Stall) -> None:
+        stalls = self._stalls
+        while stalls and stalls[-1].seconds <= stall.seconds:
+            stalls.pop()
+        stalls.append(stall)
+        while stalls[0].ended_at < stall.ended_at - WINDOW_S:
+            stalls.popleft()
+        if stall.seconds >= LOGGED_S:
+            log.info(
+                "the daemon was stalled; check this machine's load, memory and system disk",
+                seconds=round(stall.seconds, 1),
+            )
