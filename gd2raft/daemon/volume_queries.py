@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from collections.abc import Set as AbstractSet
 from functools import partial
 from typing import Any
 
@@ -15,6 +16,7 @@ import msgspec
 
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
+from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.plan import BadExtension
 from gd2raft.core.volumes import jobs
 from gd2raft.daemon.admission import undurable_bricks
@@ -27,6 +29,7 @@ from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.healing.marking import REPLICA_ROOT
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
+from gd2raft.peers.relayed_queries import RELAY, Branches, Question, Relayed, ask_through
 from gd2raft.process.disk_calls import DiskHangs
 from gd2raft.process.disk_errors import FAILURES
 from gd2raft.queries import built_in
@@ -38,6 +41,7 @@ from gd2raft.rpc.dispatch import Handlers
 from gd2raft.rpc.errors import RpcRefusal
 from gd2raft.rpc.fields import cut
 from gd2raft.steps import previews
+from gd2raft.tasks import loop_time
 
 
 class VolumeQueries:
@@ -65,6 +69,7 @@ class VolumeQueries:
             )
         }
         self.add(
+            PeerQuery(RELAY, self._relay, Question),
             Query.of(
                 volfile_delivery.QUERY,
                 partial(volfile_delivery.answer, gluster, self._wait_revision),
@@ -98,12 +103,47 @@ class VolumeQueries:
         """Run a query on each of the peers and return the answers by peer id."""
         online, name = self._pool.online(), volume.name if volume else ""
 
+        relayed: Mapping[str, Answered] = {}
+        if len(online) > ASKED_MAX and self._is_relayed(ask):
+            others = [p for p in peers if p in online and p != self._pool.peer_id]
+            question = Question(
+                volume=name, ask=ask, arguments=dict(arguments), peers=others, timeout_s=timeout_s
+            )
+            relayed = await ask_through(self._branches(others), question, self._ask_neighbour)
+
         async def one(peer_id: str) -> Answered:
             if peer_id != self._pool.peer_id and peer_id not in online:
                 return Answered(error="the peer is down")
             return await self.ask_peer(peer_id, name, ask, arguments, timeout_s)
 
-        return dict(zip(peers, await asyncio.gather(*(one(p) for p in peers)), strict=True))
+        rest = [peer_id for peer_id in peers if peer_id not in relayed]
+        answers = dict(zip(rest, await asyncio.gather(*map(one, rest)), strict=True))
+        answers |= relayed
+        return {peer_id: answers[peer_id] for peer_id in peers}
+
+    def _is_relayed(self, ask: str) -> bool:
+        return ask in self._queries and self._queries[ask].relayed
+
+    def _branches(self, peers: Sequence[str]) -> Branches:
+        """Return this peer's followers. The leader, above all peers, is the way to many others."""
+        branches: dict[str, AbstractSet[str]] = {**self._pool.member.liveness.branches(loop_time())}
+        leader = self._pool.store.status().leader
+        if len(peers) > ASKED_MAX and leader not in ("", self._pool.peer_id):
+            branches[leader] = set(peers)
+        return branches
+
+    async def _ask_neighbour(
+        self, peer_id: str, volume: str, ask: str, arguments: Mapping[str, Any], timeout_s: float
+    ) -> Answered | None:
+        answer = await self._peers.ask(peer_id, volume, ask, arguments, timeout_s, follows=True)
+        return None if answer.disconnected else answer
+
+    async def _relay(self, context: FeatureContext, question: Question) -> Relayed:
+        """Pass another peer's question on to the peers below this one."""
+        if not self._is_relayed(question.ask):
+            raise QueryFailed(f"this peer's daemon does not relay the query {question.ask!r}")
+        branches = self._pool.member.liveness.branches(loop_time())
+        return Relayed(await ask_through(branches, question, self._ask_neighbour))
 
     async def ask_peer(
         self, peer_id: str, volume: str, ask: str, arguments: Mapping[str, Any], timeout_s: float

@@ -23,7 +23,7 @@ QUERIES: tuple[AnyQuery, ...] = (
     Query.of(built_in.PROCESS_SHARING, bricks.sharing),
     Query.of(built_in.PROFILE, bricks.profile),
     Query.of(built_in.TOP, bricks.top),
-    Query.of(built_in.HEAL_COUNT, self_heal.count),
+    Query.of(built_in.HEAL_COUNT, self_heal.count, relayed=True),
     Query.of(built_in.HEAL_MARKS, heal_marks.read),
     Query.of(built_in.HEAL_LAUNCH, self_heal.launch, members_only=True),
     Query.of(built_in.HEAL_STATISTICS, self_heal.statistics),

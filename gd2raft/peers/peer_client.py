@@ -228,11 +228,20 @@ class PeerClient:
         arguments: Mapping[str, Any],
         timeout_s: float,
         method: AskMethod = methods.VOLUME_ASK,
+        *,
+        follows: bool = False,
     ) -> Answered:
-        """Run a volume query on the peer. RPC errors are returned in the result."""
+        """Run a volume query on the peer. RPC errors are returned in the result.
+
+        If the peer `follows` this one, its own connection saves a handshake.
+        """
         request = methods.VolumeAsk(volume, ask, msgspec.json.encode(arguments))
         try:
-            reply = await self._call(peer_id, method, request, timeout_s)
+            if follows and (inbound := self._server.connections_from(peer_id)):
+                connection = min(inbound, key=lambda each: each.silent_s)
+                reply = await connection.call(method, request, timeout_s=timeout_s)
+            else:
+                reply = await self._call(peer_id, method, request, timeout_s)
         except RpcError as error:
             disconnected = isinstance(error, DialFailed | RpcClosed)
             return Answered(error=f"the peer cannot be queried: {error}", disconnected=disconnected)

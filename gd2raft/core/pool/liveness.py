@@ -170,6 +170,12 @@ class Liveness:
         self.online(now)
         return self._below
 
+    def branches(self, now: float) -> dict[str, frozenset[str]]:
+        """Map each follower with a valid lease to the peers below it."""
+        self._discount_stall(now)
+        leases = self._leases.items()
+        return {peer: each.below for peer, each in leases if each.until > now and not each.exited}
+
     def _note(self, seen: set[str], now: float) -> None:
         for peer in seen.difference(self._seen_since):
             self._seen_since[peer] = now

@@ -87,4 +87,4 @@ async def _file_systems(context: FeatureContext, bricks: list[model.Brick]) -> l
     ]
 
 
-QUERY = PeerQuery("capacity", _answer)
+QUERY = PeerQuery("capacity", _answer, relayed=True)

@@ -87,7 +87,7 @@ async def _answer(context: FeatureContext, _: object) -> PeerDisks:
     return PeerDisks(id=context.peer_id, name=name, disks=list(disks))
 
 
-QUERY = PeerQuery("disk-readings", _answer)
+QUERY = PeerQuery("disk-readings", _answer, relayed=True)
 
 
 @ROUTES.read("GET /v1/disks", "disk-list", list[PeerDisks], parameters=(*READ, PEER), errors=(404,))

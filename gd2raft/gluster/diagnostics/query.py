@@ -41,6 +41,8 @@ class Query(msgspec.Struct, Sendable[A, R], frozen=True):
     """The type into which the arguments are decoded."""
     members_only: bool = False
     """Only peers of the pool may send it. Set this if the query changes anything."""
+    relayed: bool = False
+    """It changes nothing and may be sent twice, so a large pool can relay it through other peers."""
 
     @classmethod
     def of(
@@ -49,9 +51,10 @@ class Query(msgspec.Struct, Sendable[A, R], frozen=True):
         answer: Callable[[FeatureContext, model.Volume, A], Awaitable[R]],
         *,
         members_only: bool = False,
+        relayed: bool = False,
     ) -> Query[A, R]:
         """Return the implementation of a query that is declared elsewhere."""
-        return cls(kind.name, answer, kind.arguments, members_only)
+        return cls(kind.name, answer, kind.arguments, members_only, relayed)
 
     def _declaration(self) -> tuple[str, Any]:
         return self.name, _reply_of(self.answer)
@@ -63,6 +66,8 @@ class PeerQuery(msgspec.Struct, Sendable[A, R], frozen=True):
     name: str
     answer: Callable[[FeatureContext, A], Awaitable[R]]
     arguments: Any = Answer
+    relayed: bool = False
+    """See `Query.relayed`."""
     members_only: ClassVar[bool] = True
 
     def _declaration(self) -> tuple[str, Any]:
@@ -75,6 +80,7 @@ class DiskQuery(msgspec.Struct, Sendable[A, R], frozen=True):
     name: str
     answer: Callable[[A], Awaitable[R]]
     arguments: Any
+    relayed: ClassVar[bool] = False
     members_only: ClassVar[bool] = True
 
     def _declaration(self) -> tuple[str, Any]:
