@@ -93,8 +93,8 @@ def device(view: View, peer_text: str, text: str) -> devices.Device:
     """Return a peer's device by id or path, or raise NotFound."""
     owner = peer(view, peer_text)
     clean = text.rstrip("/") or text
-    for found in devices.all_devices(view):
-        if found.peer_id == owner.id and clean in (found.id, found.path):
+    for found in devices.of_peer(view, owner.id):
+        if clean in (found.id, found.path):
             return found
     raise NotFound(
         f"peer {owner.hostname} has no device {text[:300]}",

@@ -23,7 +23,7 @@ _MODULES = (
     "two_servers",
 )
 """The modules of core/monitoring that define codes. Within a severity, this is their order."""
-_PLACEHOLDER = re.compile(r"\b(?:VOLUME|PEER|BRICK|DEVICE|SNAPSHOT)\b")
+_PLACEHOLDER = re.compile(r"\b(VOLUME|PEER|BRICK|DEVICE|SNAPSHOT)\b")
 
 
 class Severity(enum.Enum):
@@ -170,9 +170,9 @@ class Finding(NamedTuple):
         if self.about in (About.PEER, About.BRICK, About.DEVICE):
             names |= {"PEER": self._host, self.about.name: self.name}
         names |= self.names
-        return _PLACEHOLDER.sub(
-            lambda word: shlex.quote(names.get(word[0]) or word[0]), catalog()[self.code].do
-        )
+        parts = list(_split_advice(catalog()[self.code].do))
+        parts[1::2] = [shlex.quote(names.get(word) or word) for word in parts[1::2]]
+        return "".join(parts)
 
     @property
     def command(self) -> str:
@@ -180,7 +180,8 @@ class Finding(NamedTuple):
         if self.do:
             return self.run
         names = {"name": self.name, "peer": self._host, "volume": self.volume}
-        return catalog()[self.code].command.format(**{k: shlex.quote(v) for k, v in names.items()})
+        command = catalog()[self.code].command
+        return command.format(**{k: shlex.quote(v) for k, v in names.items() if k in command})
 
     @property
     def affected_volumes(self) -> tuple[str, ...]:
@@ -194,6 +195,12 @@ class Finding(NamedTuple):
     @property
     def _host(self) -> str:
         return self.name.partition(":/")[0].strip("[]")
+
+
+@functools.cache
+def _split_advice(text: str) -> tuple[str, ...]:
+    """Split a code's advice, so that every second part is a placeholder."""
+    return tuple(_PLACEHOLDER.split(text))
 
 
 def brick_name(view: model.View, brick: model.Brick) -> str:

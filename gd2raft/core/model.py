@@ -140,6 +140,7 @@ def guard_of(key: str) -> str | None:
 
 
 R = TypeVar("R", bound=Record)
+T = TypeVar("T")
 
 
 class BadRecord(ValueError):
@@ -245,19 +246,19 @@ class View:
         return self._cache
 
     def cluster(self) -> Cluster | None:
-        return self._record(CLUSTER, Cluster)
+        return self.record(CLUSTER, Cluster)
 
     def peer(self, peer_id: str) -> Peer | None:
-        return self._record(peer_key(peer_id), Peer)
+        return self.record(peer_key(peer_id), Peer)
 
     def peers(self) -> list[Peer]:
-        return self._records(PEERS, Peer)
+        return self.records(PEERS, Peer)
 
     def volume(self, name: str) -> Volume | None:
-        return self._record(volume_key(name), Volume)
+        return self.record(volume_key(name), Volume)
 
     def volumes(self) -> list[Volume]:
-        return self._records(VOLUMES, Volume)
+        return self.records(VOLUMES, Volume)
 
     def snapshot_names(self, volume: str) -> list[str]:
         """Return the names of a volume's snapshots, which released fields of a volume show."""
@@ -290,7 +291,7 @@ class View:
         if found is None:
             found = NO_BRICKS.with_claims(
                 {
-                    key[len(prefix) :]: self._decoded(key, item, BrickClaim)
+                    key[len(prefix) :]: load(key, item.value, BrickClaim)
                     for key, item in self.reader.list(prefix)
                 }
             )
@@ -304,7 +305,7 @@ class View:
         keys = self.changed_keys(prefix, revision) if len(known) > self.FEW_BRICKS else None
         if not keys:
             return None
-        return old.with_claims({key[len(prefix) :]: self._record(key, BrickClaim) for key in keys})
+        return old.with_claims({key[len(prefix) :]: self.record(key, BrickClaim) for key in keys})
 
     def bricks_near(self, peer_id: str, path: str) -> list[tuple[str, BrickClaim]]:
         """Return the path and claim of each brick on the peer that is at, above or below `path`.
@@ -327,11 +328,11 @@ class View:
         ]
 
     def global_options(self) -> Mapping[str, str]:
-        record = self._record(GLOBAL_OPTIONS, GlobalOptions)
+        record = self.record(GLOBAL_OPTIONS, GlobalOptions)
         return record.options if record else {}
 
     def lock(self, name: str) -> Lock | None:
-        return self._record(lock_key(name), Lock)
+        return self.record(lock_key(name), Lock)
 
     def host(self, peer_id: str) -> str:
         """Return the peer's host name, or its id if it is not in the pool."""
@@ -388,13 +389,17 @@ class View:
 
     def _peer_index(self) -> addresses.PeerIndex:
         """Return the index of peer names, which is cached until a peer's record changes."""
-        key = PEERS.rstrip("/")
+        return self.index(PEERS, lambda: addresses.PeerIndex(self.peers()))
+
+    def index(self, prefix: str, build: Callable[[], T]) -> T:
+        """Return the one index of the records under a prefix, which is cached until they change."""
+        key = prefix.rstrip("/")
         guard = self.reader.get(key)
         cached = self._cache.get(key)
         if guard is not None and cached is not None and cached[0] == guard.modified:
-            index: addresses.PeerIndex = cached[1]
+            index: T = cached[1]
             return index
-        index = addresses.PeerIndex(self.peers())
+        index = build()
         if guard is not None:
             self._cache[key] = (guard.modified, index)
         return index
@@ -416,11 +421,13 @@ class View:
         }
         return self.peer(had.pop()) if len(had) == 1 else None
 
-    def _record(self, key: str, type_: type[R]) -> R | None:
+    def record(self, key: str, type_: type[R]) -> R | None:
+        """Like `read`, but cached, for a record that is read again and again."""
         item = self.reader.get(key)
         return None if item is None else self._decoded(key, item, type_)
 
-    def _records(self, prefix: str, type_: type[R]) -> list[R]:
+    def records(self, prefix: str, type_: type[R]) -> list[R]:
+        """Like `read_all`, but cached."""
         return [self._decoded(key, item, type_) for key, item in self.reader.list(prefix)]
 
     def _decoded(self, key: str, item: Versioned, type_: type[R]) -> R:

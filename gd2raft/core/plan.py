@@ -338,7 +338,7 @@ class View(model.View):
         Values read through it may change before the commit. Read anything that the plan depends on
         again through the recording view.
         """
-        return model.View(self._recorder.plain)
+        return model.View(self._recorder.plain, self.cache)
 
     @property
     def expectations(self) -> tuple[Expect, ...]:

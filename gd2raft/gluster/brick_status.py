@@ -84,12 +84,13 @@ def shares_of(
     view: model.View, volume: model.Volume, facts: dict[str, BrickFacts]
 ) -> dict[str, SizeInfo]:
     """Return each brick's share of a file system that the volume's bricks may share, by id."""
-    disks = {
-        claim.brick: (peer_id, claim.file_system)
-        for peer_id in volume.peer_ids()
-        for claim in view.brick_claims(peer_id).values()
-        if claim.volume == volume.name and claim.fsid and not claim.leaving
-    }
+    disks = {}
+    for peer_id in volume.peer_ids():
+        index = view.brick_index(peer_id)
+        for path in index.by_volume.get(volume.name, ()):
+            claim = index.bricks.claims[path]
+            if claim.fsid and not claim.leaving:
+                disks[claim.brick] = peer_id, claim.file_system
     sharing, shares = Counter(disks.values()), {}
     for brick, fact in facts.items():
         size = for_clients(fact.size, volume.options.get(RESERVE, DEFAULT_RESERVE))

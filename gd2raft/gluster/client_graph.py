@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from gd2raft.core import model
@@ -72,11 +72,15 @@ def switches(view: model.View, plan: Plan) -> list[Switch]:
     return [switch for switch in found if switch and (switch.new_graph or switch.leaving)]
 
 
-def _concerned(view: model.View, keys: Iterable[str]) -> Iterator[model.Volume]:
-    """Yield the started volumes among the keys, or all of them if a known peer changes."""
-    if any(key.startswith(model.PEERS) and view.reader.get(key) for key in keys):
-        return filter(_is_started, view.volumes())
-    names = (key.removeprefix(model.VOLUMES) for key in keys if key.startswith(model.VOLUMES))
+def _concerned(view: model.View, keys: set[str]) -> Iterator[model.Volume]:
+    """Yield the started volumes among the keys, and those that use a known peer that changes."""
+    names = {key.removeprefix(model.VOLUMES) for key in keys if key.startswith(model.VOLUMES)}
+    known = (key for key in keys if key.startswith(model.PEERS) and view.reader.get(key))
+    peers = {key.removeprefix(model.PEERS) for key in known}
+    for volume in view.volumes() if peers else ():
+        arbiters = (subvol.thin_arbiter.peer_id for subvol in volume.subvols if subvol.thin_arbiter)
+        if not peers.isdisjoint((*volume.peer_ids(), *arbiters)):
+            names.add(volume.name)
     return filter(_is_started, filter(None, map(view.volume, sorted(names))))
 
 

@@ -10,17 +10,19 @@ import asyncio
 import contextlib
 import os
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
 from gd2raft.core.plan import CommandError
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.options import all_options, numbered
 from gd2raft.gluster_cli.peers import names_of, other_peers
@@ -76,8 +78,13 @@ async def get_state(call: GlusterCall) -> Values:
     if what == VOLUME_OPTIONS:
         lines = await option_lines(call)
     else:
-        known = [await ask(call, one, detail=what == DETAIL) for one in call.view().volumes()]
-        lines = list(state_lines(call, known))
+        known = []
+        for volume in call.view().volumes():
+            known.append(await ask(call, volume, detail=what == DETAIL))
+            await asyncio.sleep(0)  # Nothing is awaited for a volume without local bricks.
+        lines = list(pool_lines(call))
+        rest = state_lines(call.api.peer_id, call.api.services, known)
+        await beside_loop(lines.extend, rest)
     try:
         await asyncio.to_thread(write, path, lines)
     except OSError as error:
@@ -93,6 +100,7 @@ async def option_lines(call: GlusterCall) -> list[str]:
         (_, count), *pairs = numbered(await all_options(call, volume.name)).items()
         lines.append(f"Volume{number}.name: {volume.name}")
         lines += prefixed(f"Volume{number}.options.", {"count": count, **dict(reversed(pairs))})
+        await asyncio.sleep(0)  # Let the daemon work between the volumes of a large pool.
     return lines
 
 
@@ -133,7 +141,7 @@ def write(path: Path, lines: Iterable[str]) -> None:
         file.writelines(f"{line}\n" for line in lines)
 
 
-def state_lines(call: GlusterCall, volumes: list[VolumeState]) -> Iterator[str]:
+def pool_lines(call: GlusterCall) -> Iterator[str]:
     view, me = call.view(), call.api.peer_id
     cluster = view.cluster()
     yield from ("[Global]", f"MYUUID: {me}")
@@ -143,12 +151,17 @@ def state_lines(call: GlusterCall, volumes: list[VolumeState]) -> Iterator[str]:
     online = call.api.online()
     for number, peer in enumerate(other_peers(call), 1):
         yield from prefixed(f"Peer{number}.", peer_lines(peer, online=peer.id in online))
+
+
+def state_lines(
+    me: str, services: Sequence[VolumeService], volumes: list[VolumeState]
+) -> Iterator[str]:
     yield from ("", "[Volumes]")
     for number, volume in enumerate(volumes, 1):
         yield from prefixed(f"Volume{number}.", volume_lines(volume, me))
         yield ""
     yield from ("", "[Services]")
-    shared = (each for each in call.api.services if each.is_shared and each.status_flag)
+    shared = (each for each in services if each.is_shared and each.status_flag)
     for number, service in enumerate(shared, 1):
         found = [one for volume in volumes for one in volume.services]
         yield f"svc{number}.name: {service.process_name}"

@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 from urllib.parse import parse_qsl, urlencode
 
+from gd2raft.beside_loop import frozen
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.users import EVERYTHING
@@ -83,6 +84,10 @@ class Call(ApiSender):
         view = self.api.view()
         view.resolved = self._resolved
         return view
+
+    def frozen_view(self) -> model.View:
+        """Return a view like `view` that cannot change, for work that runs `beside_loop`."""
+        return frozen(self.view(), self.api.revision())
 
     async def look_up(self, *hosts: str) -> None:
         """Resolve host names in DNS, so that later views also find peers by these names."""

@@ -6,13 +6,16 @@ Prometheus counts and times them itself, and they would hide the latency of all 
 
 from __future__ import annotations
 
+import asyncio
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from itertools import accumulate
 from typing import Protocol
 
-from gd2raft.core.monitoring.exposition import Piece, gauge, head, sample
+from gd2raft.beside_loop import beside_loop, frozen
+from gd2raft.core import model
+from gd2raft.core.monitoring.exposition import gauge, head, sample
 from gd2raft.rest.backend import Api
 from gd2raft.rest.heketi.metrics import figures
 
@@ -25,7 +28,8 @@ class OfDaemon(Protocol):
     def state(self) -> object:
         """Return a value that changes when the gauges, pool, revision or staleness change."""
 
-    def gauges(self) -> str: ...
+    async def gauges(self, view: model.View) -> str:
+        """Render the metrics that follow from the state. `view` is frozen."""
 
     async def counters(self) -> str:
         """Render the metrics that change even while the daemon is idle."""
@@ -44,7 +48,9 @@ class Metrics:
         self._requests: Counter[tuple[str, str, int]] = Counter()
         self._buckets: dict[str, list[int]] = defaultdict(lambda: [0] * (len(BUCKETS_S) + 1))
         self._seconds: dict[str, float] = defaultdict(float)
-        self._state = Piece(self._of_state)
+        self._rendering = asyncio.Lock()  # Simultaneous scrapes share one rendering.
+        self._rendered_state = object()
+        self._gauges = b""
 
     def answered(self, method: str, route: str, status: int, seconds: float) -> None:
         self._requests[method, route, status] += 1
@@ -54,18 +60,27 @@ class Metrics:
     async def text(self) -> bytes:
         """Render all metrics. The gauges that derive from the state are cached until it changes."""
         daemon = self._daemon
-        of_state = self._state.text(daemon.state() if daemon else self._api.revision())
+        async with self._rendering:
+            state = daemon.state() if daemon else self._api.revision()
+            if state != self._rendered_state:
+                self._gauges = (await self._of_state()).encode()
+                self._rendered_state = state
+            of_state = self._gauges
         counters = await daemon.counters() if daemon else ""
         return "".join(self._of_server()).encode() + of_state + counters.encode()
 
-    def _of_state(self) -> str:
+    async def _of_state(self) -> str:
         api = self._api
         revision = gauge(
             "gd2raft_revision",
             "Revision of this peer's copy of the pool's configuration.",
             api.revision(),
         )
-        return revision + "".join(figures(api)) + (self._daemon.gauges() if self._daemon else "")
+        view = frozen(api.view(), api.revision())
+        cluster_id, peer_id = api.cluster_id(), api.peer_id
+        of_daemon = await self._daemon.gauges(view) if self._daemon else ""
+        of_heketi = await beside_loop(lambda: "".join(figures(view, cluster_id, peer_id)))
+        return revision + of_heketi + of_daemon
 
     def _of_server(self) -> Iterator[str]:
         name = "gd2raft_rest_requests_total"

@@ -15,6 +15,7 @@ from typing import TypeVar, get_origin
 
 from msgspec.structs import replace
 
+from gd2raft.core import model
 from gd2raft.rest.call import Call, link_next
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import CURSOR, LIMIT, Endpoint
@@ -39,12 +40,14 @@ def paged(
     return page[:limit], link_next(call, name(page[limit - 1])) if len(page) > limit else {}
 
 
-def from_cursor(call: Call, prefix: str, record: Callable[[str], T | None]) -> Iterator[T]:
+def from_cursor(
+    call: Call, view: model.View, prefix: str, record: Callable[[str], T | None]
+) -> Iterator[T]:
     """Yield the records under a store prefix, starting after the cursor.
 
     Records are read lazily, so the cost of a page does not depend on the total number of records.
     """
-    reader, after = call.view().reader, prefix + call.query.get("cursor", "")
+    reader, after = view.reader, prefix + call.query.get("cursor", "")
     while items := reader.list(prefix, after=after, limit=KEYS_AT_ONCE):
         yield from filter(None, (record(key[len(prefix) :]) for key, _ in items))
         after = items[-1][0]

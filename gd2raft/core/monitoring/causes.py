@@ -79,10 +79,14 @@ def _places(effect: Finding) -> Iterator[_Place]:
 def volume_states(found: Iterable[Finding]) -> dict[str, VolumeHealth]:
     """Return the state of each volume that has a problem. Muted findings count too."""
     states: dict[str, VolumeHealth] = {}
+    worst_first = list(Serving)
     for finding in found:
         code = catalog()[finding.code]
+        if code.state is Serving.FULLY and not code.remark:
+            continue
         state = VolumeHealth(code.state, code.remark if code.state is Serving.FULLY else "")
-        for name in finding.affected_volumes if state != VolumeHealth() else ():
-            known = states.get(name, state)
-            states[name] = min(known, state, key=lambda each: list(Serving).index(each.state))
+        for name in finding.affected_volumes:
+            known = states.get(name)
+            if known is None or worst_first.index(state.state) < worst_first.index(known.state):
+                states[name] = state
     return states

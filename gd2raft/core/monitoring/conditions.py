@@ -13,8 +13,9 @@ Keys:
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
+from functools import cached_property
 from typing import NamedTuple
 
 import msgspec
@@ -66,8 +67,22 @@ class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):
         return f"{self.code} {self.volume} {self.name}"
 
 
-class Conditions(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+class Conditions(model.Record, frozen=True, kw_only=True, omit_defaults=True, dict=True):
     found: tuple[Condition, ...] = ()
+
+    def about(self, subject: str) -> Sequence[Condition]:
+        """Return the conditions of the brick with this id, or those without a brick of this name."""
+        return self._by_subject.get(subject, ())
+
+    @cached_property
+    def _by_subject(self) -> Mapping[str, Sequence[Condition]]:
+        found: dict[str, list[Condition]] = {}
+        for condition in self.found:
+            found.setdefault(condition.brick or condition.name, []).append(condition)
+        return found
+
+
+_NONE = Conditions()
 
 
 def key_of(whose: str) -> str:
@@ -75,15 +90,18 @@ def key_of(whose: str) -> str:
 
 
 def stored(view: model.View, whose: str) -> Conditions:
-    return model.read(view.reader, key_of(whose), Conditions) or Conditions()
+    return view.record(key_of(whose), Conditions) or _NONE
+
+
+def of_brick(view: model.View, brick: model.Brick) -> Sequence[Condition]:
+    """Return what a brick's own peer has stored about it. Other peers store only COPY_BEHIND."""
+    return stored(view, brick.peer_id).about(brick.id)
 
 
 def of_peers(view: model.View) -> dict[str, Conditions]:
     """Return all stored conditions by owner, which is a peer's id or POOL."""
-    return {
-        key.removeprefix(FOUND): model.load(key, item.value, Conditions)
-        for key, item in view.reader.list(FOUND)
-    }
+    owners = (key.removeprefix(FOUND) for key, _ in view.reader.list(FOUND))
+    return {whose: stored(view, whose) for whose in owners}
 
 
 def lost_bricks(view: model.View, bricks: Iterable[model.Brick]) -> set[str]:
@@ -91,15 +109,12 @@ def lost_bricks(view: model.View, bricks: Iterable[model.Brick]) -> set[str]:
 
     A brick with a failed disk counts too, because its process can keep running without serving.
     """
-    offline = {found.name for found in stored(view, POOL).found}
+    offline = stored(view, POOL)
     return {
         brick.id
         for brick in bricks
-        if brick.peer_id in offline
-        or any(
-            found.code in ("BRICK_OFFLINE", "DISK_FAILED") and found.brick == brick.id
-            for found in stored(view, brick.peer_id).found
-        )
+        if offline.about(brick.peer_id)
+        or any(found.code in ("BRICK_OFFLINE", "DISK_FAILED") for found in of_brick(view, brick))
     }
 
 

@@ -30,11 +30,13 @@ def expected(view: model.View, found: Sequence[Finding]) -> set[Finding]:
     explained = {f for f in found if is_expected_of(peers.get(f.peer_id), f.code)}
     explained |= {f for f in found if f.code == "HEAL_PENDING" and _lacks_copy(view, f, stopped)}
     causes = [f for f in found if _costs_a_copy(f.code) and f not in explained]
+    troubled_volumes = {cause.volume for cause in causes}
+    troubled_peers = {cause.peer_id for cause in causes if not cause.volume}
     for finding in found:
         if finding.code == "VOLUME_DEGRADED" and (volume := view.volume(finding.volume)):
             own = set(volume.peer_ids())
-            others = (f.volume == volume.name if f.volume else f.peer_id in own for f in causes)
-            if own & peers.keys() and not any(others):
+            has_other_cause = volume.name in troubled_volumes or not own.isdisjoint(troubled_peers)
+            if own & peers.keys() and not has_other_cause:
                 explained.add(finding)
     return explained
 

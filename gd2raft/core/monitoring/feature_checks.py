@@ -17,7 +17,7 @@ class HealthCheck(NamedTuple):
     code: Code
     find: Callable[[model.View], Iterable[Finding]]
     """Returns the findings with this code. It is a pure function of the state, so let a controller
-    store what only one peer can see.
+    store what only one peer can see. It runs in a thread, on a view that cannot change.
     """
 
 

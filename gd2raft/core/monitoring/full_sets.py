@@ -19,7 +19,9 @@ def has_room_elsewhere(volume: model.Volume, facts: Facts, full: Condition) -> b
     """Return whether another set is known to have room for the files of a nearly full brick."""
     if not any(b.id == full.brick and b.type is model.BrickType.BRICK for b in volume.bricks()):
         return False  # Clients ignore the free space of an arbiter.
-    unfit = facts.absent(volume) | {each.brick for each in facts.with_code(full.code)}
+    unfit = facts.absent(volume) | {
+        b.id for b in volume.bricks() if facts.of_brick(full.code, b.id)
+    }
     return any(
         not any(brick.id in unfit or brick.decommissioned for brick in bricks)
         for bricks in room.sets_of(volume)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from collections.abc import Set as AbstractSet
+from dataclasses import dataclass
+from functools import cached_property
 from typing import NamedTuple
 
 import msgspec
@@ -67,7 +69,8 @@ class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     now: float = 0.0
 
 
-class Facts(NamedTuple):
+@dataclass(frozen=True)
+class Facts:
     """What every check receives. `down` maps the id of each offline brick to the reason."""
 
     seen: PoolObservation
@@ -80,8 +83,22 @@ class Facts(NamedTuple):
         online = self.seen.online
         return {b.id for b in volume.bricks() if b.id in self.down or b.peer_id not in online}
 
-    def with_code(self, code: str) -> Iterator[Condition]:
-        return (condition for condition in self.conditions.values() if condition.code == code)
+    def with_code(self, code: str) -> Sequence[Condition]:
+        return self._by_code.get(code, ())
+
+    def of_brick(self, code: str, brick_id: str) -> Condition | None:
+        return self._by_brick.get((code, brick_id))
+
+    @cached_property
+    def _by_code(self) -> Mapping[str, Sequence[Condition]]:
+        found: dict[str, list[Condition]] = {}
+        for condition in self.conditions.values():
+            found.setdefault(condition.code, []).append(condition)
+        return found
+
+    @cached_property
+    def _by_brick(self) -> Mapping[tuple[str, str], Condition]:
+        return {(each.code, each.brick): each for each in self.conditions.values()}
 
 
 def facts_of(view: model.View, seen: PoolObservation) -> Facts:

@@ -148,7 +148,8 @@ def degraded(
     if lacking[NAMED_MAX:]:
         parts.append(f"and {len(lacking) - NAMED_MAX} more")
     # During a refill, the heal index lists only the files of the directories that are healed.
-    pending = {**pending, **{b.id: r.files - r.files_done for _, b, r in running(view, volume)}}
+    pending = {brick.id: pending.get(brick.id, 0) for brick in volume.bricks()}
+    pending |= {b.id: r.files - r.files_done for _, b, r in running(view, volume)}
     left = sum(max(pending.get(b.id, 0) for b in subvol.bricks) for subvol in volume.subvols)
     progress = f" ({counted(left, 'file')} left to heal)" if left else ""
     what = f"volume {volume.name} is degraded: {', '.join(parts)}{progress}"
@@ -227,9 +228,7 @@ def replace_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> 
             f"`dmesg`). Otherwise run `gd2 volume add-brick {volume.name} {new}` and `gd2 volume "
             f"remove-brick {volume.name} {old} force`, and restore the files from a backup."
         )
-    if device := next(
-        (each for each in devices.all_devices(view) if each.id == brick.device), None
-    ):
+    if brick.device and (device := devices.find(view, brick.device)):
         if device.state is devices.State.FAILED:
             return recovery_advice.advise_on_failed_device(view, device)
         return (

@@ -137,11 +137,19 @@ def find(view: model.View, device_id: str) -> Device | None:
 
 def all_devices(view: model.View) -> list[Device]:
     """Return all devices, sorted by id."""
-    return model.read_all(view.reader, model.DEVICES, Device)
+    return view.records(model.DEVICES, Device)
 
 
 def of_peer(view: model.View, peer_id: str) -> list[Device]:
-    return [device for device in all_devices(view) if device.peer_id == peer_id]
+    """Return a peer's devices, sorted by id."""
+
+    def by_peer() -> dict[str, list[Device]]:
+        found: dict[str, list[Device]] = {}
+        for device in all_devices(view):
+            found.setdefault(device.peer_id, []).append(device)
+        return found
+
+    return list(view.index(model.DEVICES, by_peer).get(peer_id, ()))
 
 
 def spaces(view: model.View, device_id: str) -> list[Space]:

@@ -63,8 +63,8 @@ def of_volume(view: model.View, volume: model.Volume) -> list[HealBlocker]:
         found.append(HealBlocker("disabled", "self-heal is disabled", do))
     reported = {
         (condition.code, condition.brick): condition
-        for peer_id in volume.peer_ids()
-        for condition in conditions.stored(view, peer_id).found
+        for brick in volume.bricks()
+        for condition in conditions.of_brick(view, brick)
         if condition.volume == volume.name
     }
     for subvol in volume.subvols:

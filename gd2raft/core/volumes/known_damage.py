@@ -37,10 +37,10 @@ class DamageSource(NamedTuple):
 def _broken_links(view: model.View, volume: model.Volume) -> Iterator[Damage]:
     why = "has damaged files, which have lost their hard links in .glusterfs"
     do = f"run `gd2 volume repair {volume.name} --wait`"
-    stored = (each for peer in volume.peer_ids() for each in conditions.stored(view, peer).found)
-    broken = {each.brick for each in stored if each.code == conditions.LINKS_BROKEN}
-    for brick in (brick for brick in volume.bricks() if brick.id in broken):
-        yield Damage(brick.id, why, do, spreads=brick.type is not model.BrickType.ARBITER)
+    for brick in volume.bricks():
+        for condition in conditions.of_brick(view, brick):
+            if condition.code == conditions.LINKS_BROKEN:
+                yield Damage(brick.id, why, do, spreads=brick.type is not model.BrickType.ARBITER)
 
 
 _SOURCES = [DamageSource(_broken_links)]

@@ -7,6 +7,7 @@ kind of fault is a row of `RULES`. availability.py and removal.py decide what fo
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
@@ -143,15 +144,19 @@ RULES: Sequence[Rule] = (
 
 def rate(subvol: model.Subvolume, evidence: Mapping[str, Evidence]) -> dict[str, Fault]:
     """Return the faults of a set's bricks by id. A brick without a fault is complete."""
-    known = [evidence.get(brick.id, NO_EVIDENCE) for brick in subvol.bricks]
-    if all(each == NO_EVIDENCE for each in known):
-        return {}
-    faults = {}
-    for at, brick in enumerate(subvol.bricks):
+    known = tuple(evidence.get(brick.id, NO_EVIDENCE) for brick in subvol.bricks)
+    rated = zip(subvol.bricks, _faults(known), strict=True)
+    return {brick.id: fault for brick, fault in rated if fault}
+
+
+@functools.lru_cache(maxsize=256)
+def _faults(known: tuple[Evidence, ...]) -> tuple[Fault | None, ...]:
+    """Return each brick's fault. In an outage, thousands of sets have the same evidence."""
+    faults = []
+    for at, own in enumerate(known):
         others = known[:at] + known[at + 1 :]
-        if fault := next(filter(None, (rule(known[at], others) for rule in RULES)), None):
-            faults[brick.id] = fault
-    return faults
+        faults.append(next(filter(None, (rule(own, others) for rule in RULES)), None))
+    return tuple(faults)
 
 
 def rate_volume(volume: model.Volume, evidence: Mapping[str, Evidence]) -> dict[str, Fault]:

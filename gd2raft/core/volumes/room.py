@@ -7,6 +7,7 @@ lower bound exceeds the room, and doubtful if only the upper one does. This modu
 from __future__ import annotations
 
 import contextlib
+import functools
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -201,8 +202,15 @@ def _free(volume: model.Volume, usage: Usage, limits: Sequence[tuple[str, str]])
 
 def reserved(capacity: int, value: str) -> int:
     """Return the bytes that an option in percent or bytes keeps free."""
+    amount = _percent_or_bytes(value)
+    return round(capacity * amount / 100 if amount < 100 else amount)
+
+
+@functools.lru_cache(maxsize=64)
+def _percent_or_bytes(value: str) -> float:
+    """Parse an option's value. The pool's capacity needs it for every brick."""
     amount = 0.0
     with contextlib.suppress(option_values.ValueRefused):
         amount = option_values.size_bytes(value.strip().removesuffix("%"))
         amount = option_values.percentage(value)
-    return round(capacity * amount / 100 if amount < 100 else amount)
+    return amount

@@ -68,10 +68,14 @@ def _behind(
     before the outage was not meant for the brick that is absent now, unless all others list it.
     """
     present = [brick for brick in subvol.bricks if brick not in gone]
+    accused = [brick for brick in present if _is_accused(view, subvol, brick)]
+    if subvol.type is model.SubvolumeType.REPLICATE and len(subvol.bricks) > 2:
+        return accused
+    of_pool = conditions.stored(view, conditions.POOL)
     since = {
         (found.code, found.brick or found.name): found.since
-        for whose in (conditions.POOL, *(brick.peer_id for brick in subvol.bricks))
-        for found in conditions.stored(view, whose).found
+        for brick in subvol.bricks
+        for found in (*of_pool.about(brick.peer_id), *conditions.of_brick(view, brick))
     }
     keys = [("PEER_OFFLINE", brick.peer_id) for brick in gone]
     keys += [(code, brick.id) for brick in gone for code in ("BRICK_OFFLINE", "DISK_FAILED")]
@@ -82,4 +86,13 @@ def _behind(
         return idle if len(earlier) >= subvol.data_count else []
     if len(subvol.bricks) == 2 and gone[0] in earlier:
         return present
-    return [brick for brick in present if (conditions.COPY_BEHIND, brick.id) in since]
+    return accused
+
+
+def _is_accused(view: model.View, subvol: model.Subvolume, brick: model.Brick) -> bool:
+    """Return whether a peer of the set has recorded marks against the brick."""
+    for witness in subvol.bricks:
+        for found in conditions.stored(view, witness.peer_id).about(brick.id):
+            if found.code == conditions.COPY_BEHIND:
+                return True
+    return False

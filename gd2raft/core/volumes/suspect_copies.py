@@ -60,7 +60,8 @@ def stored(view: model.View, peer_id: str) -> Suspects:
 
 
 def find(view: model.View, brick: model.Brick) -> Suspect | None:
-    suspect = stored(view, brick.peer_id).bricks.get(brick.id)
+    record = view.record(key_of(brick.peer_id), Suspects)
+    suspect = record.bricks.get(brick.id) if record is not None else None
     return suspect if suspect is not None and suspect.epoch == brick.epoch else None
 
 
@@ -72,11 +73,16 @@ def of_volume(view: model.View, volume: model.Volume) -> Iterator[tuple[model.Br
                 yield brick, found
 
 
-def held_bricks(view: model.View) -> Iterator[str]:
-    """Yield the ids of all bricks that are kept offline."""
+def volumes(view: model.View) -> list[model.Volume]:
+    """Return the volumes that a record names, in order."""
     records = model.read_all(view.reader, SUSPECTS, Suspects)
     names = {suspect.volume for record in records for suspect in record.bricks.values()}
-    for volume in filter(None, map(view.volume, names)):
+    return list(filter(None, map(view.volume, sorted(names))))
+
+
+def held_bricks(view: model.View) -> Iterator[str]:
+    """Yield the ids of all bricks that are kept offline."""
+    for volume in volumes(view):
         yield from (
             b.id for b, suspect in of_volume(view, volume) if is_held(view, volume, suspect)
         )

@@ -12,6 +12,7 @@ import time
 from collections import Counter
 from typing import NamedTuple
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
 from gd2raft.core.findings import catalog
 from gd2raft.core.monitoring import mutes
@@ -59,7 +60,8 @@ class DaemonMetrics:
         status = member.store.status()
         leads = status.role == "leader"
         running = keys and self._running(keys)
-        return member, member.current, status, member.online(), running, leads and self._muted()
+        muted = leads and _muted(member.view())
+        return member, member.current, status, member.online(), running, muted
 
     async def counters(self) -> str:
         of_features = await self._features.text()
@@ -73,48 +75,26 @@ class DaemonMetrics:
     def _running(self, keys: list[str]) -> object:
         return [(s.key, s.online, s.restarts) for s in map(self._processes.status, keys)]
 
-    def gauges(self) -> str:
-        numbers = (*self._of_log(), *self._of_pool(), *self._of_processes())
-        lines = [gauge(f"gd2raft_{name}", text, value) for name, text, value in numbers]
-        return "".join([*lines, self._of_health(), self._of_maintenance()])
-
-    def _muted(self) -> set[str]:
-        muted = {mute.code for mute in mutes.holding(self._pool.view(), time.time())}
-        return {name for name in muted if name in catalog() and not catalog()[name].always_counts}
-
-    def _of_health(self) -> str:
-        """Return the health metrics. Only the leader has samples, as all peers would agree."""
-        text = "Number of unmuted `gd2 health` findings by code. Only the leader reports this."
-        family = head(HEALTH, "gauge", text)
-        if not self._pool.leads():
-            return family
-        status, view = self._pool.store.status(), self._pool.view()
+    async def gauges(self, view: model.View) -> str:
+        pool, status = self._pool, self._pool.store.status()
+        of_log, of_processes = self._of_log(), self._of_processes()
+        leads, peer_id = pool.leads(), pool.peer_id
         seen = PoolObservation(
             now=time.time(),
             quorum=status.quorum,
             leader=status.leader,
             voters=len(status.voters),
-            online=self._pool.online(),
-        )
-        found = findings(view, seen)
-        explained = expected(view, found) | mutes.acknowledged(view, found, seen.now)
-        number = Counter(finding.code for finding in found if finding not in explained)
-        muted = self._muted()
-        return family + "".join(
-            sample(HEALTH, number[code.name], code=code.name, severity=code.severity.value)
-            for code in catalog().values()
-            if code.name not in muted and not code.on_request
+            online=pool.online(),
         )
 
-    def _of_maintenance(self) -> str:
-        """Return the series with which an alert rule finds the instances that are in maintenance."""
-        peers = self._pool.view().peers() if self._pool.leads() else []
-        return (
-            head(IDENTITY, "gauge", "Always 1. The label is the id of this peer.")
-            + sample(IDENTITY, 1, peer_id=self._pool.peer_id)
-            + head(MAINTENANCE, "gauge", "1 for each peer in maintenance, reported by the leader.")
-            + "".join(sample(MAINTENANCE, 1, peer_id=p.id) for p in peers if p.in_maintenance)
-        )
+        def render() -> str:
+            numbers = (*of_log, *_of_pool(view, len(seen.online)), *of_processes)
+            lines = [gauge(f"gd2raft_{name}", text, value) for name, text, value in numbers]
+            lines.append(_of_health(view, seen, leads=leads))
+            lines.append(_of_maintenance(view, peer_id, leads=leads))
+            return "".join(lines)
+
+        return await beside_loop(render)
 
     def _of_log(self) -> list[Number]:
         status = self._pool.store.status()
@@ -134,32 +114,6 @@ class DaemonMetrics:
                 status.applied,
             ),
             Number("disk_full", "1 if the state disk is full.", status.disk_full),
-        ]
-
-    def _of_pool(self) -> list[Number]:
-        view = self._pool.view()
-        found = [
-            model.load(key, item.value, Transaction)
-            for key, item in view.reader.list(model.TRANSACTIONS)
-        ]
-        left = sum(key.count("/") == 2 for key, _ in view.reader.list(model.LEFTOVERS))
-        volumes = view.volumes()
-        return [
-            Number("peers", "Number of peers in the pool.", len(self._pool.member.members())),
-            Number("peers_online", "Number of online peers.", len(self._pool.online())),
-            Number("volumes", "Number of volumes in the pool.", len(volumes)),
-            Number(
-                "volumes_started",
-                "Number of started volumes.",
-                sum(v.state is model.VolumeState.STARTED for v in volumes),
-            ),
-            Number("transactions", "Number of commands in progress.", len(found)),
-            Number(
-                "transactions_stuck",
-                "Number of commands that could not be undone and still hold locks.",
-                sum(t.phase is Phase.STUCK for t in found),
-            ),
-            Number("undos_left", "Number of undo steps that peers have yet to run.", left),
         ]
 
     def _of_processes(self) -> list[Number]:
@@ -194,3 +148,62 @@ class DaemonMetrics:
                 sum(s.restarts for s in statuses),
             ),
         ]
+
+
+def _of_pool(view: model.View, online: int) -> list[Number]:
+    found = [
+        model.load(key, item.value, Transaction)
+        for key, item in view.reader.list(model.TRANSACTIONS)
+    ]
+    left = sum(key.count("/") == 2 for key, _ in view.reader.list(model.LEFTOVERS))
+    volumes = view.volumes()
+    return [
+        Number("peers", "Number of peers in the pool.", len(view.reader.list(model.PEERS))),
+        Number("peers_online", "Number of online peers.", online),
+        Number("volumes", "Number of volumes in the pool.", len(volumes)),
+        Number(
+            "volumes_started",
+            "Number of started volumes.",
+            sum(v.state is model.VolumeState.STARTED for v in volumes),
+        ),
+        Number("transactions", "Number of commands in progress.", len(found)),
+        Number(
+            "transactions_stuck",
+            "Number of commands that could not be undone and still hold locks.",
+            sum(t.phase is Phase.STUCK for t in found),
+        ),
+        Number("undos_left", "Number of undo steps that peers have yet to run.", left),
+    ]
+
+
+def _muted(view: model.View) -> set[str]:
+    muted = {mute.code for mute in mutes.holding(view, time.time())}
+    return {name for name in muted if name in catalog() and not catalog()[name].always_counts}
+
+
+def _of_health(view: model.View, seen: PoolObservation, *, leads: bool) -> str:
+    """Return the health metrics. Only the leader has samples, as all peers would agree."""
+    text = "Number of unmuted `gd2 health` findings by code. Only the leader reports this."
+    family = head(HEALTH, "gauge", text)
+    if not leads:
+        return family
+    found = findings(view, seen)
+    explained = expected(view, found) | mutes.acknowledged(view, found, seen.now)
+    number = Counter(finding.code for finding in found if finding not in explained)
+    muted = _muted(view)
+    return family + "".join(
+        sample(HEALTH, number[code.name], code=code.name, severity=code.severity.value)
+        for code in catalog().values()
+        if code.name not in muted and not code.on_request
+    )
+
+
+def _of_maintenance(view: model.View, peer_id: str, *, leads: bool) -> str:
+    """Return the series with which an alert rule finds the instances that are in maintenance."""
+    peers = view.peers() if leads else []
+    return (
+        head(IDENTITY, "gauge", "Always 1. The label is the id of this peer.")
+        + sample(IDENTITY, 1, peer_id=peer_id)
+        + head(MAINTENANCE, "gauge", "1 for each peer in maintenance, reported by the leader.")
+        + "".join(sample(MAINTENANCE, 1, peer_id=p.id) for p in peers if p.in_maintenance)
+    )

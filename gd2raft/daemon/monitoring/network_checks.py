@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
 import msgspec
 
+from gd2raft.beside_loop import beside_loop, frozen
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.monitoring import clock_skew, reachability
@@ -149,7 +150,9 @@ class NetworkChecks:
         return list(dict.fromkeys((self._pool.peer_id, *voters, *others)))
 
     async def _find(self) -> list[Finding]:
-        checks, volumes = self._sample() if time.monotonic() >= self._next_sample else ([], {})
+        checks, volumes = (
+            await self._sample() if time.monotonic() >= self._next_sample else ([], {})
+        )
         checks += list(filter(self._is_possible, self._failed))[: reachability.BRICK_CHECKS_MAX]
         checks += filter(self._is_possible, self._postponed)
         self._postponed.clear()
@@ -183,10 +186,10 @@ class NetworkChecks:
         running = await asyncio.gather(*map(runs, filter(None, some)))
         return await self._run(Check(peer, "peer", target) for peer in running if peer)
 
-    def _sample(self) -> tuple[list[Check], dict[str, list[str]]]:
-        view, online = self._pool.view(), self._online()
-        every = view.volumes()
-        volumes = reachability.sample_volumes(random.sample(every, len(every)), online)
+    async def _sample(self) -> tuple[list[Check], dict[str, list[str]]]:
+        view = frozen(self._pool.view(), self._pool.store.revision)
+        online = self._online()
+        volumes = await beside_loop(_random_volumes, view, online)
         checks = reachability.peer_checks(online) + reachability.brick_checks(view, volumes)
         cost = len(checks) + sum(map(len, volumes.values()))
         saved_since = max(self._next_sample, time.monotonic() - CHECKS_SAVED_MAX / CHECKS_PER_S)
@@ -284,3 +287,8 @@ class NetworkChecks:
 
     async def _problems(self, query: methods.ReachQuery) -> list[str]:
         return list(map(cut, await asyncio.gather(*map(self._reach.problem, query.checks))))
+
+
+def _random_volumes(view: model.View, online: Sequence[str]) -> dict[str, list[str]]:
+    every = view.volumes()
+    return reachability.sample_volumes(random.sample(every, len(every)), online)

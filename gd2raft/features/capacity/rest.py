@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Literal
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.storage import devices
 from gd2raft.features.capacity.disks import QUERY, Measured
 from gd2raft.features.capacity.usable import usable_space
-from gd2raft.gluster.brick_status import total_size
+from gd2raft.gluster.brick_status import total_size, volume_size
 from gd2raft.rest import schemas
-from gd2raft.rest.backend import BrickFacts, SizeInfo
+from gd2raft.rest.backend import Answered, BrickFacts, SizeInfo
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, VOLUME, Parameter, Routes
@@ -93,10 +94,24 @@ async def capacity(call: Call) -> Reply:
 
     With `volume`, only that volume is shown, without any peers.
     """
-    view = call.view()
-    volumes, peers = _chosen(call, view)
-    asked = {peer.id for peer in peers} | {p for volume in volumes for p in volume.peer_ids()}
-    replies = await QUERY.send(call, None, {}, peers=sorted(asked), timeout_s=QUERY_S)
+    view = call.frozen_view()
+    volumes, peers = await beside_loop(_chosen, call, view)
+    asked = await beside_loop(_peers_to_ask, volumes, peers)
+    answers = await call.query_peers(None, QUERY.name, {}, peers=asked, timeout_s=QUERY_S)
+    return await beside_loop(_report, view, volumes, peers, answers)
+
+
+def _peers_to_ask(volumes: list[model.Volume], peers: list[model.Peer]) -> list[str]:
+    return sorted({peer.id for peer in peers} | {p for v in volumes for p in v.peer_ids()})
+
+
+def _report(
+    view: model.View,
+    volumes: list[model.Volume],
+    peers: list[model.Peer],
+    answers: Mapping[str, Answered],
+) -> Reply:
+    replies = QUERY.decode(answers)
     measured, errors = replies.values, replies.errors
     facts = {brick: f for each in measured.values() for brick, f in each.bricks.items()}
     of_peers = [_peer(view, p, measured.get(p.id, Measured()), errors.get(p.id, "")) for p in peers]
@@ -106,7 +121,7 @@ async def capacity(call: Call) -> Reply:
         body=PoolCapacity(
             size=total_size(peer.size for peer in of_peers),
             usable=usable_space(volumes, sizes, disks),
-            volumes=[_volume(call, view, volume, facts) for volume in volumes],
+            volumes=[_volume(view, volume, facts) for volume in volumes],
             peers=of_peers,
         )
     )
@@ -125,14 +140,14 @@ def _chosen(call: Call, view: model.View) -> tuple[list[model.Volume], list[mode
 
 
 def _volume(
-    call: Call, view: model.View, volume: model.Volume, facts: Mapping[str, BrickFacts]
+    view: model.View, volume: model.Volume, facts: Mapping[str, BrickFacts]
 ) -> VolumeCapacity:
     mine = {brick.id: facts.get(brick.id, BrickFacts()) for brick in volume.bricks()}
     return VolumeCapacity(
         name=volume.name,
         state=volume.state,
-        type=schemas.volume_info(view, volume).type,
-        size=call.api.volume_size(volume, mine),
+        type=volume.type_name,
+        size=volume_size(view, volume, mine),
         complete=all(each.size.capacity for each in mine.values()),
         serving=schemas.serves(volume, mine),
         bricks=len(mine),

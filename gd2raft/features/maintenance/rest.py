@@ -7,6 +7,7 @@ import shlex
 from datetime import UTC, datetime
 from typing import Literal
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup, shrink
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
@@ -100,7 +101,7 @@ async def peer_ok_to_stop(call: Call) -> Reply:
     peers = {lookup.peer(call.view(), name).id for name in (call.fields["peer"], *others)}
     survey = await Surveyor.of_call(call).around_peers(set() if keep_bricks else peers)
     stop = Stop(peers, call.api.online().keys(), keep_bricks, _listed(call, "accept"))
-    verdict = judge(call.view(), survey, stop)
+    verdict = await beside_loop(judge, call.frozen_view(), survey, stop)
     if not current:
         verdict = verdict_of([NO_QUORUM, *verdict.obstacles], verdict.warnings)
     return Reply(body=verdict)

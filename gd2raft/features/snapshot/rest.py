@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
@@ -37,7 +38,10 @@ def _chosen_volume(call: Call) -> str:
 @ROUTES.read("GET /v1/snapshots", "snapshot-list", list[SnapList], parameters=(*READ, VOLUME))
 async def list_snapshots(call: Call) -> Reply:
     """List the snapshots, grouped by volume."""
-    view, volume = call.view(), _chosen_volume(call)
+    return await beside_loop(_snapshot_list, call.frozen_view(), _chosen_volume(call))
+
+
+def _snapshot_list(view: model.View, volume: str) -> Reply:
     grouped: dict[str, list[SnapInfo]] = {}
     for snapshot in records.of_volume(view, volume) if volume else records.all_snapshots(view):
         grouped.setdefault(snapshot.volume, []).append(schemas.snap_info(view, snapshot))
@@ -49,7 +53,10 @@ async def list_snapshots(call: Call) -> Reply:
 )
 async def get_config(call: Call) -> Reply:
     """Show the snapshot settings of the pool, and the limits of its volumes."""
-    view, volume = call.view(), _chosen_volume(call)
+    return await beside_loop(_config, call.frozen_view(), _chosen_volume(call))
+
+
+def _config(view: model.View, volume: str) -> Reply:
     names = [volume] if volume else [each.name for each in view.volumes()]
     return Reply(body=schemas.snap_config(view, names))
 

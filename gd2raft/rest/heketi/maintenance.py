@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
 from gd2raft.core.storage import devices, heketi
 from gd2raft.core.storage.devices import hex_of
@@ -34,17 +35,20 @@ ROUTES = Routes()
 @ROUTES.read("GET /db/dump", "db-dump", dict[str, Any])
 async def dump(call: Call) -> Reply:
     """Dump the pool's state in the format of heketi's database tables."""
-    return json_reply(tables(call))
+    return json_reply(await _tables_of(call))
 
 
-def tables(call: Call) -> dict[str, Any]:
+async def _tables_of(call: Call) -> dict[str, Any]:
+    return await beside_loop(tables, call.frozen_view(), call.api.cluster_id(), call.api.peer_id)
+
+
+def tables(view: model.View, cluster_id: str, peer_id: str) -> dict[str, Any]:
     """Return the state in the format of heketi's tables, without the volumes' passwords."""
-    view, cluster_id = call.view(), call.api.cluster_id()
     volumes = [schemas.volume(view, volume, cluster_id) for volume in view.volumes()]
     found = devices.all_devices(view)
     return {
         "clusterentries": {
-            hex_of(cluster_id): {"Info": schemas.cluster(view, cluster_id, call.api.peer_id)}
+            hex_of(cluster_id): {"Info": schemas.cluster(view, cluster_id, peer_id)}
         },
         "volumeentries": {volume.id: {"Info": volume} for volume in volumes},
         "brickentries": {
@@ -70,8 +74,8 @@ async def examine(call: Call) -> Reply:
 
     `report` describes each difference.
     """
-    view = call.view()
-    drift = [text for _, text in inconsistencies(view)]
+    view = call.frozen_view()
+    drift = [text for _, text in await beside_loop(inconsistencies, view)]
     online = call.api.online()
     drift += [
         f"node {hex_of(p.id)} ({p.hostname}) is not online"
@@ -81,7 +85,7 @@ async def examine(call: Call) -> Reply:
     for volume in view.volumes():
         if volume.state is model.VolumeState.STARTED:
             drift += [text async for text in offline(call, view, volume)]
-    return json_reply({"heketidb": tables(call), "clusters": [], "report": drift})
+    return json_reply({"heketidb": await _tables_of(call), "clusters": [], "report": drift})
 
 
 async def offline(call: Call, view: model.View, volume: model.Volume) -> AsyncIterator[str]:
@@ -100,7 +104,10 @@ async def check(call: Call) -> Reply:
     Every placed brick must have an allocation, every allocation must have a brick, and no device
     may be overcommitted.
     """
-    view = call.view()
+    return await beside_loop(_check, call.frozen_view())
+
+
+def _check(view: model.View) -> Reply:
     problems = inconsistencies(view)
     bad = Counter(kind for kind, _ in problems)
     counts = {

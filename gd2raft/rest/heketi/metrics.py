@@ -14,7 +14,6 @@ from gd2raft.core import model
 from gd2raft.core.monitoring.exposition import gauge, head, sample
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import hex_of
-from gd2raft.rest.backend import Api
 from gd2raft.rest.heketi import schemas
 
 OF_DEVICE = {
@@ -25,8 +24,8 @@ OF_DEVICE = {
 }
 
 
-def figures(api: Api) -> Iterator[str]:
-    view, cluster = api.view(), hex_of(api.cluster_id())
+def figures(view: model.View, cluster_id: str, peer_id: str) -> Iterator[str]:
+    cluster = hex_of(cluster_id)
     peers = len(view.reader.list(model.PEERS))  # Avoid decoding thousands of records.
     yield gauge("heketi_up", "Always 1 while the daemon responds.", 1)
     yield gauge("heketi_cluster_count", "Number of clusters, which is always 1.", 1)
@@ -36,10 +35,10 @@ def figures(api: Api) -> Iterator[str]:
         ("block_volumes", "Number of block volumes, which is always 0.", 0),
     ):
         yield gauge(f"heketi_{name}_count", text, count, cluster=cluster)
-    peer = view.peer(api.peer_id)
+    peer = view.peer(peer_id)
     host = schemas.managed(peer) or peer.hostname if peer is not None else ""
     here = {"cluster": cluster, "hostname": host}
-    held = [(d, devices.spaces(view, d.id)) for d in devices.of_peer(view, api.peer_id)]
+    held = [(d, devices.spaces(view, d.id)) for d in devices.of_peer(view, peer_id)]
     yield gauge("heketi_device_count", "Devices of this peer.", len(held), **here)
     for name, text in OF_DEVICE.items():
         yield head(f"heketi_device_{name}", "gauge", text)

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 
 import msgspec
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_create import VolumeCreate, plan_create
 from gd2raft.core import model
@@ -96,7 +97,10 @@ class PlacementInfo(schemas.Shape, frozen=True, kw_only=True):
 @ROUTES.read("GET /v1/devices", "device-list", list[DeviceInfo], parameters=PAGED)
 async def list_devices(call: Call) -> Reply:
     """List all devices with their free space and their bricks."""
-    view = call.view()
+    return await beside_loop(_device_list, call, call.frozen_view())
+
+
+def _device_list(call: Call, view: model.View) -> Reply:
     page, headers = paged(call, devices.all_devices(view), lambda device: device.id)
     return Reply(body=[device_info(view, device) for device in page], headers=headers)
 
@@ -175,14 +179,14 @@ async def plan_placement(call: Call) -> Reply:
     request = await call.parsed(VolumeCreate)
     if request.group and (in_file := (await call.api.option_group_files()).get(request.group)):
         request = msgspec.structs.replace(request, options={**in_file, **request.options}, group="")
-    reader = call.view().reader
+    reader = call.frozen_view().reader
     view = View(
         reader,
         online=frozenset(call.api.online()),
         options=call.api.option_table,
         initiator=call.api.peer_id,
     )
-    plan = plan_create(view, request, Ids(lambda: str(uuid.uuid4()), 0.0))
+    plan = await beside_loop(plan_create, view, request, Ids(lambda: str(uuid.uuid4()), 0.0))
     return Reply(body=placement_info(model.View(reader), volume_of(plan, request.name)))
 
 

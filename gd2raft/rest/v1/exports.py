@@ -5,8 +5,7 @@
 
 from __future__ import annotations
 
-import asyncio
-
+from gd2raft.beside_loop import beside_loop
 from gd2raft.core.plan import Refused
 from gd2raft.core.security.export_secrets import WARNING
 from gd2raft.rest.call import Call
@@ -53,7 +52,7 @@ class Exports:
 
         async def stream(sink: Sink) -> None:
             try:
-                for piece in await asyncio.to_thread(list, pieces) if overheard else pieces:
+                while piece := await beside_loop(next, pieces, b""):
                     await sink.write(piece)
             finally:
                 self.open -= 1

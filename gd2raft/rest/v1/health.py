@@ -7,10 +7,11 @@ import hashlib
 import math
 import re
 import time
-from collections.abc import Callable, Mapping, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, NamedTuple
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.core import findings, model
 from gd2raft.core.findings import Finding, catalog
 from gd2raft.core.monitoring import causes, health_checks, mutes
@@ -19,7 +20,6 @@ from gd2raft.core.monitoring.health_checks import FailingPart, Notice, PoolObser
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import jobs
 from gd2raft.queries.built_in import HEAL_COUNT, EntryCount
-from gd2raft.queries.kind import Replies
 from gd2raft.rest.backend import PeerReports
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
@@ -146,14 +146,25 @@ class HealthRoutes:
         booting = status["quorum"] and time.monotonic() < self._settled_at
         looking = look(call, status, self._quorum_lost_at(), booting=booting)
         seen, unreachable = await asyncio.gather(looking, call.api.unreachable())
-        view, now = call.view(), time.time()
+        return await beside_loop(self._report, call, call.frozen_view(), status, seen, unreachable)
+
+    def _report(
+        self,
+        call: Call,
+        view: model.View,
+        status: Mapping[str, Any],
+        seen: PoolObservation,
+        unreachable: Sequence[Finding],
+    ) -> Reply:
+        now = time.time()
         volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
         found = health_checks.findings(view, seen, unreachable)
         self._first_seen = {f.key: self._first_seen.get(f.key, now) for f in found}
         explained = expected(view, found)
         states = causes.volume_states(found)
         if call.access.volume:
-            found = [f for f in found if f.volume in {volume.name for volume in volumes}]
+            visible = {volume.name for volume in volumes}
+            found = [f for f in found if f.volume in visible]
         page, headers = paged_in_groups(call, found, place_of)
         muted = mutes.holding(view, now)
         quiet = {mute.code for mute in muted}
@@ -214,6 +225,32 @@ def counts(code: str, muted: Set[str]) -> bool:
     return code not in muted and catalog()[code].severity is not findings.Severity.INFO
 
 
+class _Questions(NamedTuple):
+    """What health must ask the peers, according to the state.
+
+    `heals` pairs each volume whose heal indices are counted with the peers to ask.
+    """
+
+    statuses: list[model.Volume]
+    heals: list[tuple[model.Volume, Sequence[str]]]
+    emptied: list[model.Volume]
+    reset_bricks: list[str]
+
+
+def _questions(view: model.View, online: Set[str], booting: bool) -> _Questions:
+    emptied = health_checks.just_emptied_volumes(view, time.time())
+    unsettled = health_checks.replicated_volumes(view, online) if booting else []
+    whole = {volume.id for volume in (*emptied, *unsettled)}
+    wanted = {v.id: v for v in (*emptied, *health_checks.healing_volumes(view), *unsettled)}
+    heals: list[tuple[model.Volume, Sequence[str]]] = []
+    for volume in list(wanted.values())[:HEALING_ASKED_MAX]:
+        if volume.id in whole:
+            heals.append((volume, volume.peer_ids()))
+        else:
+            heals.append((volume, health_checks.healing_peers(view, volume)))
+    return _Questions(volumes_to_ask_for(view), heals, emptied, health_checks.reset_bricks(view))
+
+
 async def look(
     call: Call, status: Mapping[str, Any], quorum_lost_at: float, *, booting: bool = False
 ) -> PoolObservation:
@@ -221,16 +258,14 @@ async def look(
 
     `booting` means that the peers may not have stored yet what a power cut has left on their bricks.
     """
-    api, view = call.api, call.view()
-    asked = volumes_to_ask_for(view)
-    emptied = health_checks.just_emptied_volumes(view, time.time())
-    unsettled = health_checks.replicated_volumes(view, api.online().keys()) if booting else []
+    api = call.api
     online_before = set(api.online())
+    questions = await beside_loop(_questions, call.frozen_view(), online_before, booting)
     reports, failing, heals, facts = await asyncio.gather(
         api.peer_reports(),
         failing_parts(call),
-        heal_counts(call, emptied, unsettled),
-        asyncio.gather(*(api.brick_facts(volume) for volume in asked)),
+        heal_counts(call, questions.heals),
+        asyncio.gather(*(api.brick_facts(volume) for volume in questions.statuses)),
     )
     down = {
         brick: fact.error for found in facts for brick, fact in found.items() if not fact.online
@@ -248,11 +283,13 @@ async def look(
         quorum_lost_at=quorum_lost_at,
         disks_full=reports.full_disks,
         notices=[Notice(n["code"], n["peer"], n["what"]) for n in reports.notices],
-        bricks_down=dict.fromkeys(health_checks.reset_bricks(view), "") | down,
+        bricks_down=dict.fromkeys(questions.reset_bricks, "") | down,
         failing=failing,
         voter_ids=status["voters"],
         pending_heals=pending,
-        new_sources={b.id for volume in emptied for b in volume.bricks() if pending.get(b.id)},
+        new_sources={
+            b.id for volume in questions.emptied for b in volume.bricks() if pending.get(b.id)
+        },
         interrupted={brick for brick, count in heals.items() if count.get("interrupted")},
     )
 
@@ -283,17 +320,12 @@ def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
 
 
 async def heal_counts(
-    call: Call, emptied: list[model.Volume], unsettled: list[model.Volume]
+    call: Call, asked: Sequence[tuple[model.Volume, Sequence[str]]]
 ) -> dict[str, EntryCount]:
-    """Return what the bricks' heal indices list, for the first of these and the healing volumes."""
-    view, whole = call.view(), {volume.id for volume in (*emptied, *unsettled)}
-    wanted = {v.id: v for v in (*emptied, *health_checks.healing_volumes(view), *unsettled)}
-
-    async def count(volume: model.Volume) -> Replies[dict[str, EntryCount]]:
-        peers = None if volume.id in whole else health_checks.healing_peers(view, volume)
-        return await HEAL_COUNT.send(call, volume, {}, peers=peers, timeout_s=COUNT_S)
-
-    found = await asyncio.gather(*map(count, list(wanted.values())[:HEALING_ASKED_MAX]))
+    """Return what the bricks' heal indices list on these peers of each volume."""
+    found = await asyncio.gather(
+        *(HEAL_COUNT.send(call, v, {}, peers=peers, timeout_s=COUNT_S) for v, peers in asked)
+    )
     return {brick: count for replies in found for brick, count in replies.merged().items()}
 
 

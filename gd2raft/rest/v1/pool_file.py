@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from gd2raft.core.plan import Command, CommandError, Request
+from gd2raft.beside_loop import beside_loop
+from gd2raft.core.plan import Command, CommandError, Request, View
 from gd2raft.core.pool_file import Action, Invalid, Location
 from gd2raft.core.transactions import requests
 from gd2raft.core.volumes.open_files import Consent
@@ -73,7 +74,15 @@ def _document(simulation: Simulation) -> Document:
 async def export(call: Call) -> Reply:
     """Describe the pool as a pool file, without secrets."""
     simulation = call.api.simulation()
-    return Reply(body=_document(simulation).export(simulation.view, call.access))
+    live, state = simulation.view, call.frozen_view()
+    view = View(
+        state.reader,
+        state.cache,
+        online=live.online,
+        options=live.options,
+        initiator=live.initiator,
+    )
+    return Reply(body=await beside_loop(_document(simulation).export, view, call.access))
 
 
 @ROUTES.read("GET /v1/pool-file/schema", "pool-file-schema", dict[str, Any], scope="any")

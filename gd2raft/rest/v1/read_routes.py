@@ -5,8 +5,10 @@ They read this peer's copy of the state and change nothing.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.rest import schemas
@@ -27,11 +29,14 @@ ROUTES = Routes(parameters=READ)
 )
 async def list_peers(call: Call) -> Reply:
     """List the peers of the pool."""
-    view, online = call.view(), call.api.online()
+    return await beside_loop(_peer_list, call, call.frozen_view(), call.api.online())
+
+
+def _peer_list(call: Call, view: model.View, online: Mapping[str, int]) -> Reply:
     online_only = call.truth("online")
     peers = (
         p
-        for p in from_cursor(call, model.PEERS, view.peer)
+        for p in from_cursor(call, view, model.PEERS, view.peer)
         if online_only in (None, p.id in online) and wanted(call, schemas.peer_metadata(p))
     )
     page, headers = paged(call, peers, lambda p: p.id)
@@ -57,8 +62,11 @@ async def get_peer(call: Call) -> Reply:
 )
 async def list_volumes(call: Call) -> Reply:
     """List the volumes."""
-    view = call.view()
-    own = (v for v in from_cursor(call, model.VOLUMES, view.volume) if call.access.sees(v.id))
+    return await beside_loop(_volume_list, call, call.frozen_view())
+
+
+def _volume_list(call: Call, view: model.View) -> Reply:
+    own = (v for v in from_cursor(call, view, model.VOLUMES, view.volume) if call.access.sees(v.id))
     volumes = (v for v in own if wanted(call, v.metadata))
     page, headers = paged(call, volumes, lambda v: v.name)
     infos = [schemas.volume_info(view, v) for v in page]

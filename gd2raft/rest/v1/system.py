@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
 from gd2raft.core.monitoring.exposition import TEXT_TYPE
 from gd2raft.rest import schemas
@@ -78,9 +79,7 @@ class System:
     @ROUTES.read("GET /statedump", "statedump", schemas.Statedump)
     async def statedump(self, call: Call) -> Reply:
         """Show a summary of this daemon's state."""
-        reader = call.view().reader
-        counts = Counter({prefix.rstrip("/"): len(reader.list(prefix)) for prefix in KINDS})
-        counts["other"] = len(reader.list("")) - counts.total()
+        counts = await beside_loop(_count_keys, call.frozen_view().reader)
         return Reply(
             body=schemas.Statedump(
                 peer_id=call.api.peer_id,
@@ -107,6 +106,12 @@ class System:
             openapi(self._endpoints(), call.api.version)
         )
         return Reply(body=self._openapi)
+
+
+def _count_keys(reader: model.Reader) -> Counter[str]:
+    counts = Counter({prefix.rstrip("/"): len(reader.list(prefix)) for prefix in KINDS})
+    counts["other"] = len(reader.list("")) - counts.total()
+    return counts
 
 
 def type_name(type_: Any) -> str:

@@ -197,11 +197,10 @@ def _behind(view: model.View, facts: Facts, source: Condition) -> str:
     volume = view.volume(source.volume)
     sets = ({b.id: b for b in subvol.bricks} for subvol in (volume.subvols if volume else ()))
     bricks = next((each for each in sets if source.brick in each), {})
-    sources = {condition.brick for condition in facts.with_code(HEAL_PENDING.name)}
-    others = [brick for brick in bricks.values() if brick.id not in sources]
+    others = [b for b in bricks.values() if not facts.of_brick(HEAL_PENDING.name, b.id)]
     absent = [b for b in others if b.id in facts.down or b.peer_id not in facts.seen.online]
-    accused = [bricks[c.brick] for c in facts.with_code(COPY_BEHIND) if c.brick in bricks]
-    if len(behind := list(dict.fromkeys(accused)) or absent or others) != 1:
+    accused = [b for b in bricks.values() if facts.of_brick(COPY_BEHIND, b.id)]
+    if len(behind := accused or absent or others) != 1:
         return ""
     if behind[0].id == source.brick:
         return f"{brick_name(view, behind[0])} needs healing"

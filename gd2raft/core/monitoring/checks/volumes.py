@@ -16,9 +16,16 @@ from gd2raft.core.findings import (
     Severity,
 )
 from gd2raft.core.monitoring import recovery_advice, redundancy
-from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED
+from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED, of_peers
 from gd2raft.core.monitoring.observations import Facts
-from gd2raft.core.volumes import heal_blockers, rating, stopped_heals, stored_evidence, tcp_timeouts
+from gd2raft.core.volumes import (
+    heal_blockers,
+    rating,
+    stopped_heals,
+    stored_evidence,
+    suspect_copies,
+    tcp_timeouts,
+)
 from gd2raft.core.volumes.availability import usable
 from gd2raft.core.volumes.option_conflicts import ORDERED, has_unordered_shards
 from gd2raft.core.volumes.option_effects import SHARD
@@ -127,6 +134,7 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     sources |= facts.seen.new_sources
     interrupted = {c.brick for c in facts.with_code(WRITES_INTERRUPTED)} | facts.seen.interrupted
     codes = stored_evidence.codes_of(facts.conditions.values())
+    blocked = _full_or_stuck_bricks(view)
     for volume in facts.started:
         if facts.down and not usable(volume, facts.down.keys()):
             yield _unavailable(volume, facts)
@@ -148,14 +156,15 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         if any(brick.id in sources and brick.id not in counts for brick in volume.bricks()):
             counts = {}  # The other bricks' counts would understate what is left.
         yield from redundancy.degraded(view, volume, copies, counts, faults)
-        if any(brick.id in sources or brick.id in interrupted for brick in volume.bricks()):
+        is_healing = any(b.id in sources or b.id in interrupted for b in volume.bricks())
+        if is_healing and not blocked.isdisjoint(brick.id for brick in volume.bricks()):
             yield from _of_stuck_heals(view, volume)
         if has_unordered_shards(volume.options):
             name = volume.name
             what = f"volume {name} is sharded, and its growing files can get a wrong size"
             yield Finding(SHARD_WRITES_UNORDERED.name, what, About.VOLUME, name, volume=name)
         yield from _of_timeouts(volume)
-    for volume in view.volumes():
+    for volume in suspect_copies.volumes(view):
         yield from redundancy.stale_bricks(view, volume)
 
 
@@ -192,7 +201,8 @@ def _of_timeouts(volume: model.Volume) -> Iterator[Finding]:
 
 def _unavailable(volume: model.Volume, facts: Facts) -> Finding:
     """Report the volume as offline since the last of its bricks went offline."""
-    lost = (each.since for each in facts.with_code("BRICK_OFFLINE") if each.volume == volume.name)
+    offline = (facts.of_brick("BRICK_OFFLINE", brick.id) for brick in volume.bricks())
+    lost = (each.since for each in offline if each is not None)
     name, what = volume.name, f"volume {volume.name}: some of its files are inaccessible"
     return Finding(VOLUME_OFFLINE.name, what, About.VOLUME, name, "", name, max(lost, default=0.0))
 
@@ -215,6 +225,12 @@ def _of_split_brains(facts: Facts) -> Iterator[Finding]:
     for volume, at in sorted(since.items()):
         what = f"volume {volume}: some files are in split-brain and cannot be read"
         yield Finding(SPLIT_BRAIN.name, what, About.VOLUME, volume, volume=volume, since=at)
+
+
+def _full_or_stuck_bricks(view: model.View) -> set[str]:
+    """Return the ids of the bricks that can cause a finding of `_of_stuck_heals`."""
+    stored = (each for peer in of_peers(view).values() for each in peer.found)
+    return {each.brick for each in stored if each.code in ("BRICK_FULL", HEAL_STUCK.name)}
 
 
 def _of_stuck_heals(view: model.View, volume: model.Volume) -> Iterator[Finding]:

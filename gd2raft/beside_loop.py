@@ -1,0 +1,78 @@
+"""Runs the work that grows with the pool in a thread, on a view that cannot change.
+
+The event loop votes and answers peers, so no read may keep it busy. A reader collects what only the
+loop knows, such as the online peers, takes a `frozen` view, and passes both to `beside_loop`. The
+work must not use the store or any other part of the daemon.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import functools
+import gc
+import os
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import TypeVar, TypeVarTuple
+
+from gd2raft.core import model
+from gd2raft.core.kv import Items
+
+T = TypeVar("T")
+Arguments = TypeVarTuple("Arguments")
+
+_COPY = "frozen copy"
+"""The entry of a view's cache that holds the latest copy, with its revision."""
+
+
+def frozen(view: model.View, revision: int) -> model.View:
+    """Return a view that stays at the state's current `revision`, and that any thread may read.
+
+    Values are immutable, so only the index is copied. Both views share their decoded records, which
+    are cached with their revisions.
+    """
+    items = _copy(view, revision)
+    view.cache[_COPY] = revision, items
+    return model.View(items, view.cache, here=view.here, resolved=view.resolved)
+
+
+def _copy(view: model.View, revision: int) -> Items:
+    """Return the state's items. Updating the latest copy is far quicker than listing all keys."""
+    if (latest := view.cache.get(_COPY)) is not None:
+        items: Items = latest[1]
+        if latest[0] == revision:
+            return items
+        if (changed := view.changed_keys("", latest[0])) is not None:
+            return items.with_changes({key: view.reader.get(key) for key in changed})
+    return Items(dict(view.reader.list("")))
+
+
+async def beside_loop(work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
+    """Call `work` in the readers' thread. It never begins if the caller is cancelled first."""
+    call = functools.partial(contextvars.copy_context().run, _uncollected, lambda: work(*arguments))
+    return await asyncio.wrap_future(_thread(os.getpid()).submit(call))
+
+
+def _uncollected(work: Callable[[], T]) -> T:
+    """Postpone garbage collection until the work is done.
+
+    A large read creates enough objects to cause several full collections, and each stops the loop.
+    """
+    if not gc.isenabled():
+        return work()
+    gc.disable()
+    try:
+        return work()
+    finally:
+        gc.enable()
+
+
+@functools.cache
+def _thread(pid: int) -> ThreadPoolExecutor:
+    """Return this process's one thread for reads. A forked process needs its own.
+
+    Only one thread runs Python at a time. More of them would finish no sooner, and each would take
+    a further share of the interpreter from the event loop.
+    """
+    return ThreadPoolExecutor(1, "reads")
