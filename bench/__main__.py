@@ -139,6 +139,10 @@ BENCHMARKS = {
         "bench.peers.growth",
         "Measure how the load on real daemons grows from 10 to 10,000 simulated peers.",
     ),
+    "fleet": (
+        "bench.fleet.run",
+        "Check that no read blocks the voters of a pool with 1,000 peers and 5,000 volumes.",
+    ),
     "volumes": (
         "bench.resources.many_volumes",
         "Compare a pool of 2,000 volumes with a pool of 20, or 100 started volumes with 10.",

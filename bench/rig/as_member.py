@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from gd2raft.certificates.peer_tls import open_tls
+from gd2raft.certificates.peer_tls import PeerTls, open_tls
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.peers import identity as identities
 from gd2raft.rpc.connection import Connection
@@ -20,11 +20,19 @@ async def dial_as(
 
     `peer_id` selects another peer whose record has the same key.
     """
-    identity = identities.load(state)
-    assert identity is not None, f"{state} is not the state directory of a peer"
-    tls = await open_tls(state, identity.peer_id, identity.pool_id, identity.pool_key)
-    info = HelloInfo(peer_id or identity.peer_id, identity.pool_id, feature_level=FEATURE_LEVEL)
-    policy = HelloPolicy(lambda: info, lambda _: identity.key())
+    identity, tls = await credentials(state)
+    policy = policy_of(identity, peer_id or identity.peer_id)
     return await dial(
         address, policy, Endpoint(handlers or {}), timeout_s=timeout_s, tls=tls.dialer.pool
     )
+
+
+async def credentials(state: Path) -> tuple[identities.Identity, PeerTls]:
+    identity = identities.load(state)
+    assert identity is not None, f"{state} is not the state directory of a peer"
+    return identity, await open_tls(state, identity.peer_id, identity.pool_id, identity.pool_key)
+
+
+def policy_of(identity: identities.Identity, peer_id: str) -> HelloPolicy:
+    info = HelloInfo(peer_id, identity.pool_id, feature_level=FEATURE_LEVEL)
+    return HelloPolicy(lambda: info, lambda _: identity.key())

@@ -23,6 +23,17 @@ def figures(*words):
     return json.loads(done.stdout.splitlines()[-1])
 
 
+def test_a_fleet_keeps_its_leader_under_every_read() -> None:
+    command = [sys.executable, "-m", "bench", "fleet", "--peers", "60", "--json"]
+    done = subprocess.run(command, cwd=report.DOCS.parent, capture_output=True, text=True)
+    assert done.stdout.endswith("}\n"), done.stderr  # The exit status also judges elapsed times.
+    found = json.loads(done.stdout.splitlines()[-1])
+    assert found["elections"] == 0
+    assert min(found["longest_stall_s"], found["slowest_read_s"], found["leader_memory_mib"]) > 0
+    timed = {(each["phase"], each["what"]) for each in found["timings"]}
+    assert {("healthy", "GET /v1/capacity"), ("a zone offline", "GET /metrics")} <= timed
+
+
 def test_in_a_larger_pool_a_join_sends_more_only_to_the_new_peer():
     small, large = figures("growth", "--sizes", "10,1000")["by_peers"].values()
     assert large["join_kib"] > 2 * small["join_kib"]

@@ -1,0 +1,1 @@
+"""`bench fleet`: what reads and periodic work cost the voters of a large pool."""
