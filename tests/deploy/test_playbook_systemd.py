@@ -62,7 +62,7 @@ def ansible(tools: None, bundle: Path, machine: SystemdMachine) -> Machines:
     return made
 
 
-def run_tasks(ansible: Machines, name: str, code: int = 0, **variables: str) -> str:
+def run_tasks(ansible: Machines, name: str, code: int = 0, **variables: object) -> str:
     """Run one file of the role, which is much faster than a whole playbook."""
     task = {"import_role": {"name": "gd2raft", "tasks_from": name}}
     (playbook := ansible.files / "part.yml").write_text(
@@ -75,7 +75,17 @@ def refuses_to_destroy_or_hide_data(ansible: Machines, machine: SystemdMachine) 
     machine.done("truncate -s 1M /root/used && mkswap /root/used")
     assert "is not empty (swap)" in run_tasks(ansible, "bricks", 2, gd2raft_brick_disk="/root/used")
     assert "would hide" in run_tasks(ansible, "bricks", 2, gd2raft_brick_folder="/root")
+    assert "cannot be used" in run_tasks(ansible, "bricks", 2, gd2raft_brick_folder="/my bricks")
     assert machine.type("blkid --probe /dev/sdb").code == 2
+
+
+def refuses_a_mount_point_that_would_fail_the_boot(
+    ansible: Machines, machine: SystemdMachine
+) -> None:
+    fstab = machine.done("cat /etc/fstab")
+    mounts = [{"volume": "data", "path": path} for path in ("/mnt/first", "/mnt/my data")]
+    assert "'/mnt/my data' cannot be used" in run_tasks(ansible, "client", 2, gd2raft_mounts=mounts)
+    assert machine.done("cat /etc/fstab") == fstab
 
 
 def is_installed(ansible: Machines, machine: SystemdMachine) -> None:
@@ -125,6 +135,7 @@ def is_removed(ansible: Machines, machine: SystemdMachine) -> None:
 def test_the_role_sets_up_a_fresh_server_with_a_disk_and_a_mount(
     ansible: Machines, machine: SystemdMachine
 ) -> None:
+    refuses_a_mount_point_that_would_fail_the_boot(ansible, machine)
     is_installed(ansible, machine)
     machine.done(SWAP_DISKS)
     assert changes(run_tasks(ansible, "bricks"), 1) == {machine.host.name: (0, 0)}

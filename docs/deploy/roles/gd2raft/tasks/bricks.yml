@@ -1,4 +1,9 @@
 ---
+- name: Check the mount point for bricks
+  ansible.builtin.import_tasks: mount_point.yml
+  vars:
+    gd2raft_mount_point: "{{ gd2raft_brick_folder }}"
+
 # The file system is identified by its label, because disk names can change. Once it exists, gd2raft_brick_disk is left alone.
 - name: Look for the file system for bricks
   ansible.builtin.command: blkid --cache-file /dev/null --match-token LABEL=gd2bricks --output value --match-tag UUID

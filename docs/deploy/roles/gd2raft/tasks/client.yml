@@ -1,5 +1,11 @@
 ---
 # Mounts volumes on a client, now and at every boot. The first peer is the volfile server, and the others are its backups.
+- name: Check the mount points
+  ansible.builtin.include_tasks: mount_point.yml
+  loop: "{{ gd2raft_mounts | map(attribute='path') }}"
+  loop_control:
+    loop_var: gd2raft_mount_point
+
 - name: Install the GlusterFS client
   ansible.builtin.import_tasks: packages.yml
   vars:

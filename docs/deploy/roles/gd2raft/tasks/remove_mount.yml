@@ -1,5 +1,5 @@
 ---
-# Undoes mount.yml for gd2raft_mount.
+# Undoes mount.yml for gd2raft_mount. It accepts any path, so that it can remove a line that an earlier role wrote to fstab.
 - name: Look for the unit that retries the mount
   ansible.builtin.stat:
     path: /etc/systemd/system/{{ gd2raft_mount_unit }}
@@ -13,7 +13,7 @@
   when: gd2raft_unit.stat.exists
 
 - name: Unmount the volume
-  ansible.builtin.command: umount {{ gd2raft_mount.path }}
+  ansible.builtin.command: umount {{ gd2raft_mount.path | quote }}
   changed_when: true
   when: gd2raft_mount.path in gd2raft_mounted.stdout_lines
 
@@ -25,7 +25,7 @@
   register: gd2raft_fstab
 
 - name: Allow writes to the mount point again
-  ansible.builtin.command: chattr -i {{ gd2raft_mount.path }}/
+  ansible.builtin.command: chattr -i {{ gd2raft_mount.path | quote }}/
   changed_when: true
   failed_when: false
   when: gd2raft_fstab is changed or gd2raft_unit.stat.exists

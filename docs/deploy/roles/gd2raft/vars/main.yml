@@ -52,6 +52,9 @@ gd2raft_names: >-
   {%- for host in groups[gd2raft_group] -%}{%- set _ = names.append(hostvars[host].gd2raft_name | default(host)) -%}{%- endfor -%}
   {{ names }}
 
+# The paths that need no quoting in fstab, in a unit or in a shell.
+gd2raft_plain_path: ^/[\w/.+,:=@~-]*\Z
+
 # The unit that retries gd2raft_mount at boot, such as mount-mnt-data.service.
 gd2raft_mount_unit: "mount{{ gd2raft_mount.path | urlencode | replace('-', '--') | replace('/', '-') | regex_replace('[%~]', ':') }}.service"
 
