@@ -30,9 +30,15 @@ def is_elsewhere(name: bytes, layout: bytes) -> bool:
 def hash_of(name: bytes) -> int:
     if match := RSYNC_TEMPORARY.fullmatch(name):
         name = match[1]
+    return plain_hash(name)
+
+
+def plain_hash(name: bytes) -> int:
+    """Hash a name or a path as it is, without applying a pattern for temporary names."""
     whole = len(name) // 4
     words = list(struct.unpack_from(f"={whole}I", name))
-    padding = len(name) * 0x01010101 & MASK
+    padding = len(name) | len(name) << 8  # From 256 bytes on, the two overlap.
+    padding = (padding | padding << 16) & MASK
     rest = padding
     for byte in memoryview(name[4 * whole :]).cast("b" if CHAR_IS_SIGNED else "B"):
         rest = (rest << 8 | byte) & MASK

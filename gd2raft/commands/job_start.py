@@ -8,7 +8,7 @@ from gd2raft.core import plan
 from gd2raft.core.model import Brick, Volume
 from gd2raft.core.plan import Change, Ids, View
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.volumes import careful_migration, jobs
+from gd2raft.core.volumes import careful_migration, compressed_migration, jobs
 
 
 def new_job(
@@ -25,6 +25,7 @@ def new_job(
 
     The changes also delete the previous job, because a volume keeps only its latest one.
     """
+    compressed_migration.check_start(volume, how)
     before = jobs.of_volume(view, volume)
     job = jobs.Job(
         id=ids.uuid(),

@@ -16,7 +16,14 @@ from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import reaches
 from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.security.secret_options import HIDDEN
-from gd2raft.core.volumes import careful_migration, jobs, multi_client, read_mostly, tcp_timeouts
+from gd2raft.core.volumes import (
+    careful_migration,
+    compressed_migration,
+    jobs,
+    multi_client,
+    read_mostly,
+    tcp_timeouts,
+)
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 
 PARALLEL_READDIR = "performance.parallel-readdir"
@@ -58,6 +65,7 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
     updated = volume_tls.with_options(view, volume, changed)
     check_group(request.group, volume, updated)
     careful_migration.check_change(view, volume, updated)
+    compressed_migration.check_change(view, volume, updated)
     given = {name: value for name, value in wanted.items() if value != HIDDEN}
     hook = msgspec.structs.replace(around("set", volume), options=pairs(given))
     return change_volume(view, removed_acls.noted(volume, updated), hook=hook)

@@ -33,7 +33,7 @@ class Workers:
         self._context = context
         self._logs = logs
         self._heal = heal
-        self.progress: dict[str, Progress] = {}
+        self.reports: dict[str, Report] = {}
         """By the id of the job, the latest report of each running worker."""
 
     def journal(self, job: Job) -> Path:
@@ -41,9 +41,9 @@ class Workers:
 
     async def run(
         self, job: Job, volume: model.Volume, task: Task, is_wanted: Callable[[], bool]
-    ) -> Progress:
+    ) -> Report:
         """Return the last report of a worker, which is asked to stop once it is no longer wanted."""
-        self.progress[job.id] = Progress(status=Status.RUNNING)
+        self.reports[job.id] = Report(Progress(status=Status.RUNNING))
         status = Status.FAILED
         try:
             process = await self._start(job, await self._config(job, volume, task))
@@ -54,8 +54,10 @@ class Workers:
         except OSError as error:
             why = f"its worker cannot run: {error}"
         finally:
-            last = self.progress.pop(job.id)
-        return replace(last, status=status, note=why) if last.status is Status.RUNNING else last
+            last = self.reports.pop(job.id)
+        if last.progress.status is Status.RUNNING:  # It did not get to its final report.
+            return replace(last, progress=replace(last.progress, status=status, note=why))
+        return last
 
     async def settle(self, job: Job) -> None:
         """Finish or undo an interrupted move before the job ends, because its journal ends with it."""
@@ -92,7 +94,7 @@ class Workers:
                 with contextlib.suppress(TimeoutError, msgspec.DecodeError):
                     line = await asyncio.wait_for(process.stdout.readline(), POLL_S)
                     report = msgspec.json.decode(line, type=Report)
-                    self.progress[job.id] = report.progress
+                    self.reports[job.id] = report
                     if report.waits_for_heal and loop_time() >= heal_at:
                         await self._heal(volume)
                         heal_at = loop_time() + HEAL_AGAIN_S

@@ -27,7 +27,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.core.monitoring.conditions import lost_bricks
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import careful_migration, jobs
 from gd2raft.core.volumes.jobs import Job, Phase, Progress, Status
 from gd2raft.core.wording import some
 from gd2raft.gluster.half_moved import HalfMoved
@@ -48,6 +48,7 @@ from gd2raft.gluster.rebalance_process import (
 from gd2raft.gluster.rebalance_stall import StallWatch
 from gd2raft.gluster.rebalance_start import StartGate
 from gd2raft.membership import Membership
+from gd2raft.migration.messages import Report
 from gd2raft.process import ProcessManager, ServiceSpec, log_errors
 from gd2raft.store.interface import StoreError
 from gd2raft.sunrpc.brickop import BrickOpFailed
@@ -350,9 +351,10 @@ class Rebalances:
         is_mine = jobs.preparer(view, job) in ("", self._membership.peer_id)
         if not (is_mine and self._membership.current):
             return
-        last = await self.workers.run(
+        report = await self.workers.run(
             job, volume, "prepare" if job.preparing else "move", lambda: self._is_wanted(job.id)
         )
+        last = report.progress
         note = self._notes.of(job)
         failed_runs = 0 if last.files else note.failed_runs
         total = last.plus(note.earlier)
@@ -363,15 +365,30 @@ class Rebalances:
         if last.status is Status.FAILED and self._may_run_again(job):
             self._runs_again(job, total, misled=False)
         elif job.preparing:
-            await self._prepared(job, last)
+            await self._prepared(job, volume, report)
         else:
             await self.workers.settle(job)
             self._ended(job, total)
 
-    async def _prepared(self, job: Job, last: Progress) -> None:
-        """Let the files move, even after a failure, because glusterd would move them too."""
+    async def _prepared(self, job: Job, volume: model.Volume, report: Report) -> None:
+        """Let the files move, even after a failure, because glusterd would move them too.
+
+        A mover never starts if it is known to endanger a file.
+        """
+        last = report.progress
         warning = ""
-        if last.failures or last.status is Status.FAILED:
+        changes: dict[str, object] = {"preparing": False}
+        if report.refusal:
+            warning = report.refusal
+            changes["phase"] = Phase.STOPPED
+            log.warning(warning, volume=job.volume)
+        elif report.endangered_files:
+            can_take_over, warning = careful_migration.for_endangered_files(
+                self._membership.view(), volume, report.endangered_files
+            )
+            changes |= {"careful": True} if can_take_over else {"phase": Phase.STOPPED}
+            log.warning(warning, volume=job.volume)
+        elif last.failures or last.status is Status.FAILED:
             warning = f"some directories could not be prepared; see {job.volume}-migration.log"
             log.warning(warning, volume=job.volume, cause=last.note)
         elif last.skipped:
@@ -383,7 +400,7 @@ class Rebalances:
         )
         key, store = jobs.job_key(job.id), self._membership.store
         while (item := store.get(key)) and (job := model.load(key, item.value, Job)).preparing:
-            put = Put(key, model.dump(msgspec.structs.replace(job, preparing=False)))
+            put = Put(key, model.dump(msgspec.structs.replace(job, **changes)))
             with contextlib.suppress(StoreError):
                 await store.commit(
                     Commit((Expect(key, item.modified),), (put,)), timeout_s=REPORT_TIMEOUT_S
@@ -560,9 +577,9 @@ class Rebalances:
             return result
         if self._is_paused(job):
             return self._paused_part(job)
-        if (job.preparing or job.careful) and (own := self.workers.progress.get(job.id)):
+        if (job.preparing or job.careful) and (own := self.workers.reports.get(job.id)):
             return msgspec.structs.replace(
-                own.plus(self._notes.of(job).earlier), status=Status.RUNNING
+                own.progress.plus(self._notes.of(job).earlier), status=Status.RUNNING
             )
         if (now := await self._ask(job)) is not None:
             return msgspec.structs.replace(now, status=Status.RUNNING)

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 
 from gd2raft.core import model
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import compressed_migration, jobs
 from gd2raft.core.volumes.jobs import Job, Kind
 from gd2raft.core.wording import some
 from gd2raft.gluster.brick_readiness import BrickReadiness
@@ -43,6 +43,8 @@ class StartGate:
             self._announced[volume.name] = news, time.monotonic()
 
     def is_open(self, volume: model.Volume, job: Job, *, has_failed: bool) -> bool:
+        if compressed_migration.would_destroy_files(volume, job.how):
+            return False  # An older release has started this job.
         if (left_s := self._left_s(volume.name)) > 0:
             if (timer := self._timers.get(volume.name)) is not None:
                 timer.cancel()
@@ -56,6 +58,9 @@ class StartGate:
 
     def obstacle(self, job: Job) -> str:
         """Say what the job waits for on this peer, if anything."""
+        volume = self._membership.view().volume(job.volume)
+        if volume and compressed_migration.would_destroy_files(volume, job.how):
+            return f"{compressed_migration.DANGER}; stop this job, {compressed_migration.remedy(volume)}, and start the job again"
         if self._left_s(job.volume) > 0:
             return (
                 f"it starts {self._learn_s:.0f} s after the volume changed, so that clients can "

@@ -17,7 +17,8 @@ from gd2raft.migration.connection import VolumeConnection
 from gd2raft.migration.gfapi import STAT_LAYOUTS
 from gd2raft.migration.messages import WorkerConfig
 from gd2raft.migration.mover import Mover
-from gd2raft.migration.preparation import Preparation
+from gd2raft.migration.name_patterns import adopt_glusterfs_locale
+from gd2raft.migration.preparation import MustNotMove, Preparation
 from gd2raft.migration.reporter import HANGS_S, Reporter, Stopped
 
 LAST_SETTLE_S = 10.0
@@ -41,12 +42,15 @@ def _work(config: WorkerConfig, reporter: Reporter) -> None:
 def main() -> None:
     signal.alarm(HANGS_S)
     Path("/proc/self/comm").write_text("gd2mover")  # libgfapi gives bricks this name.
+    adopt_glusterfs_locale()
     reporter = Reporter()
     status = Status.COMPLETED
     try:
         _work(msgspec.json.decode(sys.stdin.buffer.readline(), type=WorkerConfig), reporter)
     except Stopped:
         status = Status.STOPPED
+    except MustNotMove as error:
+        reporter.refusal = str(error)
     except Exception as error:
         traceback.print_exc()
         reporter.note = str(error)[:300]

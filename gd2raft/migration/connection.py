@@ -28,6 +28,8 @@ from gd2raft.sunrpc.brick_files import BrickFiles, Space, Status
 from gd2raft.sunrpc.portmap import port_of_brick
 
 ANSWER_S = 60.0
+UNLOCK_S = 5.0
+"""Other locks stay held while a brick does not answer an unlock."""
 PORT_S = 10.0
 RETRY_S = 0.004
 RETRY_MAX_S = 0.1
@@ -205,7 +207,7 @@ class VolumeConnection:
         results_or_raise(errors)
 
     def unlock(self, held: LocksByBrick) -> None:
-        errors = self.attempt(brick.unlock(*locks) for brick, locks in held.items())
+        errors = self.attempt((brick.unlock(*locks) for brick, locks in held.items()), UNLOCK_S)
         if any(errors):
             self.may_hold_locks = True
 

@@ -42,6 +42,12 @@ def _call(name: str, *arguments: object) -> int:
     return result
 
 
+def _call_as_migration(name: str, fs: int, *arguments: object) -> int:
+    """Make a call with the migration's pid. libgfapi keeps the pid for each thread separately."""
+    _call("setfspid", fs, MIGRATION_PID)
+    return _call(name, fs, *arguments)
+
+
 class Graph:
     """A client of some bricks. It lasts until the process exits."""
 
@@ -51,12 +57,12 @@ class Graph:
             file.write(os.fsencode(volfile))
             _call("set_volfile", self._fs, b"/proc/self/fd/%d" % file.fileno())
             _call("set_logging", self._fs, b"/dev/stderr", LOG_ERRORS)
-            _call("setfspid", self._fs, MIGRATION_PID)
-            _call("init", self._fs)
+            _call_as_migration("init", self._fs)
 
     def file(self, gfid: str) -> File:
         handle = uuid.UUID(gfid).bytes
-        return File(self._fs, _call("h_create_from_handle", self._fs, handle, len(handle), None))
+        created = _call_as_migration("h_create_from_handle", self._fs, handle, len(handle), None)
+        return File(self._fs, created)
 
 
 class File(contextlib.AbstractContextManager["File"]):
@@ -70,7 +76,7 @@ class File(contextlib.AbstractContextManager["File"]):
         _call("h_close", self._handle)
 
     def _call(self, name: str, *arguments: object) -> int:
-        return _call(f"h_{name}", self._fs, self._handle, *arguments)
+        return _call_as_migration(f"h_{name}", self._fs, self._handle, *arguments)
 
     @property
     def gfid(self) -> str:
@@ -125,6 +131,8 @@ class File(contextlib.AbstractContextManager["File"]):
 
 
 class OpenFile:
+    """Only the thread that opened the file may use it, because that thread has the pid."""
+
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
 

@@ -9,8 +9,11 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import itertools
 import time
+from collections import deque
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from gd2raft.brick import marks
@@ -29,6 +32,10 @@ from gd2raft.sunrpc.brick_files import DESCRIPTORS, BrickFiles
 HOLD_S = 3.0
 """A mount's kernel trusts a directory for one second, unless the mount has other options."""
 WRITE_S = 2.0
+GROUP_LOCKS = 1000
+"""This many locks are taken at once. A directory needs one on each brick."""
+WRITE_ANSWER_S = 20.0
+"""Clients wait for our locks while a brick hangs, so this is less than their own ping timeout."""
 
 
 class Directory(NamedTuple):
@@ -41,6 +48,14 @@ class Directory(NamedTuple):
 
 
 Layouts = dict[Directory, list[range]]
+
+
+@dataclass
+class _Group:
+    """The locks of some directories, and the time until which clients may have their old layouts."""
+
+    held: LocksByBrick = field(default_factory=dict)
+    release_at: float = 0.0
 
 
 @contextlib.contextmanager
@@ -70,26 +85,52 @@ class LayoutWriter:
         self._attribute = attribute
 
     def change(self, waiting: Layouts, patience_s: float) -> Layouts:
-        """Change the layouts that can be locked and written in time, and take them off `waiting`."""
+        """Change the layouts that can be locked, and take them off `waiting`.
+
+        The next group of directories is written while the locks of the last ones are still held.
+        So all groups share one wait, however many bricks there are, and no client waits for long.
+        """
         changed = Layouts()
-        held = LocksByBrick()
+        groups = deque[_Group]()
+        group_size = max(1, GROUP_LOCKS // len(self._volume.bricks))
         try:
-            locked = self._lock(waiting, held, patience_s)
-            deadline = time.monotonic() + WRITE_S
-            for directory in locked:
-                if time.monotonic() >= deadline:
-                    break
-                with skipped_on_error(self._volume, self._reporter, directory):
-                    layout = waiting.pop(directory)
-                    if not self._is_spared(directory):
-                        changed[directory] = layout
-                        self._write(directory, layout)
+            # After a request has timed out, only new connections withdraw it. They end all locks.
+            while waiting and not self._volume.may_hold_locks:
+                groups.append(group := _Group())
+                directories = list(itertools.islice(waiting, group_size))
+                locked = self._lock(directories, waiting, group.held, patience_s)
+                self._write_group(locked, group, waiting, changed)
+                while groups and groups[0].release_at <= time.monotonic():
+                    self._unlock(groups.popleft())
         finally:
-            if changed:  # Even a worker that is stopping must let the clients' caches expire.
-                time.sleep(HOLD_S)
-            self._volume.unlock(held)
+            for group in groups:  # Even a worker that is stopping must let the caches expire.
+                time.sleep(max(0.0, group.release_at - time.monotonic()))
+                self._unlock(group)
         self._volume.release_all()
         return changed
+
+    def _unlock(self, group: _Group) -> None:
+        """Do not wait for a hung brick once for each group. Closing the connections is faster."""
+        if not self._volume.may_hold_locks:
+            self._volume.unlock(group.held)
+
+    def _write_group(
+        self, locked: list[Directory], group: _Group, waiting: Layouts, changed: Layouts
+    ) -> None:
+        """Write as many layouts as there is time for. The others are locked again later."""
+        deadline = time.monotonic() + WRITE_S
+        for directory in locked:
+            if time.monotonic() >= deadline:
+                return
+            with skipped_on_error(self._volume, self._reporter, directory):
+                layout = waiting.pop(directory)
+                if self._is_spared(directory):
+                    continue
+                changed[directory] = layout
+                try:
+                    self._write(directory, layout)
+                finally:
+                    group.release_at = time.monotonic() + HOLD_S
 
     def _is_spared(self, directory: Directory) -> bool:
         """Return whether a program holds the directory open, and so would never learn its new layout.
@@ -106,13 +147,15 @@ class LayoutWriter:
             log(directory.path, "keeps its layout and its files: a program has it open")
         return is_open
 
-    def _lock(self, waiting: Layouts, held: LocksByBrick, patience_s: float) -> list[Directory]:
+    def _lock(
+        self, directories: list[Directory], waiting: Layouts, held: LocksByBrick, patience_s: float
+    ) -> list[Directory]:
         """Lock one brick after the other, as clients do, and return the directories that are locked.
 
         A rename between two directories can still hold one lock while it waits for another of ours.
         The directory that it holds then stays for the next batch.
         """
-        locked = list(waiting)
+        locked = directories
         for brick in self._volume.bricks:
             errors = self._volume.attempt((brick.lock(each.lock) for each in locked), patience_s)
             outcomes = dict(zip(locked, errors, strict=True))
@@ -132,7 +175,7 @@ class LayoutWriter:
         for brick_set, hashes in zip(self._volume.sets, layout, strict=True):
             values = {self._attribute: layouts.encode(hashes)}
             calls += [brick.set_attributes(directory.gfid, values) for brick in brick_set.bricks]
-        errors = self._volume.attempt(calls)
+        errors = self._volume.attempt(calls, WRITE_ANSWER_S)
         failed = {brick for brick, error in zip(self._volume.bricks, errors, strict=True) if error}
         for brick_set in self._volume.sets:
             if failed.intersection(brick_set.bricks):

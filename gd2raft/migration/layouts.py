@@ -1,5 +1,8 @@
 """Computes the layout of a directory, which gives each set a range of the names' hashes.
 
+A rebalance keeps every layout that GlusterFS's process would keep, because each change endangers
+the programs that work in that directory.
+
 During a shrink, GlusterFS's process writes every layout again, without protecting the clients. That
 is harmless only if it arrives at the same ranges, so we choose a layout that its rules reproduce.
 """
@@ -8,8 +11,6 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Sequence
-
-from gd2raft.brick.name_hash import hash_of
 
 ATTRIBUTE = "trusted.glusterfs.dht"
 HASHES = 1 << 32
@@ -35,16 +36,42 @@ def is_pinned(stored: bytes) -> bool:
     return any(stored[4:8])
 
 
-def choose(
-    key: bytes, old: Sequence[range], sizes_mib: Sequence[int], leaving: Sequence[bool], spread: int
-) -> list[range]:
-    """Divide the hashes among up to `spread` sets by their sizes. `key` decides which comes first.
+def is_kept(old: Sequence[range], new: Sequence[range], leaving: Sequence[bool]) -> bool:
+    """Return whether GlusterFS's process would keep the layout `old` instead of writing `new`.
 
-    >>> choose(b"/", [range(HASHES), NONE], [100, 300], [False, False], 2)
+    It does not compare the ranges, so the order that a renamed directory had before stays.
+    """
+    if any(leaving) or not all(old):
+        return False
+    in_order = sorted(old, key=lambda hashes: hashes.start)
+    next_hash = 0
+    for hashes in in_order:
+        if hashes.start != next_hash:
+            return False
+        next_hash = hashes.stop
+    return next_hash == HASHES and _is_weighted(in_order) == _is_weighted(new)
+
+
+def _is_weighted(layout: Sequence[range]) -> bool:
+    """Return whether the ranges differ in length by more than rounding explains."""
+    lengths = [len(hashes) for hashes in layout if hashes]
+    return any(abs(length - lengths[0]) > len(layout) for length in lengths)
+
+
+def choose(
+    key_hash: int,
+    old: Sequence[range],
+    sizes_mib: Sequence[int],
+    leaving: Sequence[bool],
+    spread: int,
+) -> list[range]:
+    """Divide the hashes among up to `spread` sets by their sizes. `key_hash` picks the first set.
+
+    >>> choose(0, [range(HASHES), NONE], [100, 300], [False, False], 2)
     [range(0, 1073741823), range(1073741823, 4294967296)]
     """
     staying = [set_index for set_index, is_leaving in enumerate(leaving) if not is_leaving]
-    fresh = _divide(hash_of(key) % len(old), sizes_mib, staying, spread)
+    fresh = _divide(key_hash % len(old), sizes_mib, staying, spread)
     have_equal_sizes = len(set(sizes_mib)) == 1
     if not have_equal_sizes:
         return fresh

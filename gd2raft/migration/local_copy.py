@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
 
-from gd2raft.brick.tree import hole_end, recorded_entries
+from gd2raft.brick.tree import recorded_entries
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.migration.copies import Name
 
@@ -33,18 +32,7 @@ class LocalCopy:
     def device_number(self) -> int:
         return os.lstat(self._handle).st_rdev
 
-    def data_ranges(self) -> Iterator[range]:
-        """Yield the parts that are not holes. Reserved space counts as data."""
-        file = os.open(self._handle, os.O_RDONLY | os.O_NOATIME)
-        try:
-            status = os.fstat(file)
-            is_sparse = status.st_blocks * 512 < status.st_size
-            if not is_sparse:
-                yield range(status.st_size)
-                return
-            end = 0
-            while (start := hole_end(file, end)) < status.st_size:
-                end = os.lseek(file, start, os.SEEK_HOLE)
-                yield range(start, end)
-        finally:
-            os.close(file)
+    def is_sparse(self) -> bool:
+        """Return whether the file takes less space than its size. Reserved space counts as used."""
+        status = os.lstat(self._handle)
+        return status.st_blocks * 512 < status.st_size

@@ -37,5 +37,12 @@ class WorkerConfig(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Report(msgspec.Struct, frozen=True):
+    """`endangered_files` counts the files that GlusterFS's process could corrupt (see holes.py).
+
+    `refusal` is the reason why no mover may start, if there is one.
+    """
+
     progress: Progress
     waits_for_heal: bool = False
+    endangered_files: int = 0
+    refusal: str = ""

@@ -17,7 +17,7 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
 import msgspec
@@ -26,7 +26,7 @@ from gd2raft.brick.marks import LINK_TO
 from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.durable_files import write_durably
-from gd2raft.migration import contents
+from gd2raft.migration import contents, holes
 from gd2raft.migration.connection import BrickSet, Postponed, VolumeConnection
 from gd2raft.migration.copies import LINK_MODE, Copies, Name, file_size, is_flagged, is_link
 from gd2raft.migration.local_copy import LocalCopy
@@ -144,7 +144,10 @@ class Move(contextlib.ExitStack):
         if link.size:  # The data of an interrupted copy would show through the file's holes.
             self.target.file.truncate(0)
         size = file_size(status)
-        parts = contents.chunks(self.local.data_ranges(), self.volume.config.fragments, size)
+        brick_ranges: Iterable[range] = [range(status.size)]
+        if self.local.is_sparse():
+            brick_ranges = holes.data_ranges(self.volume, self.source.set, self.gfid, status.size)
+        parts = contents.chunks(brick_ranges, self.volume.config.fragments, size)
         contents.copy_data(reader, self.target, parts, size, before_each_part)
         contents.copy_attributes(self.source, self.target, status)
         self.volume.wait_until_free(self.target.file_locks(OWN))

@@ -11,7 +11,6 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.brick.marks import LINK_TO
-from gd2raft.brick.name_hash import hash_of
 from gd2raft.core.volumes.jobs import How
 from gd2raft.core.volumes.room import MIN_FREE, reserved
 from gd2raft.migration import layouts, link_files, recovery, special_files
@@ -19,6 +18,7 @@ from gd2raft.migration.brick_walk import BrickFile, walk
 from gd2raft.migration.connection import BRICK_LOST, BrickSet, Postponed, VolumeConnection
 from gd2raft.migration.copies import Name, Unhealed, is_link
 from gd2raft.migration.move import JournalEntry, Move
+from gd2raft.migration.name_patterns import NameHasher
 from gd2raft.migration.reporter import Reporter, log
 from gd2raft.sunrpc.brick_files import Space
 
@@ -42,6 +42,7 @@ class Mover:
         self._shrinks = any(brick_set.is_leaving for brick_set in volume.sets)
         self._layout = functools.lru_cache(maxsize=64)(self._read_layout)
         self._space = functools.lru_cache(maxsize=len(volume.sets))(_space_in_second)
+        self._hasher = NameHasher(volume.config.options)
         self._needs_pass = True
         self._unsettled_moves = 0
 
@@ -184,7 +185,7 @@ class Mover:
         return layout
 
     def _hashed_set(self, name: Name) -> BrickSet:
-        name_hash = hash_of(name.name)
+        name_hash = self._hasher.hash(name.name)
         for brick_set, hashes in self._layout(name.parent).items():
             if name_hash in hashes:
                 return brick_set

@@ -11,32 +11,44 @@ import contextlib
 import errno
 import functools
 import itertools
+import stat
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from gd2raft.brick.name_hash import hash_of
 from gd2raft.brick.tree import is_hidden
 from gd2raft.core.volumes.jobs import How
 from gd2raft.core.volumes.option_values import integer, truth
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.migration import layouts, link_files
-from gd2raft.migration.connection import Postponed, VolumeConnection, results_or_raise
+from gd2raft.migration import holes, layouts, link_files
+from gd2raft.migration.connection import (
+    BRICK_LOST,
+    BrickSet,
+    Postponed,
+    VolumeConnection,
+    results_or_raise,
+)
 from gd2raft.migration.copies import Name, is_link
 from gd2raft.migration.gfapi import File
 from gd2raft.migration.layout_writer import Directory, Layouts, LayoutWriter, skipped_on_error
-from gd2raft.migration.reporter import Reporter
-from gd2raft.sunrpc.brick_files import BrickFiles, Entry
+from gd2raft.migration.name_patterns import NameHasher
+from gd2raft.migration.reporter import Reporter, log
+from gd2raft.sunrpc.brick_files import BrickFiles, Entry, Status
 from gd2raft.sunrpc.brick_locks import Rejected
 
 LOCK_S = 1.0
 LOCK_MAX_S = 8.0
-LOCKS_MAX = 2000
-"""This many locks share one wait. A directory needs one on each brick."""
+BATCH_DIRECTORIES = 1000
+"""The worker waits for the clients' caches once for this many directories."""
 THREADS = 4
 LOOKUPS_AT_ONCE = 64
 DT_UNKNOWN = 0
 DT_DIR = 4
+PROBE_BYTES = 4096
 GONE = errno.ENOENT, errno.ESTALE, errno.ENOTDIR
+
+
+class MustNotMove(Exception):
+    """Any mover would destroy files. The message says why, and what to do."""
 
 
 class Preparation:
@@ -45,6 +57,8 @@ class Preparation:
         self._reporter = reporter
         reporter.note = "it is preparing the directories"
         options = volume.config.options
+        self._hasher = NameHasher(options)
+        self._uncompressed_sets: set[BrickSet] = set()
         self._threads = ThreadPoolExecutor(THREADS)
         self._attribute = options.get("cluster.dht-xattr-name", layouts.ATTRIBUTE)
         self._writer = LayoutWriter(volume, reporter, self._attribute)
@@ -60,12 +74,11 @@ class Preparation:
 
     def run(self) -> None:
         waiting = Layouts()
-        batch_size = LOCKS_MAX // len(self._volume.bricks)
         for count, directory in enumerate(self._directories(), 1):
             self._reporter.note = f"it is preparing the directories, and has reached {count:,}"
             with skipped_on_error(self._volume, self._reporter, directory):
                 self._plan(directory, waiting)
-            self._change_layouts(waiting, may_remain=batch_size)
+            self._change_layouts(waiting, may_remain=BATCH_DIRECTORIES)
         self._change_layouts(waiting, may_remain=0)
 
     def _directories(self) -> Iterator[Directory]:
@@ -123,18 +136,26 @@ class Preparation:
         """Add the directory to `waiting` if it needs another layout."""
         statuses = self._volume.gather(b.status(directory.gfid) for b in self._volume.bricks)
         stored = [status.values.get(self._attribute, b"") if status else b"" for status in statuses]
-        if any(map(layouts.is_pinned, stored)):
-            return
         ranges = [layouts.decode(value) for value in stored]
         width = len(self._volume.sets[0].bricks)
-        old = ranges[::width]
-        replicas_agree = all(ranges[brick_index::width] == old for brick_index in range(width))
-        key = directory.gfid.encode() if self._rotates_by_gfid else directory.path
-        new = layouts.choose(key, old, self._sizes_mib, self._leaving, self._spread)
-        if new == old and replicas_agree:
-            self._link_misplaced(directory, new)
+        by_replica = [ranges[brick_index::width] for brick_index in range(width)]
+        if any(map(layouts.is_pinned, stored)):
+            self._link_misplaced(directory, by_replica[0])
+            return
+        layout = self._wanted_layout(directory, by_replica)
+        if all(old == layout for old in by_replica):
+            self._link_misplaced(directory, layout)
         else:
-            waiting[directory] = new
+            waiting[directory] = layout
+
+    def _wanted_layout(self, directory: Directory, by_replica: list[list[range]]) -> list[range]:
+        key = directory.gfid.encode() if self._rotates_by_gfid else directory.path
+        key_hash = self._hasher.hash(key)
+        new = layouts.choose(key_hash, by_replica[0], self._sizes_mib, self._leaving, self._spread)
+        for old in by_replica:  # One replica may have missed the layout that clients use.
+            if layouts.is_kept(old, new, self._leaving):
+                return old
+        return new
 
     def _change_layouts(self, waiting: Layouts, may_remain: int) -> None:
         patience_s = LOCK_S
@@ -160,17 +181,58 @@ class Preparation:
         for set_index, entry in self._entries(directory, first_bricks):
             if entry.kind == DT_DIR:
                 continue
-            name_hash = hash_of(entry.name)
+            name_hash = self._hasher.hash(entry.name)
             if name_hash in layout[set_index]:
                 continue
             name = Name(directory.gfid, entry.name)
             with contextlib.suppress(Postponed, Rejected):
                 (status,) = self._volume.gather([first_bricks[set_index].status(*name)])
                 if status and is_link(status):
-                    hashed_index = next(i for i, hashes in enumerate(layout) if name_hash in hashes)
-                    link_files.remove(self._volume, sets[set_index], sets[hashed_index], name)
+                    for hashed_set, hashes in zip(sets, layout, strict=True):
+                        if name_hash in hashes:
+                            link_files.remove(self._volume, sets[set_index], hashed_set, name)
                     continue
+                if status and stat.S_ISREG(status.mode) and status.size > 0:
+                    self._check_compression(sets[set_index], status)
+                    self._check_holes(sets[set_index], status, _path_of(directory, entry.name))
             yield entry.name
+
+    def _check_compression(self, brick_set: BrickSet, status: Status) -> None:
+        """Raise MustNotMove for a brick that still compresses, as it does until it restarts."""
+        if brick_set in self._uncompressed_sets:
+            return
+        bricks = brick_set.data_bricks
+        answers = self._volume.gather(b.compresses_reads(status.gfid, PROBE_BYTES) for b in bricks)
+        for brick, compresses in zip(bricks, answers, strict=True):
+            if compresses:
+                raise MustNotMove(
+                    f"no file was moved, because brick {brick.login.host}:{brick.login.brick} was "
+                    "started with network.compression on, which would destroy the moved files; "
+                    "stop and start the volume, and then start this job again"
+                )
+        # A brick sends a smaller file as it is, so only a larger one settles the question.
+        min_size = integer(self._volume.config.options.get("network.compression.min-size", "0"))
+        if status.size >= (min_size or 0):
+            self._uncompressed_sets.add(brick_set)
+
+    def _check_holes(self, brick_set: BrickSet, status: Status, path: bytes) -> None:
+        """Count the file if GlusterFS's process is to move it, and could lose a part of it."""
+        if self._volume.config.careful or not brick_set.is_dispersed:
+            return
+        try:
+            if not holes.has_data_in_a_hole(
+                self._volume, brick_set, status.gfid, self._reporter.tick
+            ):
+                return
+            why = "one of its fragments has a hole where the file has data"
+        except BRICK_LOST:
+            raise
+        except OSError as error:
+            if error.errno in GONE:
+                return
+            why = f"its holes cannot be examined: {error}"
+        self._reporter.endangered_files += 1
+        log(path, f"GlusterFS's process could corrupt this file: {why}")
 
 
 def _whole_mib(size_bytes: int) -> int:

@@ -31,6 +31,8 @@ class Reporter:
         self.note = ""
         self.fraction_done = 0.0
         self.waits_for_heal = False
+        self.endangered_files = 0
+        self.refusal = ""
         self._began_at = time.monotonic()
         self._reported_at = 0.0
 
@@ -64,7 +66,9 @@ class Reporter:
             time_left_s=round(left_s),
             **self.counts,
         )
-        line = msgspec.json.encode(Report(progress, self.waits_for_heal))
+        line = msgspec.json.encode(
+            Report(progress, self.waits_for_heal, self.endangered_files, self.refusal)
+        )
         self.waits_for_heal = False
         with contextlib.suppress(BrokenPipeError):
             os.write(sys.stdout.fileno(), line + b"\n")

@@ -21,6 +21,8 @@ from gd2raft.sunrpc.records import REQUEST_BYTES_MAX
 from gd2raft.sunrpc.xdr import Reader, Writer
 
 UNLINK, STATFS, FSYNC, SETXATTR, FSYNCDIR, READDIR = 5, 14, 16, 17, 21, 28
+READ, SEEK = 12, 48
+SEEK_DATA, SEEK_HOLE = 0, 1
 MIGRATION_PID = -3
 """Quota, the changelog, the trash and root squashing ignore a client with this pid."""
 ANONYMOUS = struct.pack(">q", -2)
@@ -96,6 +98,21 @@ class BrickFiles(BrickLocks):
         _, _, rest = await self._ask(STATFS, _about(gfid), without_quota)
         unit, total, free = struct.unpack(">8xQQ8xQ", rest.take(40))
         return Space(free * unit, total * unit)
+
+    async def compresses_reads(self, gfid: str, size: int) -> bool:
+        """Read the beginning of a file, and return whether the brick has compressed its answer."""
+        _, values, _ = await self._ask(READ, _about(gfid).raw(ANONYMOUS).u64(0).u32(size).u32(0))
+        return "deflate" in values
+
+    async def seek(self, gfid: str, offset: int, what: int) -> int | None:
+        """Return where the next data or hole begins, or None if there is none before the end."""
+        try:
+            _, _, rest = await self._ask(SEEK, _about(gfid).raw(ANONYMOUS).u64(offset).u32(what))
+        except Rejected as error:
+            if error.errno == errno.ENXIO:
+                return None
+            raise
+        return int.from_bytes(rest.take(8))
 
     async def set_attributes(self, gfid: str, values: Mapping[str, bytes | int]) -> None:
         await self._ask(SETXATTR, _about(gfid).u32(0).raw(encode_values(values)))

@@ -2,6 +2,7 @@
 
 import pytest
 from moves_kit import bricks, job, now, started
+from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 
 from gd2raft.core import model
@@ -66,3 +67,34 @@ def test_turning_our_mover_on_during_a_job_says_that_it_is_too_late(pool: Pool) 
     assert not careful_migration.too_late(pool.view(), "v")
     pool.do("volume-set", volume="v", options={CAREFUL: "on"})
     assert "start it again" in careful_migration.too_late(pool.view(), "v")[0]
+
+
+def test_no_file_moves_while_a_volume_compresses_its_traffic(pool: Pool) -> None:
+    started(pool, *bricks(1, 2, 3))
+    pool.do("volume-set", volume="v", options={"network.compression": "enable"})
+    with pytest.raises(Refused, match="destroys the files"):
+        pool.plan("rebalance-start", volume="v", option="force")
+    with pytest.raises(Refused, match="destroys the files"):
+        pool.plan("remove-brick-start", volume="v", bricks=bricks(2))
+    pool.plan("rebalance-start", volume="v", option="fix-layout")
+    pool.do("volume-set", volume="v", options={"network.compression": "off"})
+    pool.do("rebalance-start", volume="v")
+    with pytest.raises(Refused, match="destroys the files"):
+        pool.plan("volume-set", volume="v", options={"network.compression": "on"})
+
+
+@pytest.mark.parametrize(
+    ("level", "options", "takes_over", "says"),
+    [
+        (10, {}, True, "the careful mover was used"),
+        (9, {}, False, "every peer has gd2raft 1.3"),
+        (10, {CAREFUL: "off"}, False, f"gd2 volume set v {CAREFUL} on"),
+        (10, {"features.worm": "on"}, False, "with features.worm on"),
+    ],
+)
+def test_endangered_files_go_to_our_mover_or_stay(pool, level, options, takes_over, says) -> None:
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    volume = replace(now(pool), options=options)
+    decision, note = careful_migration.for_endangered_files(pool.view(), volume, 3)
+    assert decision is takes_over and says in note and "3 files" in note

@@ -17,6 +17,7 @@ from kit.rebalance import JOB_S, data_files, job_of, over
 from kit.volfile import volfile
 from kit.waiting import until
 
+from gd2raft.brick.name_hash import hash_of
 from gd2raft.migration import layouts
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -68,7 +69,8 @@ def test_glusterfs_keeps_our_layouts_and_no_old_link_file_blocks_a_rename(pool):
     save(root, 0)
     leaving = [number == 1 for number in range(5)]
     wanted = [
-        layouts.choose(f"/{p}".encode(), layout_of(pool, p, 5), [1] * 5, leaving, 5) for p in paths
+        layouts.choose(hash_of(f"/{p}".encode()), layout_of(pool, p, 5), [1] * 5, leaving, 5)
+        for p in paths
     ]
     pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": bricks[1:2]})
     assert over(pool[0], "v", "remove-brick")["parts"][0]["note"] == ""

@@ -195,6 +195,17 @@ def test_the_process_waits_for_clients_only_when_their_graph_changes(
     during(peer, work)
 
 
+def test_a_job_that_an_older_release_started_with_compression_moves_nothing(peer: Peer) -> None:
+    volume = msgspec.structs.replace(peer.volume, options={"network.compression": "on"})
+    peer.put(model.volume_key("v"), volume)
+
+    async def work(made: Rebalances) -> None:
+        assert made.spec(volume) is None
+        assert "network.compression off" in (await made.progress(peer.job)).note
+
+    during(peer, work)
+
+
 def test_a_job_on_other_peers_starts_no_local_process(peer: Peer) -> None:
     peer.put(jobs.job_key("job-1"), msgspec.structs.replace(peer.job, peers=("other",)))
     assert peer.made().spec(peer.volume) is None

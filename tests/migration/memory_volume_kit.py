@@ -30,7 +30,7 @@ from gd2raft.migration.move import Move
 from gd2raft.migration.mover import Mover
 from gd2raft.migration.volfiles import OWN
 from gd2raft.sunrpc.brick_access import Lock, Login
-from gd2raft.sunrpc.brick_files import DESCRIPTORS, POSIX_LOCKS, Entry, Space, Status
+from gd2raft.sunrpc.brick_files import DESCRIPTORS, POSIX_LOCKS, SEEK_HOLE, Entry, Space, Status
 from gd2raft.sunrpc.xdr import Writer
 
 CHUNK_BYTES = 4
@@ -64,6 +64,10 @@ class Brick:
         self.held_by_clients: set[Lock] = set()
         self.notices = deque[bytes]()
         self.total_bytes = 1 << 30
+        self.compresses = False
+        self.login = Login(host="", port=0, brick="", username="", password="", op_version=0)
+        self.holes: set[int] = set()
+        """The offsets at which every file of this brick has a hole."""
 
     async def status(self, gfid: str, name: bytes = b"") -> Status | None:
         self._volume.call("status")
@@ -75,7 +79,9 @@ class Brick:
         values[DESCRIPTORS] = self.descriptors[gfid].to_bytes(4)
         values[POSIX_LOCKS] = self.posix_locks[gfid].to_bytes(4)
         links = list(self.names.values()).count(gfid)
-        size = len(inode.data)
+        size = len(inode.data) // self._volume.fragments
+        if self._volume.fragments > 1:
+            values[marks.EC_SIZE] = len(inode.data).to_bytes(8)
         return Status(gfid, inode.mode, *inode.owner, size, links, 0, 0, inode.mtime_ns, values)
 
     async def entries(self, gfid: str, offset: int) -> tuple[list[Entry], None]:
@@ -89,6 +95,13 @@ class Brick:
         self._volume.call("set_attributes")
         if not values.keys() & {move.META_LOCK, move.META_UNLOCK}:
             self.inodes[gfid].values.update(values)
+
+    async def seek(self, gfid: str, offset: int, what: int) -> int | None:
+        ahead = range(offset, len(self.inodes[gfid].data) // self._volume.fragments)
+        return next((each for each in ahead if (each in self.holes) == (what == SEEK_HOLE)), None)
+
+    async def compresses_reads(self, gfid: str, size: int) -> bool:
+        return self.compresses
 
     async def sync(self, gfid: str, *, is_directory: bool = False) -> None:
         self._volume.call("sync")
@@ -261,13 +274,14 @@ class MemoryLocalCopy:
     def device_number(self) -> int:
         return 0
 
-    def data_ranges(self) -> Iterator[range]:
-        yield range(len(self._brick.inodes[self._gfid].data))
+    def is_sparse(self) -> bool:
+        return bool(self._brick.holes)
 
 
 class SilentReporter:
     def __init__(self) -> None:
         self.counts = Counter[str]()
+        self.endangered_files = 0
 
     def tick(self) -> None:
         pass
@@ -286,7 +300,7 @@ class MemoryVolume:
         *,
         sets: int = 2,
         width: int = 2,
-        dispersed: bool = False,
+        fragments: int = 1,
     ) -> None:
         self.sets = [MemorySet(self, f"v-set-{index:02}", width) for index in range(sets)]
         self.source, self.target = self.sets[:2]
@@ -297,7 +311,7 @@ class MemoryVolume:
         self.on_call: Callable[[str], None] = lambda call: None
         self.after_unlock: Callable[[Brick, tuple[Lock, ...]], None] = lambda brick, locks: None
         self.denied_by_default_acl = 0
-        self._dispersed = dispersed
+        self.fragments = fragments
         for each in self.sets:
             each.put(ROOT_GFID, Inode(stat.S_IFDIR | 0o755))
         patch.setattr(connection, "_connect", self._connect)
@@ -337,7 +351,7 @@ class MemoryVolume:
             volfile=volfile,
             options=options or {},
             sets=infos,
-            fragments=1,
+            fragments=self.fragments,
             journal=str(self.journal),
         )
         return VolumeConnection(config)
@@ -351,7 +365,7 @@ class MemoryVolume:
             username="",
             password="",
             op_version=0,
-            dispersed=self._dispersed,
+            dispersed=self.fragments > 1,
         )
         mark = marks.against(f"v-client-{index}")
         return BrickInfo(login=login, path="", mark=mark, is_arbiter=False, is_leaving=is_leaving)

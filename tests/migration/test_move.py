@@ -252,3 +252,22 @@ def test_only_an_empty_link_file_is_removed(volume, fields, stays):
     connection = volume.connect()
     link_files.remove(connection, connection.sets[1], connection.sets[0], NAME)
     assert len(volume.target.inodes(gfid)) == (2 if stays else 0)
+
+
+@pytest.mark.parametrize(
+    ("fragments", "holes", "copied"),
+    [
+        (1, [{2, 3}, {2, 3}, {2, 3}], b"01\0\x00456789"),
+        (1, [{2, 3}, {2, 3}, set()], b"0123456789"),
+        (2, [{1, 2}, set(), set()], b"0123456789"),
+        (2, [{1, 2}, {2, 3}, {4}], b"0123\0\x006789"),
+        (2, [{4}, set(), {4}], b"01234567\0\0"),
+    ],
+)
+def test_only_a_hole_on_enough_bricks_is_skipped(tmp_path, monkeypatch, fragments, holes, copied):
+    """The file has data everywhere, so the target shows which parts were skipped."""
+    volume = MemoryVolume(tmp_path, monkeypatch, width=3, fragments=fragments)
+    for brick, offsets in zip(volume.source.bricks, holes, strict=True):
+        brick.holes = offsets
+    run(volume, volume.add_file(FILE, NAME))
+    assert volume.target.get(NAME).data == copied

@@ -11,7 +11,7 @@ from gd2raft.brick.name_hash import hash_of
 from gd2raft.migration import layout_writer, layouts
 from gd2raft.migration.copies import Name
 from gd2raft.migration.layouts import HASHES, NONE
-from gd2raft.migration.preparation import Preparation
+from gd2raft.migration.preparation import MustNotMove, Preparation
 from gd2raft.sunrpc.brick_access import Lock
 
 pytestmark = pytest.mark.fast
@@ -90,3 +90,98 @@ def test_misplaced_files_are_looked_up_and_link_files_of_the_old_layout_go(volum
     assert volume.looked_up == [b"d", misplaced.name]
     assert volume.target.get(placed) is None
     assert volume.target.get(misplaced) and volume.source.get(placed)
+
+
+@pytest.mark.parametrize("is_reversed", [False, True])
+def test_a_weighted_layout_stays_in_either_order(volume, is_reversed):
+    for brick in volume.target.bricks:
+        brick.total_bytes *= 3
+    layout = layouts.choose(int(is_reversed), ALL_ON_FIRST, [1, 3], [False, False], 2)
+    directory = volume.add_directory(b"renamed", layout)
+    even = volume.add_directory(b"even", HALVES)
+    prepare(volume)
+    assert volume.layout(directory) == layout
+    assert len(volume.layout(even)[0]) == pytest.approx(HASHES / 4, abs=2)
+
+
+def test_a_replica_that_has_missed_a_layout_gets_that_of_the_others(volume):
+    layout = HALVES[::-1]
+    directory = volume.add_directory(b"d", layout)
+    for each, hashes in zip(volume.sets, ALL_ON_FIRST, strict=True):
+        each.inodes(directory)[0].values[layouts.ATTRIBUTE] = layouts.encode(hashes)
+    prepare(volume)
+    assert volume.layout(directory) == layout
+
+
+@pytest.mark.parametrize("sets", [2, 12])
+def test_the_waits_do_not_grow_with_the_bricks(tmp_path, monkeypatch, clock, sets):
+    monkeypatch.setattr(layout_writer, "GROUP_LOCKS", 24)
+    volume = MemoryVolume(tmp_path, monkeypatch, sets=sets)
+    old = [range(HASHES), *[NONE] * (sets - 1)]
+    directories = [volume.add_directory(b"d%d" % number, old) for number in range(12)]
+    prepare(volume)
+    assert all(all(volume.layout(directory)) for directory in directories)
+    assert clock.now == layout_writer.HOLD_S
+
+
+def test_slow_writes_neither_shorten_nor_add_up_the_time_under_lock(volume, clock, monkeypatch):
+    monkeypatch.setattr(layout_writer, "GROUP_LOCKS", len(volume.bricks))
+    directories = [volume.add_directory(b"d%d" % number, ALL_ON_FIRST) for number in range(10)]
+    brick = volume.bricks[0]
+    written_at = {}
+    held_s = []
+
+    async def write_slowly(gfid, values):
+        clock.sleep(1.0)
+        written_at[gfid] = clock.now
+
+    def record(unlocked, locks):
+        if unlocked is brick:
+            held_s.extend(clock.now - written_at[lock.gfid] for lock in locks)
+
+    brick.set_attributes = write_slowly
+    volume.after_unlock = record
+    prepare(volume)
+    assert held_s == [layout_writer.HOLD_S] * (len(directories) + 1)
+
+
+def test_a_directory_that_a_client_has_locked_is_changed_later(volume):
+    busy = volume.add_directory(b"busy", ALL_ON_FIRST)
+    brick = volume.bricks[1]
+    take_lock = brick.lock
+    timeouts = [TimeoutError()]
+
+    async def time_out_once(lock):
+        if lock.gfid == busy and timeouts:
+            raise timeouts.pop()
+        await take_lock(lock)
+
+    brick.lock = time_out_once
+    prepare(volume)
+    assert all(volume.layout(busy))
+
+
+@pytest.mark.parametrize(
+    ("holes", "data", "endangered"),
+    [
+        ([{1}, set(), set()], b"012345", 1),
+        ([{1}, set(), set()], b"01\0\x0045", 0),
+        ([{1}, {1}, set()], b"01\0\x0045", 0),
+        ([set(), set(), set()], b"012345", 0),
+    ],
+)
+def test_data_in_the_hole_of_one_fragment_is_reported(
+    tmp_path, monkeypatch, clock, holes, data, endangered
+):
+    volume = MemoryVolume(tmp_path, monkeypatch, width=3, fragments=2)
+    for brick, offsets in zip(volume.source.bricks, holes, strict=True):
+        brick.holes = offsets
+    volume.add_file(Inode(FILE_MODE, data), Name(volume.add_directory(b"d", HALVES), b"file"))
+    assert prepare(volume, leaving=0).endangered_files == endangered
+
+
+def test_no_file_may_move_off_a_brick_that_still_compresses(volume):
+    volume.add_file(Inode(FILE_MODE, b"data"), Name(volume.add_directory(b"d", HALVES), b"file"))
+    volume.source.bricks[1].compresses = True
+    with pytest.raises(MustNotMove, match="network.compression"):
+        prepare(volume, leaving=0)

@@ -102,6 +102,7 @@ Feature = Literal[
     "lazy-open",
     "kept-formats",
     "prepared-moves",
+    "fragment-holes",
     "sharded-subdirectories",
     "former-bricks",
 ]
@@ -212,6 +213,9 @@ FEATURES: Mapping[Feature, int] = {
     "kept-formats": 9,
     # An older daemon would start GlusterFS's process at once, also beside our own mover.
     "prepared-moves": 9,
+    # A job changes to the careful mover for a file whose fragments have different holes. An older
+    # daemon's careful mover would corrupt that file, as GlusterFS's process does.
+    "fragment-holes": 10,
     # An older leader would keep the record of these mounts when it deletes the volume.
     "sharded-subdirectories": 9,
     # An older daemon would neither watch for a replaced server nor report its bricks' clients.

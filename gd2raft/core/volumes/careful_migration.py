@@ -7,6 +7,7 @@ from gd2raft.core.plan import Refused
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.wording import counted
 
 OPTION = "user.careful-migration"
 _ONLY_DEFAULTS = {
@@ -55,6 +56,26 @@ def check_change(view: model.View, before: model.Volume, after: model.Volume) ->
         )
     if before.options.get(OPTION) != after.options.get(OPTION):
         is_chosen(view, after)
+
+
+def for_endangered_files(view: model.View, volume: model.Volume, count: int) -> tuple[bool, str]:
+    """Decide whether our mover takes a job with files that GlusterFS's process could corrupt.
+
+    Return that decision and the note for the job's status. Otherwise, the job must stop.
+    """
+    danger = (
+        f"GlusterFS's process could corrupt {counted(count, 'file')} with holes in some fragments "
+        f"(see {volume.name}-migration.log)"
+    )
+    if obstacle := _obstacle(volume):
+        remedy = f"the careful mover can move them, but not for a volume {obstacle}"
+    elif not feature_levels.enabled(view, "fragment-holes"):
+        remedy = "start again when every peer has gd2raft 1.3"
+    elif OPTION in volume.options and not truth(volume.options[OPTION]):
+        remedy = f"run `gd2 volume set {volume.name} {OPTION} on`, and start again"
+    else:
+        return True, f"the careful mover was used, because {danger}"
+    return False, f"no file was moved, because {danger}; {remedy}"
 
 
 def _obstacle(volume: model.Volume) -> str:
