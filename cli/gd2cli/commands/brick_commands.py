@@ -36,7 +36,7 @@ STYLES = {
 }
 GROWN = (
     "\nnew files can now use the new space, and existing files stay where they are"
-    "\nno rebalance is needed unless an old brick keeps filling, which `gd2 health` reports"
+    "\nno rebalance is needed unless an old brick is full or keeps filling, which `gd2 health` reports"
     "\nif the volume is sharded, rebalance it before an old brick is 90 % full"
 )
 REMOVE_ACTIONS = {

@@ -11,11 +11,13 @@ from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_reset_brick_refill import VolumeResetBrickRefill
 from gd2raft.core import model
+from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import Refused
 from gd2raft.core.volumes import generations, room
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY
 from gd2raft.core.volumes.room import Transfer, Usage, Usages
+from gd2raft.core.wording import some
 from gd2raft.extension.admission import Admission, Review
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence.brick_disks import USAGE, of_bricks
@@ -91,7 +93,28 @@ async def _after_peer_replace(context: FeatureContext, request: PeerReplace) -> 
     return warnings[:WARNINGS_MAX]
 
 
+async def _warn_of_full_bricks(context: FeatureContext, _: VolumeExpand, review: Review) -> None:
+    """Say that new sets do not help a brick that already refuses changes."""
+    before = review.before
+    if before is None or len(room.sets_of(review.after)) <= len(room.sets_of(before)):
+        return
+    usages = await of_bricks(context, USAGE, before.bricks(), before)
+    reserve = before.options.get(*room.RESERVE)
+    full_bricks = []
+    for brick in before.bricks():
+        usage = usages.get(brick.id)
+        if usage and usage.free <= room.reserved(usage.capacity, reserve):
+            full_bricks.append(brick_name(context.view(), brick))
+    if full_bricks:
+        review.warnings.append(
+            f"the new bricks do not free any space on these full ones: {some(full_bricks, 3)}; in "
+            'existing directories, `mkdir`, `ln -s` and appends still fail with "No space left on '
+            f'device"; run `gd2 volume rebalance {before.name} start`, or delete files'
+        )
+
+
 ENTRIES = (
+    Admission(requests=(VolumeExpand,), review=_warn_of_full_bricks),
     Admission(requests=(VolumeReplaceBrick,), review=_of_replacement),
     Admission(requests=(VolumeResetBrickRefill,), review=_of_refill),
     Admission(
