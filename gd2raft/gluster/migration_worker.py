@@ -49,6 +49,8 @@ class Workers:
             process = await self._start(job, await self._config(job, volume, task))
             await self._follow(process, job, volume, is_wanted)
             why = f"its worker has exited with status {await process.wait()}"
+            if process.returncode == -signal.SIGALRM:
+                why = f"its worker was stopped because a call hung; see {job.volume}-migration.log"
             if process.returncode == -signal.SIGKILL:  # That is no reason to give the job up.
                 status = Status.STOPPED
         except OSError as error:

@@ -10,8 +10,8 @@ import asyncio
 import contextlib
 import errno
 import functools
+import threading
 import time
-import uuid
 from collections.abc import Awaitable, Iterable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.migration.gfapi import Graph
 from gd2raft.migration.messages import BrickInfo, WorkerConfig
-from gd2raft.migration.volfiles import OWN, Volfile
+from gd2raft.migration.volfiles import Volfile
 from gd2raft.sunrpc import brick_locks
 from gd2raft.sunrpc.brick_access import Lock, Login
 from gd2raft.sunrpc.brick_files import BrickFiles, Space, Status
@@ -97,7 +97,6 @@ class VolumeConnection:
     def __init__(self, config: WorkerConfig) -> None:
         self.config = config
         self.volfile = Volfile(config.volfile)
-        self._loop = uvloop.new_event_loop()
         named = sorted(zip(self.volfile.sets, config.sets, strict=True))  # DHT uses this order.
         self.sets = [BrickSet(self, name, infos) for name, infos in named]
         self.may_hold_locks = True
@@ -136,26 +135,11 @@ class VolumeConnection:
         async def outcomes() -> list[T | OSError]:
             return await asyncio.gather(*map(outcome, calls))
 
-        return self._loop.run_until_complete(outcomes())
+        return asyncio.run_coroutine_threadsafe(outcomes(), _event_loop()).result()
 
     def gather(self, calls: Iterable[Awaitable[T]]) -> list[T]:
         """Make calls at once, and return their results or raise one of their errors."""
         return results_or_raise(self.attempt(calls))
-
-    def is_awaited(self, gfids: Iterable[str]) -> bool:
-        """Return whether a brick has reported a client that wants our lock on one of these files."""
-        self.gather([asyncio.sleep(0)])  # This reads the notices that have arrived.
-        wanted = [uuid.UUID(gfid).bytes for gfid in gfids]
-        for brick in self.bricks:
-            for notice in brick.notices:
-                is_from_our_graph = OWN.encode() in notice
-                if not is_from_our_graph and any(gfid in notice for gfid in wanted):
-                    return True
-        return False
-
-    def forget_notices(self) -> None:
-        for brick in self.bricks:
-            brick.notices.clear()
 
     @contextlib.contextmanager
     def locked(self, locks: Iterable[SetLock], patience_s: float) -> Iterator[None]:
@@ -181,15 +165,20 @@ class VolumeConnection:
 
     @contextlib.contextmanager
     def queued_for(self, brick_set: BrickSet, lock: Lock, patience_s: float) -> Iterator[None]:
-        """Wait in line for one lock. A steady writer keeps its lock until somebody waits for it."""
-        with contextlib.ExitStack() as held:
-            for brick in brick_set.bricks:
-                (error,) = self.attempt([brick.lock(lock)], patience_s)
-                if error:
-                    self.may_hold_locks = True  # The brick can still grant the request.
-                    raise Postponed("a client is changing it")
-                held.callback(self.unlock, {brick: [lock]})
+        """Hold one lock on all bricks. A steady writer keeps its lock until somebody waits for it."""
+        try:
+            self.wait_in_line(brick_set, lock, patience_s)
             yield
+        finally:
+            self.unlock({brick: [lock] for brick in brick_set.bricks})
+
+    def wait_in_line(self, brick_set: BrickSet, lock: Lock, patience_s: float) -> None:
+        """Take a lock on one brick after the other, as clients do, or raise Postponed."""
+        for brick in brick_set.bricks:
+            (error,) = self.attempt([brick.lock(lock)], patience_s)
+            if error:
+                self.may_hold_locks = True  # The brick can still grant the request.
+                raise Postponed("a client is changing it")
 
     def wait_until_free(self, locks: Iterable[SetLock]) -> None:
         """Wait until the present holders have released these locks."""
@@ -229,6 +218,14 @@ class VolumeConnection:
         if error_numbers != {errno.EAGAIN}:
             raise Postponed("a brick does not have it")
         return False
+
+
+@functools.cache
+def _event_loop() -> asyncio.AbstractEventLoop:
+    """Start a loop in its own thread, so that notices also arrive while a call of libgfapi hangs."""
+    loop = uvloop.new_event_loop()
+    threading.Thread(target=loop.run_forever, name="bricks", daemon=True).start()
+    return loop
 
 
 def results_or_raise(outcomes: Sequence[T | OSError]) -> list[T]:

@@ -20,7 +20,7 @@ from gd2raft.sunrpc.brick_files import Status
 LINK_MODE = stat.S_IFREG | stat.S_ISVTX
 UNLINK_S = 8
 """A deletion can wait for a client that waits for us. Only the end of our locks resolves that."""
-_MARKS = marks.AFR, marks.EC_DIRTY, "trusted.bit-rot.bad-file"
+_MARKS = marks.AFR_DIRTY, marks.EC_DIRTY, "trusted.bit-rot.bad-file"
 
 
 class Name(NamedTuple):
@@ -82,12 +82,12 @@ class Copies:
         return present
 
     def has_marks(self, statuses: Sequence[Status]) -> bool:
-        """Return whether a brick has recorded that a copy is outdated, damaged or being changed."""
-        for status in statuses:
-            for key, value in status.values.items():
-                if key.startswith(_MARKS) and any(value):
-                    return True
-        return False
+        """Return whether a brick has recorded that a copy is outdated, damaged or being changed.
+
+        A mark against a brick that was removed from the set stays for ever, and means nothing.
+        """
+        keys = [*_MARKS, *(info.mark for info in self.set.infos)]
+        return any(status.number(key) for status in statuses for key in keys)
 
     def _are_equal(self, statuses: Sequence[Status]) -> bool:
         sizes = set()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.migration.connection import BrickSet, VolumeConnection
 from gd2raft.migration.copies import Name, is_link
+from gd2raft.migration.waiting_clients import WaitingClients
 from gd2raft.sunrpc.brick_access import Lock
 
 LOCK_S = 1.0
@@ -25,7 +26,10 @@ def remove(
         # This keeps clients and self-heal from changing the name on only some bricks.
         holder.name_lock(*name),
     ]
-    with volume.locked(locks, LOCK_S):
+    clients = WaitingClients(volume)
+    clients.watch(holder, name.parent)
+    clients.watch(hashed, name.parent)
+    with clients.limited(), volume.locked(locks, LOCK_S):
         bricks = []
         for brick, status in zip(holder.bricks, holder.statuses(*name), strict=True):
             if status is None:

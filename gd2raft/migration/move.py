@@ -22,7 +22,7 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.brick.marks import LINK_TO
+from gd2raft.brick.marks import EC_VERSION, LINK_TO
 from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.durable_files import write_durably
@@ -41,13 +41,17 @@ META_UNLOCK = "glusterfs.lock-migration-meta-unlock"
 
 
 class JournalEntry(msgspec.Struct, frozen=True):
-    """The journal's only entry. `status` is that of the source before the move."""
+    """The journal's only entry. `status` is that of the source before the move.
+
+    `added_names` are the hard links for which the target had no link file.
+    """
 
     source: str
     target: str
     brick: str
     status: Status
     names: list[Name]
+    added_names: list[Name] = []
 
 
 class Move(contextlib.ExitStack):
@@ -71,10 +75,16 @@ class Move(contextlib.ExitStack):
         self.target = Copies(target, gfid, files)
         self.locks = MoveLocks(volume, self.source, self.target, self)
         self.names: list[Name] = []
+        self._added_names: list[Name] = []
+        self._is_idle = False
         self._reading = contextlib.ExitStack()
 
-    def run(self, name: Name, tick: Callable[[], None], *, insists: bool) -> int:
-        """Move the file, and return its size. To insist is to move it although it is in use."""
+    def run(self, name: Name, tick: Callable[[], None], *, insists: bool, is_idle: bool) -> int:
+        """Move the file, and return its size. To insist is to move it although it is in use.
+
+        An idle file has not changed lately, so a client that waits for it is probably a reader.
+        """
+        self._is_idle = is_idle
         self.locks.insists = insists
         _ = self.source.file, self.target.file  # A new graph must not start while clients wait.
         self.locks.lock_file(self.source, self.target)
@@ -85,6 +95,7 @@ class Move(contextlib.ExitStack):
             raise Postponed("an earlier migration was interrupted while it moved this file")
         if not is_link(link) or link.values.get(LINK_TO) != self.source.address:
             raise Postponed("it exists on two sets; run `gd2 volume check`")
+        self._added_names = [other for other in self.names[1:] if not self.target.has(other)]
         self.write_journal(status, self.names)
         self._switch_to_target(status, link, tick)
         self.complete(self.names)
@@ -114,11 +125,13 @@ class Move(contextlib.ExitStack):
             undo.callback(self.empty_target)
             self.copy(status, link, tick)
             self.locks.lock_names(self.names)
-            self.locks.yield_to_clients(self.names)
+            self.locks.yield_to_clients()
+            undo.callback(self.remove_link_files, self._added_names)
             undo.callback(self.unflag, status)
             self.flag(status)
             self.verify(status)
             undo_later = undo.pop_all()
+        self.locks.expect_clients_on_target()
         try:
             self.publish(status.mode, status)
         except (OSError, Postponed):
@@ -137,7 +150,10 @@ class Move(contextlib.ExitStack):
 
         def before_each_part() -> None:
             tick()
-            self.locks.yield_to_clients([])
+            if self._is_idle and self.locks.let_readers_pass():
+                self._check_unchanged(status)
+            else:
+                self.locks.yield_to_clients()
 
         self.enter_context(self._reading)
         reader = self._reading.enter_context(self.source.file.opened(os.O_RDONLY))
@@ -177,7 +193,7 @@ class Move(contextlib.ExitStack):
             if not _is_same_file(on_source[0], status) or not _is_same_file(on_target[0], status):
                 raise Postponed("it has changed")
             self._check_unused(on_source, own_descriptors=1)
-        self.locks.yield_to_clients(self.names)
+        self.locks.yield_to_clients()
         # A POSIX lock that the source granted from now on would be lost with the source.
         # This comes last, because a queued request fails if the move is then given up.
         self.callback(self._admit_posix_locks)
@@ -234,10 +250,20 @@ class Move(contextlib.ExitStack):
         self.source.set_mode(before.mode)
         self.source.file.remove_attribute(LINK_TO)
 
+    def remove_link_files(self, names: Sequence[Name]) -> None:
+        """Remove the names that `flag` has added. A later rename to such a name would fail."""
+        for name in names:
+            if self.target.has(name) and all(map(is_link, self.target.existing())):
+                self.target.unlink(name)
+
     def empty_target(self) -> None:
-        """Free the space of a move that was given up. The journal stays unless all bricks agree."""
+        """Make the target a plain link file again. The journal stays unless all bricks agree.
+
+        GlusterFS's process would use that file later, with any data and attributes that it has.
+        """
         with contextlib.suppress(OSError, Postponed):
             self.target.file.truncate(0)
+            contents.remove_attributes(self.target, keep=set())
             source_is_flagged = any(map(is_flagged, self.source.existing()))
             if not source_is_flagged and all(map(is_link, self.target.existing())):
                 self.journal.unlink()
@@ -252,6 +278,7 @@ class Move(contextlib.ExitStack):
             brick=self.local.brick_path,
             status=status._replace(size=file_size(status), values={}),
             names=names,
+            added_names=self._added_names,
         )
         write_durably(self.journal, msgspec.json.encode(entry))
 
@@ -275,6 +302,13 @@ class Move(contextlib.ExitStack):
         errors = self.volume.attempt(brick.set_attributes(self.gfid, values) for brick in bricks)
         if any(errors):
             self.volume.may_hold_locks = True
+
+    def _check_unchanged(self, before: Status) -> None:
+        """Compare the versions of a dispersed file, which count all changes of data and metadata."""
+        now = self.source.healthy()[0]
+        has_same_version = now.number(EC_VERSION) == before.number(EC_VERSION)
+        if not has_same_version or not _is_same_file(now, before):
+            raise Postponed("it has changed")
 
     def _check_unused(self, statuses: Sequence[Status], own_descriptors: int) -> None:
         _check_no_posix_lock(statuses)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Sequence
 
 from gd2raft.migration.connection import Postponed, SetLock, VolumeConnection
 from gd2raft.migration.copies import Copies, Name
 from gd2raft.migration.volfiles import OWN
+from gd2raft.migration.waiting_clients import WaitingClients
 from gd2raft.sunrpc.brick_access import Lock
 
 LOCK_S = 0.5
@@ -28,13 +28,16 @@ class MoveLocks:
         self._source = source
         self._target = target
         self._scope = scope
-        self._awaited_since: float | None = None
+        self._clients = WaitingClients(volume)
         self.insists = False
         self.source_is_retired = False
 
     def lock_file(self, *sides: Copies) -> None:
         """Take every kind of lock that clients use, as a brick deletes no file while they hold one."""
-        self._volume.forget_notices()
+        self._scope.enter_context(self._clients.limited())
+        # Clients use only the source so far. On the target, self-heal asks for the locks, because
+        # our writes mark the file as dirty. It can wait.
+        self._clients.watch(self._source.set, self._source.gfid)
         locks: list[SetLock] = []
         for side in sides:
             # A rename takes this lock, and so does GlusterFS's own mover.
@@ -43,6 +46,10 @@ class MoveLocks:
             locks += [(side.set, Lock(shard, side.gfid)) for shard in self._volume.volfile.shards]
             # Writes and truncations need the data lock. chmod, chown and setxattr need the other.
             locks += side.file_locks()
+        if self._target in sides:
+            # With this lock taken, self-heal skips the target's data and continues with other files.
+            self_heal = Lock(f"{self._target.set.name}:self-heal", self._target.gfid)
+            locks.append((self._target.set, self_heal))
         if self.insists:
             for side in sides:
                 data_lock = side.data_lock()
@@ -53,6 +60,9 @@ class MoveLocks:
 
     def lock_names(self, names: Sequence[Name]) -> None:
         """Keep clients from deleting these names on either set, and from renaming a file over them."""
+        for name in names:
+            self._clients.watch(self._source.set, name.parent)
+            self._clients.watch(self._target.set, name.parent)
         if self._source.set.is_dispersed:
             # One lock covers the directory. The movers of other peers take turns here, because
             # they would otherwise take each other for waiting clients.
@@ -61,16 +71,31 @@ class MoveLocks:
         self._scope.enter_context(self._volume.locked(self._name_locks(names), LOCK_S))
         self._scope.callback(self._finish_changes, self._name_locks(names, OWN))
 
-    def yield_to_clients(self, names: Sequence[Name]) -> None:
+    def expect_clients_on_target(self) -> None:
+        """Call this before the target is published. Earlier requests came from self-heal."""
+        for brick_set, lock in self._target.file_locks():
+            self._clients.forget(brick_set, lock)
+        self._clients.watch(self._target.set, self._target.gfid)
+
+    def yield_to_clients(self) -> None:
         """Raise Postponed if a client waits for the file or its names, and should wait no longer."""
-        gfids = [self._source.gfid, *(name.parent for name in names)]
-        if not self._volume.is_awaited(gfids):
-            return
-        if self._awaited_since is None:
-            self._awaited_since = time.monotonic()
-        has_waited_too_long = time.monotonic() > self._awaited_since + CLIENTS_WAIT_S
-        if not self.insists or has_waited_too_long:
+        waited_s = self._clients.waited_s()
+        if waited_s is not None and (not self.insists or waited_s > CLIENTS_WAIT_S):
             raise Postponed("a client is changing it")
+
+    def let_readers_pass(self) -> bool:
+        """Lend the source's lock to the clients that wait for it, and return whether any did.
+
+        Clients of a dispersed set take that lock for reading too. They may also write, so the caller
+        must check afterwards that the file has not changed.
+        """
+        brick_set, lock = self._source.data_lock()
+        if not brick_set.is_dispersed or not self._clients.want_only(lock):
+            return False
+        self._volume.unlock({brick: [lock] for brick in brick_set.bricks})
+        self._clients.forget(brick_set, lock)
+        self._volume.wait_in_line(brick_set, lock, QUEUE_S)
+        return True
 
     def _name_locks(self, names: Sequence[Name], suffix: str = "") -> list[SetLock]:
         locks = []

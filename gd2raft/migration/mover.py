@@ -156,7 +156,9 @@ class Mover:
                 special_files.recreate(move, file.name)
                 return 0
             self._make_link_file(move, file.name)
-            return move.run(file.name, self._reporter.tick, insists=insists)
+            return move.run(
+                file.name, self._reporter.tick, insists=insists, is_idle=not has_just_changed
+            )
 
     def _make_link_file(self, move: Move, name: Name) -> None:
         """Make sure that the target has a sound link file, which the data is copied into."""

@@ -83,6 +83,11 @@ def killed_after(seconds: int) -> Iterator[None]:
         signal.alarm(HANGS_S)
 
 
+def kill_worker() -> None:
+    """End this process at once, in the same way as the kernel ends a worker that hangs."""
+    signal.raise_signal(signal.SIGALRM)
+
+
 def log(path: bytes, what: object) -> None:
     with contextlib.suppress(OSError):  # A full disk must not interrupt a move.
         now = time.strftime("%F %T", time.gmtime())

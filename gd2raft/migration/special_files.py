@@ -11,13 +11,13 @@ import struct
 from gd2raft.migration import contents
 from gd2raft.migration.connection import Postponed
 from gd2raft.migration.copies import Name, is_link
-from gd2raft.migration.move import Move
+from gd2raft.migration.move import JournalEntry, Move
 from gd2raft.migration.volfiles import OWN
 from gd2raft.sunrpc.brick_files import Status
 
 
 def recreate(move: Move, name: Name) -> None:
-    """Move the file. A second attempt continues an interrupted one."""
+    """Move the file. After an error, the journal stays, so that `settle` removes one copy."""
     move.locks.lock_file(move.source)
     status = move.source.healthy(name)[0]
     move.find_names(name, status)
@@ -25,9 +25,30 @@ def recreate(move: Move, name: Name) -> None:
     for each in move.names:
         move.source.healthy(each)  # A client may have renamed it before we had the names' locks.
         _remove_link_file(move, each)
+    move.write_journal(status, move.names)
     _copy(move, status)
     for each in move.names:
         move.source.unlink(each)
+    move.journal.unlink()
+
+
+def settle(move: Move, entry: JournalEntry) -> None:
+    """Remove one copy of each name that is on both sets. A name that is on one set always stays."""
+    if not all(move.source.set.statuses(move.gfid)):
+        return
+    move.locks.lock_file(move.source)
+    names = [name for name in entry.names if move.source.has(name)]
+    move.locks.lock_names(names)
+    # The source's names go only after the copy is complete, but a client can delete one too.
+    has_lost_a_name = len(names) < len(entry.names)
+    wanted = entry.status.mode, entry.status.uid, entry.status.gid
+    is_complete = all((copy.mode, copy.uid, copy.gid) == wanted for copy in move.target.existing())
+    for name in filter(move.source.has, names):
+        on_target = move.target.set.statuses(*name)
+        if has_lost_a_name and is_complete and move.target.has(name):
+            move.source.unlink(name)
+        elif any(status and status.gfid == move.gfid for status in on_target):
+            move.target.unlink(name)
 
 
 def _remove_link_file(move: Move, name: Name) -> None:
@@ -44,6 +65,8 @@ def _copy(move: Move, status: Status) -> None:
         if not target.has(name):
             target.link(name)
     contents.copy_attributes(move.source, target, status)
+    if not stat.S_ISLNK(status.mode):
+        target.set_mode(status.mode)  # The directory's default ACL may have narrowed it.
     move.volume.wait_until_free(target.file_locks(OWN))
     for name in move.names:
         # The new name must survive a power cut before the old one goes.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import stat
+import threading
 from dataclasses import replace
 
 import pytest
@@ -14,7 +15,7 @@ from gd2raft.brick import marks
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.migration import link_files, move_locks, special_files
+from gd2raft.migration import link_files, move_locks, reporter, special_files, waiting_clients
 from gd2raft.migration.connection import Postponed
 from gd2raft.migration.copies import LINK_MODE, Name, Unhealed
 from gd2raft.migration.move import Move
@@ -33,7 +34,7 @@ def volume(tmp_path, monkeypatch) -> MemoryVolume:
     return MemoryVolume(tmp_path, monkeypatch)
 
 
-def run(volume, gfid, *, insists=False, **after_steps) -> None:
+def run(volume, gfid, *, insists=False, is_idle=True, **after_steps) -> None:
     """Move the file. Each further argument names a step, and runs after it."""
 
     def followed(move, step, action):
@@ -46,7 +47,7 @@ def run(volume, gfid, *, insists=False, **after_steps) -> None:
     with volume.moving(gfid) as move:
         for step, action in after_steps.items():
             setattr(move, step, followed(move, step, action))
-        move.run(NAME, lambda: None, insists=insists)
+        move.run(NAME, lambda: None, insists=insists, is_idle=is_idle)
 
 
 def kill_after(volume, gfid, step) -> None:
@@ -60,6 +61,12 @@ def once_at(volume, call, action) -> None:
             action()
 
     volume.on_call = act
+
+
+def assert_nothing_is_left_on_the_target(volume) -> None:
+    link = volume.target.get(NAME)
+    assert (link.mode, link.data, link.values) == (LINK_MODE, b"", {LINK_TO: volume.source.address})
+    assert volume.target.get(SECOND_NAME) is None
 
 
 def test_a_moved_file_keeps_its_names_and_properties_and_leaves_no_lock(volume):
@@ -87,6 +94,8 @@ def test_a_fault_at_any_call_leaves_exactly_one_whole_file(tmp_path, monkeypatch
             (file,) = volume.real_files(name)
             file.values.pop(LINK_TO, None)  # Its removal is not synced, and clients ignore it.
             assert file == FILE, volume.calls[: call_count + 1]
+        if fault in ("kill", "error") and volume.source.get(NAME):
+            assert_nothing_is_left_on_the_target(volume)
     assert call_count > 30
 
 
@@ -126,12 +135,12 @@ CHANGES = {
 
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_copy_is_not_published_after(volume, change):
-    gfid = volume.add_file(FILE, NAME)
+    gfid = volume.add_file(FILE, NAME, SECOND_NAME)
     with pytest.raises(Postponed):
         run(volume, gfid, flag=lambda: CHANGES[change](volume, gfid), publish=pytest.fail)
     source = volume.source.get(NAME)
     assert (source.mode, source.data, source.values) == (FILE.mode, FILE.data, FILE.values)
-    assert (volume.target.get(NAME).mode, volume.target.get(NAME).data) == (LINK_MODE, b"")
+    assert_nothing_is_left_on_the_target(volume)
 
 
 @pytest.mark.parametrize("mark", [marks.against("v-client-1"), marks.AFR_DIRTY, marks.EC_DIRTY])
@@ -271,3 +280,91 @@ def test_only_a_hole_on_enough_bricks_is_skipped(tmp_path, monkeypatch, fragment
         brick.holes = offsets
     run(volume, volume.add_file(FILE, NAME))
     assert volume.target.get(NAME).data == copied
+
+
+def test_a_mark_against_a_removed_brick_does_not_hold_a_file_back(volume):
+    gfid = volume.add_file(FILE, NAME)
+    volume.source.change(gfid, values={**FILE.values, marks.against("v-client-9"): b"\0\0\0\1"})
+    run(volume, gfid)
+    assert volume.target.get(NAME) == FILE
+
+
+def test_self_heal_on_the_target_is_not_taken_for_a_client(volume):
+    gfid = volume.add_file(FILE, NAME)
+
+    def heal():
+        volume.target.request_lock(gfid, f"{volume.target.name}:self-heal")
+        volume.target.request_lock(gfid)
+
+    once_at(volume, "write", heal)
+    run(volume, gfid)
+    assert volume.target.get(NAME) == FILE
+
+
+@pytest.mark.parametrize("client", ["reads", "writes", "renames", "has just written"])
+def test_a_dispersed_file_moves_past_a_reader_and_nobody_else(tmp_path, monkeypatch, client):
+    volume = MemoryVolume(tmp_path, monkeypatch, width=3, fragments=2)
+    gfid = volume.add_file(FILE, NAME)
+    domain = "dht.file.migrate" if client == "renames" else volume.source.name
+    once_at(volume, "write", lambda: volume.source.request_lock(gfid, domain))
+    served_after_writes = []
+
+    def serve(brick, locks):
+        if brick is volume.bricks[0] and locks == (Lock(domain, gfid),):
+            served_after_writes.append(volume.calls.count("write"))
+            if client == "writes":
+                volume.source.change(gfid, data=b"ABCDEFGHIJ", values={marks.EC_VERSION: b"\1"})
+
+    volume.after_unlock = serve
+    with contextlib.suppress(Postponed):
+        run(volume, gfid, is_idle=client != "has just written")
+    assert served_after_writes == ([1] if client in ("reads", "writes") else [])
+    if client == "reads":
+        assert volume.target.get(NAME) == FILE
+    else:
+        assert_nothing_is_left_on_the_target(volume)
+
+
+@pytest.mark.parametrize(
+    ("call", "side"), [("write", "source"), ("sync", "source"), ("unlink", "target")]
+)
+def test_a_worker_whose_call_hangs_is_killed_for_a_waiting_client(volume, monkeypatch, call, side):
+    killed = threading.Event()
+    monkeypatch.setattr(reporter, "kill_worker", killed.set)
+    monkeypatch.setattr(waiting_clients, "KILL_AFTER_S", 0.0)
+    monkeypatch.setattr(waiting_clients, "POLL_S", 0.001)
+    gfid = volume.add_file(FILE, NAME)
+
+    def hang():
+        getattr(volume, side).request_lock(gfid)
+        assert killed.wait(60)
+        volume.kill_worker_at(0)
+        raise Killed
+
+    once_at(volume, call, hang)
+    with pytest.raises(Killed):
+        run(volume, gfid, insists=True)
+    assert killed.is_set()
+    assert volume.recover() == 0
+    assert volume.real_files(NAME) == [FILE]
+
+
+def test_a_special_file_keeps_its_mode_under_a_default_acl(volume):
+    volume.denied_by_default_acl = 0o007
+    recreate(volume, volume.add_file(FIFO, NAME))
+    assert volume.real_files(NAME) == [FIFO]
+
+
+@pytest.mark.parametrize("fault", ["kill", "error"])
+def test_a_fault_at_any_call_leaves_exactly_one_special_file(tmp_path, monkeypatch, fault):
+    for call_count in itertools.count():
+        volume = MemoryVolume(tmp_path, monkeypatch, width=1)
+        gfid = volume.add_file(FIFO, NAME, SECOND_NAME)
+        (volume.fail_call if fault == "error" else volume.kill_worker_at)(call_count)
+        with contextlib.suppress(Killed, OSError):
+            recreate(volume, gfid)
+        if len(volume.calls) <= call_count:
+            break
+        assert volume.recover() == 0
+        assert volume.real_files(NAME) == volume.real_files(SECOND_NAME) == [FIFO], call_count
+    assert call_count > 15

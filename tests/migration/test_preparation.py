@@ -183,5 +183,5 @@ def test_data_in_the_hole_of_one_fragment_is_reported(
 def test_no_file_may_move_off_a_brick_that_still_compresses(volume):
     volume.add_file(Inode(FILE_MODE, b"data"), Name(volume.add_directory(b"d", HALVES), b"file"))
     volume.source.bricks[1].compresses = True
-    with pytest.raises(MustNotMove, match="network.compression"):
+    with pytest.raises(MustNotMove, match="stop and start the volume"):
         prepare(volume, leaving=0)

@@ -33,7 +33,7 @@ def _install() -> None:
 
         setattr(move, step, stopping)
 
-    def gated(move: Move, name: Any, tick: Any, *, insists: bool) -> int:
+    def gated(move: Move, name: Any, tick: Any, **how: bool) -> int:
         with contextlib.ExitStack() as stack:
             while gate.exists():
                 with contextlib.suppress(FileNotFoundError):
@@ -42,7 +42,7 @@ def _install() -> None:
                     break
                 tick()
                 time.sleep(0.1)
-            return run(move, name, tick, insists=insists)
+            return run(move, name, tick, **how)
 
     Move.run = gated  # type: ignore[method-assign,assignment]
 

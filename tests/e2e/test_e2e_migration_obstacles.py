@@ -1,0 +1,155 @@
+"""The careful mover finishes a shrink in spite of self-heal, readers and a brick that hangs."""
+
+from __future__ import annotations
+
+import os
+import signal
+import struct
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.rebalance import JOB_S, over
+from kit.waiting import until
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
+
+AT_ONCE = "from gd2raft.gluster import rebalance; rebalance.CLIENTS_LEARN_S = 1.0"
+MIB = 1 << 20
+SLOW_WRITES = {
+    "debug.delay-gen": "posix",
+    "delay-gen.delay-percentage": "100",
+    "delay-gen.delay-duration": "1",
+    "delay-gen.enable": "write",
+}
+ENTRIES = (1, 7, -1), (4, 7, -1), (32, 0, -1)
+NOTHING_FOR_OTHERS = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *e) for e in ENTRIES)
+
+
+@pytest.fixture
+def pool(make_pool: MakePool) -> Pool:
+    made = make_pool(1)
+    made[0].altered(AT_ONCE, after_imports=True)
+    return made.start()
+
+
+def start(pool, width, options, **shape) -> list[str]:
+    bricks = [pool[0].brick(f"old{number}") for number in range(width)]
+    options = {**NO_SPINNING, "user.careful-migration": "on", **options}
+    request = {"name": "v", "bricks": bricks, "force": True, "options": options, **shape}
+    pool[0].must("POST", "/v1/volumes", request | {"allow-advanced-options": True})
+    pool[0].must("POST", "/v1/volumes/v/start")
+    pool.online("v")
+    return bricks
+
+
+def add_set(pool, width) -> None:
+    new = [pool[0].brick(f"new{number}") for number in range(width)]
+    pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": new, "force": True})
+
+
+def finish(pool, old) -> None:
+    over(pool[0], "v", "remove-brick")
+    pool[0].must("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": old})
+
+
+def migration_log(pool) -> str:
+    return (pool[0].directory / "log/v-migration.log").read_text(errors="replace")
+
+
+def with_slow_file(pool, width, **shape) -> tuple[list[str], bytes]:
+    """Create a file whose copy takes at least twelve seconds."""
+    old = start(pool, width, {**SLOW_WRITES, "cluster.heal-timeout": "5"}, **shape)
+    data = os.urandom(12 * MIB)
+    (pool.mount("v").path / "large").write_bytes(data)
+    add_set(pool, width)
+    pool[0].gd2_done("volume", "set", "v", "delay-gen.delay-duration", "1000000")
+    return old, data
+
+
+def until_the_copy_runs(pool) -> None:
+    copy = pool[0].brick_directory("new0") / "large"
+    until(lambda: copy.exists() and copy.stat().st_size, "the copy has begun", JOB_S, every=0.05)
+
+
+@pytest.mark.long
+def test_an_idle_file_moves_while_self_heal_runs(pool):
+    old, data = with_slow_file(pool, 2, replica=2)
+    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+    finish(pool, old)
+    assert (pool.mount("v").path / "large").read_bytes() == data
+    assert "a client is changing it" not in migration_log(pool)
+
+
+@pytest.mark.long
+def test_a_dispersed_file_moves_while_it_is_read(pool):
+    old, data = with_slow_file(pool, 3, disperse=3)
+    path = pool.mount("v").path / "large"
+    done = threading.Event()
+
+    def keep_reading() -> int:
+        offset = 0
+        with path.open("rb", buffering=0) as file:
+            while not done.wait(1.0):
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                offset = (offset + 5 * MIB) % len(data)
+                assert os.pread(file.fileno(), 4096, offset) == data[offset : offset + 4096]
+        return offset
+
+    with ThreadPoolExecutor(1) as thread:
+        reader = thread.submit(keep_reading)
+        try:
+            pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+            over(pool[0], "v", "remove-brick")
+        finally:
+            done.set()
+    reader.result()
+    finish(pool, old)
+    assert (pool.mount("v").path / "large").read_bytes() == data
+
+
+@pytest.mark.long
+def test_a_write_does_not_wait_for_a_frozen_target(pool):
+    old, data = with_slow_file(pool, 3, replica=3)
+    pool[0].gd2_done("volume", "set", "v", "network.ping-timeout", "1000")
+    path = pool.mount("v").path / "large"
+    processes = pool[0].machine.gluster_processes()
+    brick = str(pool[0].brick_directory("new1"))
+    (frozen,) = (pid for pid, argv in processes.items() if brick in argv)
+    with path.open("r+b", buffering=0) as file:
+        pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+        until_the_copy_runs(pool)
+        os.kill(frozen, signal.SIGSTOP)
+        try:
+            file.write(b"written")
+            os.fsync(file.fileno())
+            assert "releasing all locks" in migration_log(pool)
+        finally:
+            os.kill(frozen, signal.SIGCONT)
+    finish(pool, old)
+    assert (pool.mount("v").path / "large").read_bytes() == b"written" + data[7:]
+
+
+def test_old_marks_odd_names_and_a_fifo_under_a_default_acl_are_no_dead_ends(pool):
+    old = start(pool, 4, {}, replica=2)
+    root = pool.mount("v", acl=True).path / "directory"
+    root.mkdir()
+    files = {os.fsdecode(b".caf\xe9%d.txt.swp" % number): os.urandom(99) for number in range(16)}
+    for name, data in files.items():
+        (root / name).write_bytes(data)
+    fifos = [f"fifo{number}" for number in range(6)]
+    for name in fifos:
+        os.mkfifo(root / name)
+        (root / name).chmod(0o666)
+    os.setxattr(root, "system.posix_acl_default", NOTHING_FOR_OTHERS)
+    for copy in (pool[0].brick_directory("old0") / "directory").glob(".caf*"):
+        # This is what a third replica leaves behind that was removed while it was outdated.
+        os.setxattr(copy, "trusted.afr.v-client-77", struct.pack(">III", 3, 0, 0))
+    add_set(pool, 2)
+    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old[:2]})
+    finish(pool, old[:2])
+    root = pool.mount("v", acl=True).path / "directory"
+    assert sorted(os.listdir(root)) == sorted([*files, *fifos])
+    assert {name: (root / name).read_bytes() for name in files} == files
+    assert {(root / name).stat().st_mode & 0o777 for name in fifos} == {0o666}
