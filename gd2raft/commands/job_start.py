@@ -9,6 +9,7 @@ from gd2raft.core.model import Brick, Volume
 from gd2raft.core.plan import Change, Ids, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import careful_migration, compressed_migration, jobs
+from gd2raft.core.volumes.careful_migration import Movers
 
 
 def new_job(
@@ -27,6 +28,7 @@ def new_job(
     """
     compressed_migration.check_start(volume, how)
     before = jobs.of_volume(view, volume)
+    movers = careful_migration.chosen_movers(view, volume)
     job = jobs.Job(
         id=ids.uuid(),
         kind=kind,
@@ -38,7 +40,8 @@ def new_job(
         started=ids.now,
         bricks=tuple(b.id for b in bricks),
         preparing=feature_levels.enabled(view, "prepared-moves"),
-        careful=careful_migration.is_chosen(view, volume),
+        careful=movers is not Movers.GLUSTERFS,
+        hands_over=movers is Movers.CAREFUL_FIRST and kind is jobs.Kind.REMOVE_BRICK,
     )
     changes = (plan.put(view, jobs.job_key(job.id), job), *forgotten(view, volume))
     return msgspec.structs.replace(volume, job=job.id), job, changes

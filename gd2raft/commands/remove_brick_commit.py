@@ -23,7 +23,7 @@ from gd2raft.core.plan import Change, Command, Ids, Plan, Refused, Request, Rout
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.requests import ADDED
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import careful_migration, jobs
 from gd2raft.core.wording import counted
 
 
@@ -130,7 +130,9 @@ def check_moved(view: View, job: jobs.Job | None) -> None:
             f"skipped on {names}",
             hint=f"{job.volume}-migration.log on those peers gives the reason for each file. Remove "
             "the cause, for example by stopping the program that uses the file. Then stop the "
-            "remove-brick and start it again (force would lose the files)"
+            "remove-brick and start it again (force would lose the files). GlusterFS's process can "
+            "move more kinds of files, for example if one set is nearly full. To use it for the rest, "
+            f"run `gd2 volume set {job.volume} {careful_migration.OPTION} off` before you start again"
             if job.careful
             else "the rebalance log on those peers lists the files. Check that the other bricks have "
             "free space beyond cluster.min-free-disk, and add "

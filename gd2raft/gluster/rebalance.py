@@ -30,6 +30,7 @@ from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import careful_migration, jobs
 from gd2raft.core.volumes.jobs import Job, Phase, Progress, Status
 from gd2raft.core.wording import some
+from gd2raft.gluster import rebalance_results
 from gd2raft.gluster.half_moved import HalfMoved
 from gd2raft.gluster.migration_worker import Workers
 from gd2raft.gluster.rebalance_notes import Notes
@@ -286,7 +287,10 @@ class Rebalances:
             failures=result.failures,
         )
         note = self._notes.of(job)
-        result = msgspec.structs.replace(result, note=result.note or note.warning)
+        remarks = filter(None, (result.note or note.warning, note.left_to_glusterfs))
+        if job.careful:  # The mover's note names files, and does not replace the preparation's.
+            remarks = filter(None, (note.warning, result.note))
+        result = msgspec.structs.replace(result, note="; ".join(remarks))
         self._notes.keep(job, msgspec.structs.replace(note, result=result))
         self._look_after(job)
         self._wakes[job.id].set()
@@ -384,7 +388,7 @@ class Rebalances:
             log.warning(warning, volume=job.volume)
         elif report.endangered_files:
             can_take_over, warning = careful_migration.for_endangered_files(
-                self._membership.view(), volume, report.endangered_files
+                self._membership.view(), volume, job, report.endangered_files
             )
             changes |= {"careful": True} if can_take_over else {"phase": Phase.STOPPED}
             log.warning(warning, volume=job.volume)
@@ -447,12 +451,9 @@ class Rebalances:
         if self.half_moved and (flagged := self._notes.of(job).flagged):
             await self.half_moved.restore(job, flagged)
             self._notes.keep(job, msgspec.structs.replace(self._notes.of(job), flagged=()))
-        key, store = jobs.job_key(job.id), self._membership.store
-        if (item := store.get(key)) is not None:
-            put = Put(jobs.result_key(job.id, self._membership.peer_id), model.dump(result))
-            await store.commit(
-                Commit((Expect(key, item.modified),), (put,)), timeout_s=REPORT_TIMEOUT_S
-            )
+        view = self._membership.view()
+        if commit := rebalance_results.commit_of(view, job.id, self._membership.peer_id, result):
+            await self._membership.store.commit(commit, timeout_s=REPORT_TIMEOUT_S)
 
     async def _end_misled(self, job: Job) -> None:
         """Stop a process that is listing directories on the wrong subvolume.

@@ -25,7 +25,7 @@ class Note(msgspec.Struct, frozen=True):
     wrong subvolume, and `misled` counts only the latter. `paused` means that the process was
     stopped, or not started, because a brick is offline. `replica` is the one to read after a
     process has looped. `flagged` lists the files whose move may have been cut off. `warning` goes
-    into the result.
+    into the result. So does `left_to_glusterfs`, which describes the files of a `handed_over` job.
     """
 
     job: str
@@ -39,6 +39,18 @@ class Note(msgspec.Struct, frozen=True):
     replica: int | None = None
     flagged: tuple[Flagged, ...] = ()
     warning: str = ""
+    handed_over: bool = False
+    left_to_glusterfs: str = ""
+
+
+def _after_hand_over(note: Note) -> Note:
+    """Begin again, but keep what our mover has counted and what it has said about the files."""
+    result = note.result or note.earlier
+    left = ""
+    if result.note and (result.failures or result.status is Status.FAILED):
+        left = f"GlusterFS's process took over after the careful mover ({result.note})"
+    earlier = Progress(status=Status.RUNNING).plus(result)
+    return Note(note.job, earlier=earlier, handed_over=True, left_to_glusterfs=left)
 
 
 class Notes:
@@ -51,6 +63,8 @@ class Notes:
         note = self._notes.get(job.volume)
         if note is None or note.job != job.id:
             note = self._notes[job.volume] = self._read(job) or self._first(job)
+        if job.handed_over and not note.handed_over:
+            note = self._notes[job.volume] = _after_hand_over(note)
         return note
 
     def _first(self, job: Job) -> Note:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import os
 import stat
 import time
 import uuid
@@ -28,6 +29,8 @@ POLITE_PASSES = 3
 SHRINK_PASSES = 7
 SETTLE_S = 120.0
 LINK_S = 0.1
+NAMED_FILES_MAX = 5
+NAMED_PATH_BYTES = 100
 
 
 class Skipped(Exception):
@@ -45,6 +48,7 @@ class Mover:
         self._hasher = NameHasher(volume.config.options)
         self._needs_pass = True
         self._unsettled_moves = 0
+        self._failed_paths: list[bytes] = []
 
     def run(self) -> None:
         """Walk the bricks until no file is left. A shrink's last passes also move open files."""
@@ -55,12 +59,22 @@ class Mover:
             self._counts["skipped"] = 0
             self._counts["failures"] = self._unsettled_moves
             self._needs_pass = False
+            self._failed_paths.clear()
             self._layout.cache_clear()
             self._run_pass(pass_index)
             if not self._needs_pass:
                 break
             self._reporter.note = "it is looking for files that were in use"
-        self._reporter.note = ""
+        self._reporter.note = self._describe_failures()
+
+    def _describe_failures(self) -> str:
+        if not self._failed_paths:
+            return ""
+        shown = ", ".join(
+            repr(os.fsdecode(path[-NAMED_PATH_BYTES:])) for path in self._failed_paths
+        )
+        unnamed = self._counts["failures"] - len(self._failed_paths)
+        return f"not moved: {shown}" + (f" and {unnamed} more" if unnamed else "")
 
     def settle(self, patience_s: float) -> None:
         """Finish or undo the move in the journal. If that fails, the volume's check reports the file."""
@@ -134,6 +148,8 @@ class Mover:
         log(file.path, f"was not moved: {error}")
         is_failure = self._shrinks or isinstance(error, OSError)
         self._counts["failures" if is_failure else "skipped"] += 1
+        if is_failure and len(self._failed_paths) < NAMED_FILES_MAX:
+            self._failed_paths.append(file.path)
         if not isinstance(error, Skipped):
             self._needs_pass = True
         if isinstance(error, Unhealed):

@@ -96,5 +96,40 @@ def test_endangered_files_go_to_our_mover_or_stay(pool, level, options, takes_ov
     pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
     started(pool, *bricks(1, 2, 3, 4), replica=2)
     volume = replace(now(pool), options=options)
-    decision, note = careful_migration.for_endangered_files(pool.view(), volume, 3)
+    pool.do("rebalance-start", volume="v")
+    decision, note = careful_migration.for_endangered_files(pool.view(), volume, job(pool), 3)
     assert decision is takes_over and says in note and "3 files" in note
+
+
+def test_endangered_files_are_not_handed_back_to_our_mover(pool: Pool) -> None:
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    pool.do("rebalance-start", volume="v")
+    handed_over = replace(job(pool), handed_over=True)
+    assert not careful_migration.for_endangered_files(pool.view(), now(pool), handed_over, 1)[0]
+
+
+@pytest.mark.parametrize(
+    ("options", "careful", "hands_over"),
+    [
+        ({}, False, False),
+        ({CAREFUL: "on"}, True, False),
+        ({CAREFUL: "first"}, True, True),
+        ({CAREFUL: "first", "cluster.force-migration": "off"}, True, True),
+        ({CAREFUL: "first", "cluster.rebal-throttle": "lazy"}, False, False),
+        ({CAREFUL: "first", "features.worm": "on"}, False, False),
+    ],
+)
+def test_our_mover_goes_first_only_where_it_may(pool: Pool, options, careful, hands_over) -> None:
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    pool.do("volume-set", volume="v", options={"user.note": "x", **options})
+    pool.do("remove-brick-start", volume="v", bricks=bricks(3, 4))
+    assert (job(pool).careful, job(pool).hands_over) == (careful, hands_over)
+    assert not careful_migration.too_late(pool.view(), "v")
+
+
+def test_a_half_upgraded_pool_cannot_hand_a_shrink_over(pool: Pool) -> None:
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    with pytest.raises(Refused, match="on every peer"):
+        pool.plan("volume-set", volume="v", options={CAREFUL: "first"})

@@ -9,6 +9,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from kit.disks import shell
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import JOB_S, over
 from kit.waiting import until
@@ -153,3 +154,35 @@ def test_old_marks_odd_names_and_a_fifo_under_a_default_acl_are_no_dead_ends(poo
     assert sorted(os.listdir(root)) == sorted([*files, *fifos])
     assert {name: (root / name).read_bytes() for name in files} == files
     assert {(root / name).stat().st_mode & 0o777 for name in fifos} == {0o666}
+
+
+@pytest.mark.long
+def test_glusterfs_takes_the_files_that_do_not_fit_on_their_own_set(make_pool: MakePool):
+    pool = make_pool(2, "namespaces")
+    for peer in pool.peers:
+        peer.altered(AT_ONCE, after_imports=True)
+    pool.start().form()
+    names = "full", "roomy", "leaving"
+    for peer in pool.peers:
+        for name in names:
+            path = peer.bricks / name
+            shell(peer, f"mkdir {path}; mount -t tmpfs -o size=40m none {path}")
+    bricks = [peer.brick(f"{name}/brick") for name in names for peer in pool.peers]
+    options = {**NO_SPINNING, "user.careful-migration": "first"}
+    request = {"name": "v", "bricks": bricks, "replica": 2, "force": True, "options": options}
+    pool[0].must("POST", "/v1/volumes", request)
+    pool[0].must("POST", "/v1/volumes/v/start")
+    pool.online("v")
+    root = pool.mount("v").path
+    files = {f"d{number % 8}/file{number}": os.urandom(8192) for number in range(48)}
+    for name, data in files.items():
+        (root / name).parent.mkdir(exist_ok=True)
+        (root / name).write_bytes(data)
+    for peer in pool.peers:
+        peer.machine.seen(peer.bricks / "full/filler").write_bytes(bytes(37 * MIB))
+    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": bricks[4:]})
+    job = over(pool[0], "v", "remove-brick")
+    assert "after the careful mover (not moved: '/d" in " ".join(p["note"] for p in job["parts"])
+    finish(pool, bricks[4:])
+    root = pool.mount("v").path
+    assert {name: (root / name).read_bytes() for name in files} == files

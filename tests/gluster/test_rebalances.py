@@ -19,8 +19,9 @@ from gd2raft.core.kv import Commit, KeyValueState, Operation, Versioned
 from gd2raft.core.plan import Change, make_commit
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.jobs import How, Job, Kind, Phase, Progress, Status
-from gd2raft.gluster import rebalance, rebalance_log, rebalance_process
+from gd2raft.gluster import rebalance, rebalance_log, rebalance_process, rebalance_results
 from gd2raft.gluster.rebalance import Rebalances
+from gd2raft.gluster.rebalance_notes import Note, Notes
 from gd2raft.gluster.rebalance_process import progress_of
 from gd2raft.process import ProcessStatus
 from gd2raft.store.interface import NoLeader
@@ -522,3 +523,31 @@ def test_a_process_that_lists_directories_on_a_new_brick_is_stopped_early(
 
     during(peer, work)
     assert (peer.reported[0].status, peer.reported[0].files) == (Status.COMPLETED, 8)
+
+
+@pytest.mark.parametrize(("failures", "is_handed_over"), [(0, False), (2, True)])
+def test_the_last_of_two_peers_that_finish_at_once_hands_a_shrink_over(
+    peer: Peer, failures: int, is_handed_over: bool
+) -> None:
+    peer.has((), kind=Kind.REMOVE_BRICK, careful=True, hands_over=True)
+    view = KnownPool(ME, peer, peers={ME}).view
+    left_files = Progress(status=Status.COMPLETED, failures=failures)
+    done = Progress(status=Status.COMPLETED)
+    theirs = rebalance_results.commit_of(view(), "job-1", "other", left_files)
+    too_early = rebalance_results.commit_of(view(), "job-1", ME, done)
+    for commit in (theirs, too_early):
+        peer.state.apply(Operation(commit=commit))
+    assert jobs.results(view(), peer.job) == {"other": left_files}
+    peer.state.apply(Operation(commit=rebalance_results.commit_of(view(), "job-1", ME, done)))
+    job = jobs.find(view(), "job-1")
+    assert job is not None
+    assert (job.handed_over, job.preparing, not job.careful) == (is_handed_over,) * 3
+    assert len(jobs.results(view(), job)) == (0 if is_handed_over else 2)
+
+
+def test_a_restarted_peer_continues_a_job_that_was_handed_over(peer: Peer) -> None:
+    result = Progress(status=Status.COMPLETED, files=5, failures=1, note="not moved: '/file'")
+    Notes(peer.directory).keep(peer.job, Note(peer.job.id, result=result))
+    note = Notes(peer.directory).of(msgspec.structs.replace(peer.job, handed_over=True))
+    assert (note.result, note.earlier.files, note.earlier.failures) == (None, 5, 0)
+    assert "'/file'" in note.left_to_glusterfs

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import enum
+from collections.abc import Mapping
+
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool import feature_levels
@@ -10,6 +13,16 @@ from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted
 
 OPTION = "user.careful-migration"
+FIRST = "first"
+DEFAULT = "off"
+_GLUSTERFS_MOVER_DEFAULTS = {
+    "cluster.rebal-throttle": "normal",
+    "cluster.force-migration": "off",
+    "cluster.lock-migration": "off",
+    "cluster.rebalance-stats": "off",
+    "rebalance.ensure-durability": "on",
+}
+"""Our mover ignores these options, so whoever has changed one wants GlusterFS's process."""
 _ONLY_DEFAULTS = {
     **dict.fromkeys(("cluster.nufa", "cluster.switch", "performance.parallel-readdir"), "off"),
     **dict.fromkeys(("features.worm", "features.worm-file-level", "features.read-only"), "off"),
@@ -27,23 +40,39 @@ _ONLY_DEFAULTS = {
 """Other values change where files belong, what a lock protects, or which changes a brick allows."""
 
 
-def is_chosen(view: model.View, volume: model.Volume) -> bool:
-    """Return whether the option is on. Raises Refused if it cannot be on for this volume."""
-    if (chosen := truth(volume.options.get(OPTION, "off"))) is None:
+class Movers(enum.Enum):
+    GLUSTERFS = enum.auto()
+    CAREFUL = enum.auto()
+    CAREFUL_FIRST = enum.auto()
+    """GlusterFS's process takes whatever our mover leaves of a shrink."""
+
+
+def chosen_movers(view: model.View, volume: model.Volume) -> Movers:
+    """Return the movers of a new job. Raises Refused if the option cannot have its value."""
+    value = volume.options.get(OPTION, DEFAULT)
+    if value == FIRST:
+        feature_levels.require(
+            view, "handed-over-shrinks", f"{OPTION} {FIRST} needs gd2raft 1.3 on every peer"
+        )
+        if _obstacle(volume) or _changed_option(volume, _GLUSTERFS_MOVER_DEFAULTS):
+            return Movers.GLUSTERFS
+        return Movers.CAREFUL_FIRST
+    if truth(value) is None:
         raise Refused(
-            f"option {OPTION} must be on or off",
+            f"option {OPTION} must be on or off, or {FIRST}",
             hint=f"gd2 volume set {volume.name} {OPTION} on",
             code="bad-option",
         )
-    if chosen:
-        feature_levels.require(view, "prepared-moves", f"{OPTION} needs gd2raft 1.2 on every peer")
-    if chosen and (obstacle := _obstacle(volume)):
+    if not truth(value):
+        return Movers.GLUSTERFS
+    feature_levels.require(view, "prepared-moves", f"{OPTION} needs gd2raft 1.2 on every peer")
+    if obstacle := _obstacle(volume):
         raise Refused(
             f"{OPTION} is not known to be safe for a volume {obstacle}",
             hint=f"keep {OPTION} off, and stop the programs that change files during a migration",
             code="bad-option",
         )
-    return chosen
+    return Movers.CAREFUL
 
 
 def check_change(view: model.View, before: model.Volume, after: model.Volume) -> None:
@@ -55,10 +84,12 @@ def check_change(view: model.View, before: model.Volume, after: model.Volume) ->
             code="job-under-way",
         )
     if before.options.get(OPTION) != after.options.get(OPTION):
-        is_chosen(view, after)
+        chosen_movers(view, after)
 
 
-def for_endangered_files(view: model.View, volume: model.Volume, count: int) -> tuple[bool, str]:
+def for_endangered_files(
+    view: model.View, volume: model.Volume, job: jobs.Job, count: int
+) -> tuple[bool, str]:
     """Decide whether our mover takes a job with files that GlusterFS's process could corrupt.
 
     Return that decision and the note for the job's status. Otherwise, the job must stop.
@@ -67,11 +98,14 @@ def for_endangered_files(view: model.View, volume: model.Volume, count: int) -> 
         f"GlusterFS's process could corrupt {counted(count, 'file')} with holes in some fragments "
         f"(see {volume.name}-migration.log)"
     )
+    if job.handed_over:
+        remedy = "remove what has kept the careful mover from moving them, and start again"
+        return False, f"the remaining files were not moved, because {danger}; {remedy}"
     if obstacle := _obstacle(volume):
         remedy = f"the careful mover can move them, but not for a volume {obstacle}"
     elif not feature_levels.enabled(view, "fragment-holes"):
         remedy = "start again when every peer has gd2raft 1.3"
-    elif OPTION in volume.options and not truth(volume.options[OPTION]):
+    elif OPTION in volume.options and truth(volume.options[OPTION]) is False:
         remedy = f"run `gd2 volume set {volume.name} {OPTION} on`, and start again"
     else:
         return True, f"the careful mover was used, because {danger}"
@@ -83,7 +117,11 @@ def _obstacle(volume: model.Volume) -> str:
         return "without redundancy"
     if volume.subvols[0].thin_arbiter:
         return "with a thin arbiter"
-    for name, default in _ONLY_DEFAULTS.items():
+    return _changed_option(volume, _ONLY_DEFAULTS)
+
+
+def _changed_option(volume: model.Volume, defaults: Mapping[str, str]) -> str:
+    for name, default in defaults.items():
         value = volume.options.get(name, default)
         if value != default and (truth(value) is None or truth(value) != truth(default)):
             return f"with {name} {value[:40]}"
@@ -106,10 +144,15 @@ def risks(view: model.View, name: str) -> list[str]:
     if job.how is jobs.How.FIX_LAYOUT:
         return found
     if job.careful:
-        return [
-            *found,
-            "just as a file moves, a rename or a link can fail, and a deletion can be undone",
-        ]
+        found.append(
+            "just as a file moves, a rename or a link can fail, and a deletion can be undone"
+        )
+        if job.hands_over:
+            found.append(
+                "GlusterFS's process moves the files that the careful mover leaves, and can undo "
+                "or repeat a change to one of those"
+            )
+        return found
     emptied = ", and a new hard link can empty it" if job.bricks else ""
     return [
         *found,
@@ -122,6 +165,13 @@ def too_late(view: model.View, name: str) -> list[str]:
     """Warn if the running job does not follow the option."""
     if (volume := view.volume(name)) is None or (job := jobs.under_way(view, volume)) is None:
         return []
-    if job.careful == truth(volume.options.get(OPTION, "off")):
+    value = volume.options.get(OPTION)
+    if value is None:  # The job may be careful because of an earlier value, or by necessity.
+        return []
+    follows_option = job.careful == truth(value) and not job.hands_over
+    if value == FIRST:
+        chose_glusterfs = _obstacle(volume) or _changed_option(volume, _GLUSTERFS_MOVER_DEFAULTS)
+        follows_option = job.hands_over or (job.careful and not job.bricks) or bool(chose_glusterfs)
+    if follows_option:
         return []
     return [f"{OPTION} does not affect the running {job.kind.value}; stop it and start it again"]

@@ -90,7 +90,8 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     `peers` lists the peers that run a process for it. `bricks` lists the ids of the bricks that are
     being emptied. `started` is in epoch seconds. `reset_by` is "replace-brick" or "reset-brick" if
     that command has changed a brick since the rebalance ended. No file moves while the job is
-    `preparing`. A `careful` job uses our own mover instead of GlusterFS's process.
+    `preparing`. A `careful` job uses our own mover instead of GlusterFS's process. If it
+    `hands_over` and files are left, it begins again with that process, and is then `handed_over`.
     """
 
     id: str
@@ -106,6 +107,8 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     reset_by: str = ""
     preparing: bool = False
     careful: bool = False
+    hands_over: bool = False
+    handed_over: bool = False
 
 
 class Progress(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -187,6 +190,15 @@ def overall(job: Job, parts: Mapping[str, Progress]) -> Status:
         if status in statuses and all(s in ENDED for s in statuses):
             return status
     return Status.COMPLETED if all(s is Status.COMPLETED for s in statuses) else Status.RUNNING
+
+
+def must_hand_over(job: Job, parts: Mapping[str, Progress]) -> bool:
+    """Return whether our mover has ended on all peers, and has left files to GlusterFS's process."""
+    if not job.hands_over or not job.careful:
+        return False
+    status = overall(job, parts)
+    files_are_left = any(part.failures or part.skipped for part in parts.values())
+    return status is Status.FAILED or (status is Status.COMPLETED and files_are_left)
 
 
 def under_way(view: model.View, volume: model.Volume) -> Job | None:

@@ -48,7 +48,7 @@ class JobInfo(Shape, frozen=True, kw_only=True):
     the bricks that are being emptied, as PEER:/path.
 
     `started` is in seconds since the epoch, by the clock of the peer that planned the job. The
-    counts are sums over `parts`. A `careful` job was started with `user.careful-migration` on.
+    counts are sums over `parts`. A `careful` job uses the mover of `user.careful-migration`.
     """
 
     id: str
