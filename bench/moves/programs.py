@@ -104,7 +104,7 @@ class Programs:
         self, mount: int, directory: str, held: int | None, pause_s: float = SAVE_S
     ) -> None:
         """`held` has the flags with which the directory stays open. None means full paths."""
-        os.makedirs(path := f"{self._roots[mount]}/{directory}")
+        os.makedirs(path := f"{self._roots[mount]}/{directory}", exist_ok=True)
         if held is not None:
             self._open[directory] = os.open(path, held)
             path = f"/proc/self/fd/{self._open[directory]}"

@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from bench.common import records, report
-from bench.moves.files import BYTES, HARMS, LONGEST, MISSING
+from bench.moves.files import BYTES, HARMS, LEFT, LONGEST, MISSING
 from bench.moves.rows import ROWS
 
-TIMED, WAIT_MAX_S = ("small-tree", "tree", "saves", "saves-shrink", "touches"), 10
+TIMED = "small-tree", "tree", "saves", "saves-shrink", "touches"
+WAIT_MAX_S = 10
 TREES = ("small-tree", "tree", "idle")
+TREE_SLOWDOWN_MAX = 1.5
+"""The mover `first` can become the default only if it is this fast in `tree`."""
 
 
 class Attempt(records.Record, frozen=True, kw_only=True):
@@ -26,7 +29,7 @@ class Attempt(records.Record, frozen=True, kw_only=True):
         """No mover protects a program that saves in its working directory."""
         row, _, mover = self.cell.split("/")
         forbidden = () if mover == "glusterd" else ROWS[row].forbidden
-        if mover == "careful" and row != "working-directory":
+        if mover in ("careful", "first") and row != "working-directory":
             forbidden += (BYTES, MISSING)
         is_slow = mover != "glusterd" and row in TIMED and self.figures.get(LONGEST, 0) > WAIT_MAX_S
         return bool(self.unfinished or self.harm.keys() & forbidden or is_slow)
@@ -53,7 +56,26 @@ def violations(attempts: Sequence[Attempt]) -> list[str]:
             found.append(f"{cell} has failed with GlusterFS {version}")
         elif theirs and mean(own) > (2 * mean(theirs) + 5 if mean(theirs) else 0):
             found.append(f"{cell} is worse than glusterd with GlusterFS {version}")
+        elif theirs and (figure := _worse_figure(cell, own, theirs)):
+            found.append(f"{cell} is worse than glusterd in `{figure}` with GlusterFS {version}")
     return found
+
+
+def _worse_figure(cell: str, own: Sequence[Attempt], theirs: Sequence[Attempt]) -> str:
+    row, _, mover = cell.split("/")
+    allowed_factors = {}
+    if mover != "careful":  # That mover leaves files on purpose, and says so.
+        allowed_factors[LEFT] = 1.0
+    if row == "frozen-brick" and mover != "default":  # The default runs glusterd's own process.
+        allowed_factors[LONGEST] = 1.0
+    if row == "tree" and mover == "first":
+        allowed_factors["seconds"] = TREE_SLOWDOWN_MAX
+    for figure, factor in allowed_factors.items():
+        our_worst = max(attempt.figures.get(figure, 0) for attempt in own)
+        their_worst = max(attempt.figures.get(figure, 0) for attempt in theirs)
+        if our_worst > factor * their_worst:
+            return figure
+    return ""
 
 
 def table(attempts: Sequence[Attempt]) -> list[list[str]]:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from bench.integrity import second_site
 from bench.integrity.versus.scene import FEATURES
-from bench.moves import faults
+from bench.moves import faults, obstacles
 from bench.moves.files import CALLS, HARMS, write, write_image
 from bench.moves.scene import Scene
 from bench.rig.sides import NotDone
@@ -52,6 +52,15 @@ def tree(scene: Scene, directories: int, files: int, *, is_idle: bool = False) -
     if not is_idle:
         scene.programs.start_saving(0, "d0/saved", None, 1.0)
     scene.rebalance()
+
+
+def layouts(scene: Scene, sets: int) -> None:
+    """Give 2,000 directories new layouts, to show how the time depends on the number of bricks."""
+    scene.create(sets - 1, mounts=1)
+    scene.programs.create([f"d{n}/f" for n in range(2000)], 1)
+    scene.roots = []
+    scene.add_set()
+    scene.rebalance(only_layouts=True)
 
 
 def saves(scene: Scene, *, held: int | None = None, shrinks: bool = False) -> None:
@@ -158,7 +167,7 @@ class Row(NamedTuple):
 
     run: Callable[[Scene], None]
     types: tuple[str, ...] = ("replica2",)
-    movers: tuple[str, ...] = ("glusterd", "default", "careful")
+    movers: tuple[str, ...] = ("glusterd", "default", "careful", "first")
     forbidden: tuple[str, ...] = ()
     sites: int = 1
 
@@ -174,11 +183,18 @@ ROWS = {
     ),
     "small-tree": Row(partial(tree, directories=100, files=1000), forbidden=LOSSES),
     "tree": Row(partial(tree, directories=2000, files=20000), forbidden=LOSSES),
+    "layouts-2-sets": Row(partial(layouts, sets=2), movers=_STOCK, forbidden=HARMS),
+    "layouts-12-sets": Row(partial(layouts, sets=12), movers=_STOCK, forbidden=HARMS),
     "saves": Row(saves, ("replica2", "disperse21"), forbidden=LOSSES),
     "saves-shrink": Row(partial(saves, shrinks=True), forbidden=LOSSES),
     "open-directory": Row(partial(saves, held=os.O_RDONLY)),
     "working-directory": Row(working_directory),
     "touches": Row(touches, ("replica2", "arbiter", "disperse21", "sharded")),
+    "renamed-directories": Row(obstacles.renamed_directories, forbidden=LOSSES),
+    "root-squashing": Row(obstacles.root_squashing, forbidden=HARMS),
+    "slow-file": Row(obstacles.slow_file, forbidden=HARMS),
+    "full-set": Row(obstacles.nearly_full_set, movers=(*_STOCK, "first"), forbidden=HARMS),
+    "frozen-brick": Row(obstacles.frozen_brick, ("replica3",)),
     **{
         name: Row(partial(faults.at_each_step, fault=f), movers=_CAREFUL)
         for name, f in faults.FAULTS.items()

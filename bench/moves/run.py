@@ -1,7 +1,7 @@
 """Grows and shrinks volumes under running programs, and counts the harm.
 
-A cell is named ROW/TYPE/MOVER. The mover is `glusterd`, gd2raft's `default`, or `careful` for
-user.careful-migration. A run with stored attempts continues with the missing ones.
+A cell is named ROW/TYPE/MOVER. The mover is `glusterd`, gd2raft's `default`, or `careful` and `first`
+for user.careful-migration `on` and `first`. A run with stored attempts continues with the missing ones.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ def _judge(attempt: Attempt, made: list[Pool], clients: Clients) -> Attempt:
     row, kind, mover = attempt.cell.split("/")
     named = dataclasses.replace(TYPES[kind], name=f"{kind}-{secrets.token_hex(2)}")
     try:
-        with Scene(made, named, mover == "careful", clients.Programs) as scene:  # type: ignore[attr-defined]
+        with Scene(made, named, mover, clients.Programs) as scene:  # type: ignore[attr-defined]
             ROWS[row].run(scene)
             if (harm := scene.harm()) and scene.roots:
                 (made[0].rig.directory / f"{named.name}.bricks").write_text(

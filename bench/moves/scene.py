@@ -9,24 +9,28 @@ import stat
 import time
 import uuid
 import xml.etree.ElementTree as ET
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from bench.integrity.disks import Disk
 from bench.integrity.pool import Pool
 from bench.integrity.volume_types import VolumeType
+from bench.moves.files import LEFT
 from bench.moves.programs import Programs
 from bench.rig.sides import NotDone, wait_for
 
 MIGRATION_S, CACHES_S, REMOVALS_MAX = 3600.0, 3.0, 3
 SMALL_DISK = "320M"
+ENDED = "completed", "failed", "fix-layout completed", "fix-layout failed"
+CAREFUL_VALUES = {"careful": "on", "first": "first"}
+"""By mover, the value of user.careful-migration."""
 
 
 class Scene(contextlib.ExitStack):
     programs: Programs
 
     def __init__(
-        self, pools: Sequence[Pool], kind: VolumeType, careful: bool, start: Callable[..., Programs]
+        self, pools: Sequence[Pool], kind: VolumeType, mover: str, start: Callable[..., Programs]
     ) -> None:
         super().__init__()
         self.pools, self.pool, self.kind, self.volume = pools, pools[0], kind, kind.name
@@ -34,7 +38,10 @@ class Scene(contextlib.ExitStack):
         self.roots: list[str] = []
         self.sets: list[list[str]] = []
         self.has_small_disks = False
-        self._careful, self._start = careful, start
+        self.disk_sizes: list[str] = []
+        """The size of each set's disks, in place of SMALL_DISK."""
+        self._mover = mover
+        self._start = start
 
     def command(self, verb: str, *arguments: str) -> str:
         return self.pool.gluster("volume", verb, self.volume, *arguments).stdout
@@ -42,16 +49,24 @@ class Scene(contextlib.ExitStack):
     def _new_set(self) -> list[str]:
         first = len(self.sets) * self.kind.width
         self.sets.append(self.pool.new_bricks(self.volume, range(first, first + self.kind.width)))
-        for at, path in map(self.pool.locate, self.sets[-1] if self.has_small_disks else ()):
-            Disk(self.pool.hosts[at], os.path.dirname(path)).create(SMALL_DISK)
+        if self.has_small_disks:
+            size = self.disk_sizes[len(self.sets) - 1] if self.disk_sizes else SMALL_DISK
+            for at, path in map(self.pool.locate, self.sets[-1]):
+                Disk(self.pool.hosts[at], os.path.dirname(path)).create(size)
         return self.sets[-1]
 
-    def create(self, sets: int, mounts: int = 2) -> None:
+    def create(self, sets: int, mounts: int = 2, options: Mapping[str, str] = {}) -> None:
+        """The volume is started again after `options` are set, which can change its bricks' graphs."""
         self.pool.create(self.kind, sets, [brick for _ in range(sets) for brick in self._new_set()])
         self.callback(self.pool.gluster, "volume", "stop", self.volume, "force", check=False)
         self.pool.stop_spinning(self.volume)
-        if self._careful:
-            self.command("set", "user.careful-migration", "on")
+        if self._mover in CAREFUL_VALUES:
+            self.command("set", "user.careful-migration", CAREFUL_VALUES[self._mover])
+        if options:
+            self.command("stop", "force")
+            for name, value in options.items():
+                self.command("set", name, value)
+            self.command("start")
         self.roots = [self.mount(self.pool) for _ in range(mounts)]
         self.programs = self._start(self.roots)
         self.callback(self.programs.stop)
@@ -67,8 +82,10 @@ class Scene(contextlib.ExitStack):
 
     def files_on(self, brick: str) -> Iterator[tuple[str, str]]:
         """Yield the gfid and path of each file that is not a link file."""
-        for file in sorted((root := self.path_of(brick)).glob("*/*")):
-            mode = 0 if file.parent.name == ".glusterfs" else file.lstat().st_mode
+        root = self.path_of(brick)
+        tops = (top for top in root.iterdir() if top.name != ".glusterfs")
+        for file in sorted(file for top in tops for file in top.rglob("*")):
+            mode = file.lstat().st_mode
             if stat.S_ISREG(mode) and stat.S_IMODE(mode) != stat.S_ISVTX:
                 yield (
                     str(uuid.UUID(bytes=os.getxattr(file, "trusted.gfid"))),
@@ -81,9 +98,10 @@ class Scene(contextlib.ExitStack):
             "the new bricks are online", lambda: " N " not in self.command("status"), every=1.0
         )
 
-    def rebalance(self) -> None:
+    def rebalance(self, *, only_layouts: bool = False) -> None:
         began = time.monotonic()
-        self.command("rebalance", "start", "force")
+        arguments = ("fix-layout", "start") if only_layouts else ("start", "force")
+        self.command("rebalance", *arguments)
         self.figures["moved files"] = self.until_ended("rebalance")
         self.figures["seconds"] = round(time.monotonic() - began)
 
@@ -96,6 +114,7 @@ class Scene(contextlib.ExitStack):
             self.until_ended("remove-brick", *self.sets[-1])
             self.programs.stop()
             self.figures["removals"] = attempt
+            self.figures.setdefault(LEFT, len(list(self.files_on(self.sets[-1][0]))))
             if attempt == REMOVALS_MAX or not any(self.files_on(self.sets[-1][0])):
                 with contextlib.suppress(NotDone):
                     self.remove("commit")
@@ -110,8 +129,8 @@ class Scene(contextlib.ExitStack):
         deadline = time.monotonic() + MIGRATION_S
         while time.monotonic() < deadline:
             nodes = list(ET.fromstring(self.command(*job, "status", "--xml")).iter("node"))
-            if all(node.findtext("statusStr") in ("completed", "failed") for node in nodes):
-                if any(node.findtext("statusStr") == "failed" for node in nodes):
+            if all(node.findtext("statusStr") in ENDED for node in nodes):
+                if any(node.findtext("statusStr", "").endswith("failed") for node in nodes):
                     self.figures["failed jobs"] = self.figures.get("failed jobs", 0) + 1
                 return sum(int(node.findtext("files", "0")) for node in nodes)
             self._measure_workers()

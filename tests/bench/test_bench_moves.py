@@ -45,3 +45,26 @@ def test_a_file_survives_the_death_of_our_mover_after_each_step():
     command = [sys.executable, "-m", "bench", "moves", "kill-worker/replica2/careful"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0 and "careful: no harm" in done.stdout, done.stdout + done.stderr
+
+
+@pytest.mark.fast
+@pytest.mark.parametrize(
+    ("row", "figure", "theirs", "equal", "worse"),
+    [
+        ("full-set/replica2", files.LEFT, 0, 0, 1),
+        ("frozen-brick/replica3", files.LONGEST, 85, 85, 86),
+        ("tree/replica2", "seconds", 100, 150, 151),
+    ],
+)
+def test_files_left_behind_long_waits_and_slow_trees_are_violations(
+    row, figure, theirs, equal, worse
+):
+    def violations(ours):
+        origin = {"commit": "c", "machine": "m", "glusterfs": "10.3"}
+        pairs = ("glusterd", theirs), ("first", ours)
+        return results.violations(
+            [Attempt(cell=f"{row}/{mover}", figures={figure: n}, **origin) for mover, n in pairs]
+        )
+
+    assert not violations(equal)
+    assert figure in violations(worse)[0]
