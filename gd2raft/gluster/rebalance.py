@@ -404,6 +404,8 @@ class Rebalances:
         )
         key, store = jobs.job_key(job.id), self._membership.store
         while (item := store.get(key)) and (job := model.load(key, item.value, Job)).preparing:
+            if job.phase is not Phase.WANTED:  # A command has ended the job meanwhile.
+                changes.pop("phase", None)
             put = Put(key, model.dump(msgspec.structs.replace(job, **changes)))
             with contextlib.suppress(StoreError):
                 await store.commit(

@@ -202,9 +202,9 @@ class Preparation:
         if brick_set in self._uncompressed_sets:
             return
         bricks = brick_set.data_bricks
-        answers = self._volume.gather(b.compresses_reads(status.gfid, PROBE_BYTES) for b in bricks)
+        answers = self._volume.attempt(b.compresses_reads(status.gfid, PROBE_BYTES) for b in bricks)
         for brick, compresses in zip(bricks, answers, strict=True):
-            if compresses:
+            if compresses is True:
                 raise MustNotMove(
                     f"no file was moved, because brick {brick.login.host}:{brick.login.brick} was "
                     "started with network.compression on, which would destroy the moved files; "
@@ -212,7 +212,8 @@ class Preparation:
                 )
         # A brick sends a smaller file as it is, so only a larger one settles the question.
         min_size = integer(self._volume.config.options.get("network.compression.min-size", "0"))
-        if status.size >= (min_size or 0):
+        have_all_answered = not any(isinstance(answer, OSError) for answer in answers)
+        if have_all_answered and status.size >= (min_size or 0):
             self._uncompressed_sets.add(brick_set)
 
     def _check_holes(self, brick_set: BrickSet, status: Status, path: bytes) -> None:

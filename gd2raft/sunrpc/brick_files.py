@@ -101,8 +101,10 @@ class BrickFiles(BrickLocks):
 
     async def compresses_reads(self, gfid: str, size: int) -> bool:
         """Read the beginning of a file, and return whether the brick has compressed its answer."""
-        _, values, _ = await self._ask(READ, _about(gfid).raw(ANONYMOUS).u64(0).u32(size).u32(0))
-        return "deflate" in values
+        request = _about(gfid).raw(ANONYMOUS).u64(0).u32(size).u32(0)
+        _, rest = await self._send(READ, request, NO_DICT)
+        rest.take(_STATUS.size + 4)  # In this reply, the status and the size come first.
+        return "deflate" in _decode_values(rest)
 
     async def seek(self, gfid: str, offset: int, what: int) -> int | None:
         """Return where the next data or hole begins, or None if there is none before the end."""
@@ -128,10 +130,14 @@ class BrickFiles(BrickLocks):
     async def _ask(
         self, procedure: int, request: Writer, asked: bytes = NO_DICT
     ) -> tuple[int, dict[str, bytes], Reader]:
+        number, rest = await self._send(procedure, request, asked)
+        return number, _decode_values(rest), rest
+
+    async def _send(self, procedure: int, request: Writer, asked: bytes) -> tuple[int, Reader]:
         ((result, number, rest),) = await self._call([(procedure, request.raw(asked))])
         if result < 0:
             raise Rejected(number, os.strerror(number))
-        return number, _decode_values(rest), rest
+        return number, rest
 
 
 def _about(gfid: str) -> Writer:

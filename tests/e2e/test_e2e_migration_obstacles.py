@@ -61,7 +61,8 @@ def migration_log(pool) -> str:
 
 def with_slow_file(pool, width, **shape) -> tuple[list[str], bytes]:
     """Create a file whose copy takes at least twelve seconds."""
-    old = start(pool, width, {**SLOW_WRITES, "cluster.heal-timeout": "5"}, **shape)
+    heal_interval_s = "60" if "disperse" in shape else "5"  # These are the shortest ones.
+    old = start(pool, width, {**SLOW_WRITES, "cluster.heal-timeout": heal_interval_s}, **shape)
     data = os.urandom(12 * MIB)
     (pool.mount("v").path / "large").write_bytes(data)
     add_set(pool, width)
