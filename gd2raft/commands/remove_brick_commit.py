@@ -121,6 +121,10 @@ def check_moved(view: View, job: jobs.Job | None) -> None:
             code="not-migrated",
             fields={"status": status.value},
         )
+    if job.handed_over:
+        # A file that does not fit on its own set goes to another one. GlusterFS's process can meet
+        # it there again, and counts a failure. The inspection of the bricks finds every real one.
+        return
     missed = {p: r for p, r in found.items() if r.failures or r.skipped}
     if missed:
         count = sum(r.failures + r.skipped for r in missed.values())

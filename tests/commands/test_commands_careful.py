@@ -1,10 +1,11 @@
 """Which jobs are prepared, and which volumes our own mover may work on."""
 
 import pytest
-from moves_kit import bricks, job, now, started
+from moves_kit import bricks, ended, job, kinds, now, started
 from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 
+from gd2raft.commands.step_kinds import BRICK_EMPTIED
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.volumes import careful_migration, jobs
@@ -133,3 +134,17 @@ def test_a_half_upgraded_pool_cannot_hand_a_shrink_over(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3, 4), replica=2)
     with pytest.raises(Refused, match="on every peer"):
         pool.plan("volume-set", volume="v", options={CAREFUL: "first"})
+
+
+def test_only_the_inspection_decides_the_commit_of_a_shrink_that_was_handed_over(
+    pool: Pool,
+) -> None:
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    pool.do("remove-brick-start", volume="v", bricks=bricks(3, 4))
+    pool.store(jobs.job_key(job(pool).id), replace(job(pool), handed_over=True))
+    ended(pool, jobs.Status.FAILED)
+    with pytest.raises(Refused, match="has failed"):
+        pool.plan("remove-brick-commit", volume="v", bricks=bricks(3, 4))
+    ended(pool, failures=1)
+    steps = kinds(pool.plan("remove-brick-commit", volume="v", bricks=bricks(3, 4)))
+    assert BRICK_EMPTIED.name in steps[: steps.index("!")]

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from kit.disks import shell
 from kit.pool import NO_SPINNING, MakePool, Pool
-from kit.rebalance import JOB_S, over
+from kit.rebalance import JOB_S, job_of, over, rebalance_errors
 from kit.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
@@ -182,8 +182,18 @@ def test_glusterfs_takes_the_files_that_do_not_fit_on_their_own_set(make_pool: M
     for peer in pool.peers:
         peer.machine.seen(peer.bricks / "full/filler").write_bytes(bytes(37 * MIB))
     pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": bricks[4:]})
-    job = over(pool[0], "v", "remove-brick")
+    job = until(
+        lambda: (job := job_of(pool[0], "v", "remove-brick"))["status"] == "completed" and job,
+        "the removal ends",
+        JOB_S,
+        every=0.5,
+    )
+    # GlusterFS can try to move a file again from the set that it has just chosen for it.
+    errors = [line for peer in pool.peers for line in rebalance_errors(peer, "v")]
+    failures = [line for line in errors if "migrate-data failed" in line]
+    print(*failures, sep="\n")
+    assert job["failures"] == sum("No space left" in line for line in failures), errors
     assert "after the careful mover (not moved: '/d" in " ".join(p["note"] for p in job["parts"])
-    finish(pool, bricks[4:])
+    pool[0].must("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": bricks[4:]})
     root = pool.mount("v").path
     assert {name: (root / name).read_bytes() for name in files} == files

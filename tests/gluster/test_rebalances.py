@@ -23,6 +23,7 @@ from gd2raft.gluster import rebalance, rebalance_log, rebalance_process, rebalan
 from gd2raft.gluster.rebalance import Rebalances
 from gd2raft.gluster.rebalance_notes import Note, Notes
 from gd2raft.gluster.rebalance_process import progress_of
+from gd2raft.migration.messages import Report
 from gd2raft.process import ProcessStatus
 from gd2raft.store.interface import NoLeader
 from gd2raft.sunrpc.brickop import BrickOp, BrickOpFailed
@@ -551,3 +552,34 @@ def test_a_restarted_peer_continues_a_job_that_was_handed_over(peer: Peer) -> No
     note = Notes(peer.directory).of(msgspec.structs.replace(peer.job, handed_over=True))
     assert (note.result, note.earlier.files, note.earlier.failures) == (None, 5, 0)
     assert "'/file'" in note.left_to_glusterfs
+
+
+@pytest.mark.parametrize(
+    ("finding", "says"),
+    [({"refusal": "a brick compresses"}, "compresses"), ({"endangered_files": 2}, "2 files")],
+)
+def test_no_process_starts_if_the_preparation_has_found_a_danger(
+    peer: Peer, monkeypatch: pytest.MonkeyPatch, finding: dict[str, Any], says: str
+) -> None:
+    monkeypatch.setattr(rebalance, "CLIENTS_LEARN_S", 0)
+    peer.has((model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=()),), preparing=True)
+
+    class Workers:
+        async def run(self, *_: object) -> Report:
+            return Report(Progress(status=Status.COMPLETED), **finding)
+
+    async def commit(commit: Commit, *, timeout_s: float) -> None:
+        peer.state.apply(Operation(commit=commit))
+
+    peer.commit = commit  # type: ignore[method-assign]
+
+    async def work(made: Rebalances) -> None:
+        made.workers = Workers()  # type: ignore[assignment]
+        made.tend(peer.volume)
+        await until(lambda: peer.get(jobs.result_key("job-1", ME)))
+        assert made.spec(peer.volume) is None
+
+    during(peer, work)
+    view = KnownPool(ME, peer, peers={ME}).view()
+    result = jobs.results(view, peer.job)[ME]
+    assert result.status is Status.STOPPED and says in result.note
