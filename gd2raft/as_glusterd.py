@@ -22,9 +22,9 @@ from gd2raft.daemon import process_name
 from gd2raft.gluster.glusterd_directory import DirectoryError
 from gd2raft.main import serve
 from gd2raft.takeover import settings
+from gd2raft.takeover.in_place import PID_FILE
 from gd2raft.takeover.services import VOLFILE
 
-PID_FILE = "/run/glusterd.pid"
 RUN_OPTION, LOG_OPTION = "run-directory", "logging-directory"
 LEVELS = {"CRITICAL": "ERROR", "NONE": "ERROR"}
 PREDECESSOR_S, POLL_S = 5.0, 0.05
@@ -140,23 +140,14 @@ def _directories(options: Mapping[str, str]) -> dict[str, str]:
 def _run(
     config: Config, warnings: list[str], asked: argparse.Namespace, ready: Callable[[], None]
 ) -> int:
-    pid_file, pid = asked.pid_file, f"{os.getpid()}\n"
-
     def on_ready() -> None:
-        pid_file.parent.mkdir(parents=True, exist_ok=True)
-        pid_file.write_text(pid)
         if config.localstatedir == f"{WORKDIR}/gd2raft":
             with contextlib.suppress(OSError):  # `gd2` looks for its secret in the usual place.
                 Path(default_of("localstatedir")).symlink_to(config.localstatedir)
         ready()
 
     _await_predecessor(config.state / "lock")
-    try:
-        return serve(config, warnings, on_ready)
-    finally:
-        with contextlib.suppress(OSError):
-            if pid_file.read_text() == pid:
-                pid_file.unlink()
+    return serve(config, warnings, on_ready, asked.pid_file)
 
 
 def _await_predecessor(lock: Path) -> None:

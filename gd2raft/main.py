@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import sys
 from collections.abc import Callable
+from pathlib import Path
 
 from gd2raft.config import Config, ConfigError, load
 
@@ -43,6 +45,10 @@ def main(arguments: list[str] | None = None) -> int:
         from gd2raft.recovery.removal import main as prepare_removal
 
         return prepare_removal(arguments[1:])
+    if arguments[:1] == ["upgrade-guard"]:
+        from gd2raft.takeover.in_place import upgrade_guard
+
+        return upgrade_guard(arguments[1:])
     in_container = arguments[:1] == ["container"]
     try:
         config, warnings = load(arguments[1:] if in_container else arguments)
@@ -56,7 +62,12 @@ def main(arguments: list[str] | None = None) -> int:
     return serve(config, warnings)
 
 
-def serve(config: Config, warnings: list[str], on_ready: Callable[[], None] = lambda: None) -> int:
+def serve(
+    config: Config,
+    warnings: list[str],
+    on_ready: Callable[[], None] = lambda: None,
+    pid_file: Path | None = None,
+) -> int:
     """Run the daemon until it stops, and return the exit status."""
     # Disable garbage collection until the daemon is up. Nearly everything created before then is
     # permanent, and scanning it would take a tenth of the startup time.
@@ -69,6 +80,7 @@ def serve(config: Config, warnings: list[str], on_ready: Callable[[], None] = la
     from gd2raft.daemon.daemon import Daemon
     from gd2raft.daemon.logs import DRAIN_S, set_up
     from gd2raft.daemon.start import CantStart
+    from gd2raft.takeover import in_place
     from gd2raft.takeover.first_start import refusal
 
     if why := refusal(config):
@@ -81,8 +93,15 @@ def serve(config: Config, warnings: list[str], on_ready: Callable[[], None] = la
             "a configuration setting needs attention; see the `warning` field", warning=warning
         )
     sys.setswitchinterval(SWITCH_S)
+    until_exit = contextlib.ExitStack()
+
+    def ready() -> None:
+        in_place.take(config, pid_file, until_exit)
+        on_ready()
+
     try:
-        event_loop.run(Daemon(config, on_ready).run())
+        with until_exit:
+            event_loop.run(Daemon(config, ready).run())
     except CantStart as error:
         log.error(
             "the daemon is exiting with an error; fix the cause in the `why` field, and start it "

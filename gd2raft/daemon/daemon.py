@@ -102,7 +102,7 @@ class Daemon:
         listeners = listen(self.config)
         self.pool.load()
         await self.pool.open_tls()
-        # `systemctl start glusterd` sends this signal (see gd2raft-as-glusterd.service).
+        # `systemctl start glusterd` sends this signal (see gluster/glusterd_guard.py).
         loop.add_signal_handler(signal.SIGUSR2, lambda: parts.local.processes.resume())
         parts: Parts = Parts(self.config, self.pool, self._spawn, self.stop)
         self._to_close = parts.to_close

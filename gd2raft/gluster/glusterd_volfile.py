@@ -6,7 +6,7 @@ from pathlib import Path
 
 VOLFILE = "/etc/glusterfs/glusterd.vol"
 AWAY = ".taken-over-by-gd2raft"
-"""The suffix that a takeover adds to the file's name, so that glusterd cannot start."""
+"""The suffix that a takeover added to the file's name up to release 1.2.0."""
 
 
 def read(volfile: Path = Path(VOLFILE)) -> dict[str, str]:

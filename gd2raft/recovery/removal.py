@@ -2,6 +2,7 @@
 
 The packages and the bundle run this command after they have stopped the daemon. A purge can come
 much later, when the program is gone, so its script relies on the two files that are written here.
+The guard against glusterd is removed only if glusterd could do no harm on this machine.
 """
 
 from __future__ import annotations
@@ -10,11 +11,12 @@ import argparse
 import sys
 from pathlib import Path
 
-from gd2raft.config import ConfigError, of_daemon
+from gd2raft.config import Config, ConfigError, of_daemon
 from gd2raft.core import model
 from gd2raft.core.kv import Items
 from gd2raft.core.wording import listed
 from gd2raft.durable_files import write_durably
+from gd2raft.gluster import glusterd_directory, glusterd_guard
 from gd2raft.peers import identity as identities
 from gd2raft.recovery import recover
 from gd2raft.store.raft import offline_log
@@ -35,8 +37,10 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--config", default="", metavar="FILE", help="the configuration file")
     file = parser.parse_args(arguments).config
     try:
-        state = of_daemon(file).state
+        config = of_daemon(file)
+        state = config.state
         served = prepare(state) if (state / identities.FILE).exists() else []
+        guard_note = settle_guard(config)
     except (
         ConfigError,
         recover.RecoveryRefused,
@@ -56,7 +60,27 @@ def main(arguments: list[str]) -> int:
             "gd2raft: Their bricks keep running until the machine shuts down, and will not start "
             "again unless gd2raft is reinstalled."
         )
+    if guard_note:
+        print(guard_note)
     return 0
+
+
+def settle_guard(config: Config) -> str:
+    """Remove the guard against glusterd, or return the message that says why it stays."""
+    workdirs = glusterd_guard.workdirs(config)
+    if not any(map(glusterd_guard.is_marked, workdirs)):
+        return ""
+    volumes = config.state / VOLUMES
+    # Without the state, for example after a purge, it is unknown whether bricks are left.
+    has_bricks = not volumes.exists() or volumes.stat().st_size > 0
+    if has_bricks or any(map(glusterd_directory.is_in_use, workdirs)):
+        return (
+            "gd2raft: glusterd cannot start on this machine, because it does not know the pool's "
+            "current volumes. To give them up and allow it, stop all bricks and run: "
+            f"{glusterd_guard.removal_command(workdirs)}"
+        )
+    glusterd_guard.remove(workdirs)
+    return ""
 
 
 def prepare(state: Path) -> list[str]:

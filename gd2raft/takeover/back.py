@@ -4,7 +4,7 @@ It stops gd2raft's daemon, writes the configuration changes into glusterd's work
 starts glusterd, which finds all bricks running.
 
 Every step can be repeated. The files to write are computed once and saved, because writing them
-changes the directory that they are computed from. glusterd's volfile is renamed back last.
+changes the directory that they are computed from. The guard against glusterd is removed last.
 """
 
 from __future__ import annotations
@@ -111,7 +111,7 @@ def _go_back(config: Config, journal: Journal) -> Journal:
             journal = _write_directory(config.state, journal)
         glusterd_run.hand_over(Path(journal.workdir), Path(config.rundir))
         shutil.rmtree(Path(config.rundir) / INHERITED, ignore_errors=True)
-        services.give_to_glusterd(Path(journal.volfile))
+        services.give_to_glusterd(Path(journal.workdir))
     return journal
 
 

@@ -30,6 +30,7 @@ DETACH = (
     "are also down or rejected)"
 )
 HERE = "this peer"
+BEFORE_GD2RAFT = frozenset({"network.target", "network-online.target", "local-fs.target"})
 STARTED, QUOTAD = "1", "gluster/quotad"
 ALLOW = "auth.allow "
 NOT_STORED = ("nfs.", f"old.{ALLOW}")
@@ -54,6 +55,36 @@ class Problem(msgspec.Struct, frozen=True):
     code: str
     message: str
     hint: str
+
+
+FILES = Problem(
+    "glusterd-files",
+    "after the takeover, /var/lib/glusterd does not hold the pool's configuration. Its vols/*/info "
+    "stay frozen until `gd2 takeover finish`, and a backup of the directory is outdated or empty",
+    "make backups with `gd2 cluster export FILE`, and let scripts read `gluster volume info`",
+)
+"""A notice for every takeover."""
+
+
+class Site(msgspec.Struct, frozen=True, kw_only=True):
+    """What the site has configured for glusterd outside glusterd.vol.
+
+    arguments       glusterd's arguments, if they are not the usual ones
+    lacks_service   True if the machine has systemd but no gd2raft.service
+    own_unit        the file with which the site has replaced the whole glusterd.service
+    settings        the file and the text of each line in its drop-ins and environment files
+    starts_after    the units that are ordered before glusterd, but not before gd2raft
+    bound_units     the units that systemd stops whenever glusterd.service stops
+    starts_at_boot  False if the machine has systemd, and glusterd.service is not enabled
+    """
+
+    arguments: tuple[str, ...] = ()
+    lacks_service: bool = False
+    own_unit: str = ""
+    settings: tuple[tuple[str, str], ...] = ()
+    starts_after: tuple[str, ...] = ()
+    bound_units: tuple[str, ...] = ()
+    starts_at_boot: bool = True
 
 
 class OtherPeer(msgspec.Struct, frozen=True):
@@ -100,6 +131,7 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     unknown_options: tuple[str, ...] = ()
     quota_at_risk: tuple[str, ...] = ()
     running: frozenset[str] | None = None
+    site: Site = Site()
 
 
 def problems(facts: Facts) -> list[Problem]:
@@ -115,6 +147,7 @@ def problems(facts: Facts) -> list[Problem]:
             )
         ]
     found = [*_of_peers(facts), *_of_copies(facts.copies), *_of_machine(facts), *_of_daemon(facts)]
+    found += _of_service(facts.site)
     differences = [list(_of_pool(facts, peer)) for peer in facts.pool_copies]
     if differences and all(differences):
         found += differences[0]
@@ -153,6 +186,7 @@ def notices(facts: Facts) -> Iterator[Problem]:
             f"options of glusterd.vol that are not taken over: {', '.join(facts.lost_settings)}",
             "keep glusterd if you depend on them",
         )
+    yield from _of_site(facts.site)
     if facts.unknown_options:
         yield Problem(
             "unknown-options",
@@ -165,6 +199,77 @@ def notices(facts: Facts) -> Iterator[Problem]:
             "bind-address",
             f"gd2raft will listen on {facts.config.clientaddress} only",
             f"use that address as the endpoint: export GD2_ENDPOINTS=http://{facts.config.clientaddress}",
+        )
+
+
+def _of_service(site: Site) -> Iterator[Problem]:
+    """Report what would keep gd2raft or the mounts that require glusterd.service from starting."""
+    if site.lacks_service:
+        yield Problem(
+            "service",
+            "this machine runs systemd, but gd2raft.service is not installed",
+            "install gd2raft from its package or its bundle",
+        )
+    if site.own_unit:
+        yield Problem(
+            "glusterd-unit",
+            f"{site.own_unit} replaces the whole unit glusterd.service, so gd2raft cannot provide "
+            "that name",
+            "move the file away and run `systemctl daemon-reload`, which leaves glusterd running. "
+            "Add the settings that you still need with `systemctl edit gd2raft`",
+        )
+    for file, line in site.settings:
+        name, _, value = line.partition("=")
+        if name.strip() == "Before" and BEFORE_GD2RAFT.intersection(value.split()):
+            yield Problem(
+                "glusterd-unit",
+                f"{file} has the line {line}, which would form an ordering cycle at boot, because "
+                "gd2raft starts after the network and the local file systems",
+                "remove that line and run `systemctl daemon-reload`. Mounts with the option "
+                "_netdev start after gd2raft without it",
+            )
+
+
+def _of_site(site: Site) -> Iterator[Problem]:
+    """Name each of the site's settings for glusterd that will not apply to gd2raft."""
+    lines_of: dict[str, list[str]] = {}
+    for file, line in site.settings:
+        lines_of.setdefault(file, []).append(line)
+    for file, lines in lines_of.items():
+        yield Problem(
+            "service-settings",
+            f"these settings of glusterd.service in {file} will not apply to gd2raft: "
+            f"{'; '.join(lines)}",
+            "add those that you need with `systemctl edit gd2raft`. That service already restarts "
+            "a daemon that fails, and stops the bricks at shutdown. The file can stay",
+        )
+    if site.starts_after:
+        units = " ".join(site.starts_after)
+        yield Problem(
+            "service-order",
+            f"glusterd starts after these units, but gd2raft will not wait for them: {units}",
+            "if the bricks need them, run `systemctl edit gd2raft`, and add to the section "
+            f"[Unit]: After={units}",
+        )
+    if site.bound_units:
+        units = " ".join(site.bound_units)
+        yield Problem(
+            "bound-units",
+            f"these units are bound to glusterd.service, and stop when the daemon stops: {units}",
+            f"start them after the takeover: systemctl start {units}",
+        )
+    if site.arguments:
+        yield Problem(
+            "arguments",
+            f"glusterd's arguments will not apply to gd2raft: {shlex.join(site.arguments)}",
+            "set what you need in /etc/gd2raft/gd2raft.toml, for example loglevel",
+        )
+    if not site.starts_at_boot:
+        yield Problem(
+            "not-enabled",
+            "glusterd.service is not enabled, but gd2raft will start at every boot",
+            "if a cluster manager such as Pacemaker starts the daemon, let it manage "
+            "gd2raft.service, and run `systemctl disable gd2raft` after the takeover",
         )
 
 

@@ -13,35 +13,18 @@ import msgspec
 import structlog
 
 from gd2raft import config as configuration
-from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.config import Config
 from gd2raft.core.wording import counted
 from gd2raft.gluster.glusterd_directory import DirectoryError
-from gd2raft.peers.identity import IdentityError
-from gd2raft.recovery.recover import RecoveryRefused
-from gd2raft.store.raft.errors import StorageError
 from gd2raft.takeover import back as going_back
 from gd2raft.takeover import check as checks
 from gd2raft.takeover import journal as journals
 from gd2raft.takeover import look, quotad_filter, settings
 from gd2raft.takeover import run as running
 from gd2raft.takeover import status as states
-from gd2raft.takeover.journal import JournalError, TakeoverRefused
-from gd2raft.takeover.services import ServiceError
 
 Outcome = tuple[int, list[str], dict[str, object]]
 """The exit status, the lines to print, and the same result as data for --json."""
-TROUBLE = (
-    TakeoverRefused,
-    RecoveryRefused,
-    DirectoryError,
-    CannotIssue,
-    JournalError,
-    ServiceError,
-    IdentityError,
-    StorageError,
-    OSError,
-)
 
 
 def main(arguments: list[str]) -> int:
@@ -55,7 +38,7 @@ def main(arguments: list[str]) -> int:
     except configuration.ConfigError as error:
         print(f"gd2raft: {error}", file=sys.stderr)
         return 2
-    except TROUBLE as error:
+    except running.TROUBLE as error:
         print(f"gd2raft: takeover {options.work}: {error}", file=sys.stderr)
         return 1
     print(json.dumps(data) if options.json else "\n".join(lines))
@@ -83,7 +66,7 @@ def check(config: Config, options: argparse.Namespace) -> Outcome:
         }
         return 1, [f"{over.message}: {over.hint}"], report
     facts, volfile = look.facts(config), settings.read()
-    problems, notices = checks.problems(facts), list(checks.notices(facts))
+    problems, notices = checks.problems(facts), [*checks.notices(facts), checks.FILES]
     volumes = [volume.name for volume in facts.directory.volumes]
     peers = [peer.name for peer in facts.peers or ()]
     before = next((peer.name for peer in facts.peers or () if peer.over), "")
@@ -116,6 +99,7 @@ def check(config: Config, options: argparse.Namespace) -> Outcome:
 def run(config: Config, options: argparse.Namespace) -> Outcome:
     over = running.run(config, options.code)
     lines = ["This peer is now managed by gd2raft. Its bricks and clients keep running."]
+    lines.append(f"Note: {checks.FILES.message}\n  {checks.FILES.hint}")
     if not over.started:
         flags = ["--config", str(Path(config.config).absolute())] if config.config else []
         command = shlex.join(["gd2raft", *flags])
@@ -157,20 +141,24 @@ def status(config: Config, options: argparse.Namespace) -> Outcome:
     owners = {peer.owner for peer in peers}
     width = max(len(peer.name) for peer in peers)
     lines = [f"{peer.name:{width}}  {peer.owner}" for peer in peers]
+    is_running = states.is_running(config, peers[0].owner)
+    if not is_running:
+        lines[0] += " (not running)"
     if owners >= {"gd2raft", "glusterd"}:
         lines.append(
             "\ngd2raft refuses configuration changes until all peers are taken over (gd2 "
             "takeover run on each) or returned (gd2 takeover undo). glusterd still accepts "
             "changes, so do not make any there. I/O, healing and mounting are not affected."
         )
-    return 0, lines, {"peers": msgspec.to_builtins(peers)}
+    return 0, lines, {"peers": msgspec.to_builtins(peers), "running": is_running}
 
 
 def finish(config: Config, options: argparse.Namespace) -> Outcome:
     archive = states.finish(config)
     line = (
         "The takeover of this peer is final. glusterd's working directory is archived in "
-        f"{archive}."
+        f"{archive}. A backup of that directory no longer contains the pool's configuration, so "
+        "back it up with: gd2 cluster export FILE"
     )
     return 0, [line], {"archive": str(archive)}
 

@@ -1,8 +1,8 @@
 """Prevents the daemon from starting on a machine that glusterd manages.
 
-Once enabled, gd2raft's unit also has the name glusterd.service. After a reboot it would run as a
-healthy pool without volumes, and nothing would start glusterd's bricks. After
-`gd2 takeover undo`, it would start and stop bricks according to an outdated configuration.
+A daemon that starts replaces glusterd.service. It would then run as a healthy pool without volumes,
+and nothing would start glusterd's bricks. After `gd2 takeover undo`, it would start and stop bricks
+according to an outdated configuration.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from pathlib import Path
 
 from gd2raft.config import Config, default_of
 from gd2raft.core.glusterd.workdir import WORKDIR
-from gd2raft.gluster import glusterd_directory
+from gd2raft.gluster import glusterd_directory, glusterd_guard
 from gd2raft.peers import identity
 from gd2raft.takeover import journal
 from gd2raft.takeover.services import VOLFILE
@@ -35,18 +35,17 @@ def refusal(config: Config, volfile: Path = Path(VOLFILE), workdir: Path = Path(
         workdir = Path(config.glusterdworkdir)
     elif config.localstatedir != default_of("localstatedir"):
         return ""
-    if not os.path.exists(volfile):
+    if not os.path.exists(volfile) or glusterd_guard.is_marked(workdir):
         return ""
     if any(os.path.exists(config.state / name) for name in (identity.FILE, journal.FILE)):
         return ""
     if not glusterd_directory.is_in_use(workdir):
         return ""
     return (
-        f"glusterd has volumes or peers here ({workdir}), and it does not start at boot while "
-        "gd2raft is enabled. To keep them, run `systemctl disable --now gd2raft`, start glusterd "
-        "if it is not running, and run `gd2 takeover check` to see how to migrate them. To start "
-        f"without them, stop glusterd, run `mv {volfile} {volfile}.unused`, and start gd2raft "
-        "again"
+        f"glusterd has volumes or peers here ({workdir}), and gd2raft would not serve them. To "
+        "keep them, run `systemctl disable --now gd2raft`, start glusterd if it is not running, "
+        "and run `gd2 takeover check` to see how to migrate them. To start without them, stop "
+        f"glusterd, run `mv {volfile} {volfile}.unused`, and start gd2raft again"
     )
 
 
@@ -56,4 +55,4 @@ def _belongs_to_glusterd(state: Path) -> bool:
         found = journal.load(state)
     except journal.JournalError:
         return False  # A damaged journal must not keep the bricks of a working peer down.
-    return found is not None and found.phase == "glusterd" and os.path.exists(found.volfile)
+    return found is not None and found.phase == "glusterd" and not found.is_gd2rafts()

@@ -1,7 +1,7 @@
 """The progress of this peer's takeover, kept in one small file in the state directory.
 
-The file is always replaced as a whole. It does not decide which daemon starts at boot. The name of
-glusterd's volfile decides that (see services.py).
+The file is always replaced as a whole. It does not decide which daemon starts at boot. The guard
+against glusterd decides that (see services.py).
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import Literal
 import msgspec
 
 from gd2raft.durable_files import write_durably
+from gd2raft.gluster import glusterd_guard
 from gd2raft.takeover import services
 
 FILE = "takeover.json"
@@ -51,10 +52,10 @@ class Journal(msgspec.Struct, frozen=True, kw_only=True):
     def is_gd2rafts(self) -> bool:
         """Return whether gd2raft manages this peer.
 
-        This is also true just before the volfile is renamed, and if a package has restored it.
+        This is also true just before the guard is installed, and if someone has deleted it.
         """
         went = self.phase != "glusterd" and not services.glusterd_runs()
-        return went or services.is_gd2rafts(Path(self.volfile))
+        return went or glusterd_guard.is_marked(Path(self.workdir))
 
 
 class TakeoverRefused(Exception):

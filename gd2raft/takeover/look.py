@@ -13,7 +13,15 @@ from gd2raft.features.georep import takeover as georep
 from gd2raft.gluster import glusterd_directory
 from gd2raft.peers import identity
 from gd2raft.process import members, procfs
-from gd2raft.takeover import journal, quotad_filter, rebalances, services, settings, stock
+from gd2raft.takeover import (
+    journal,
+    quotad_filter,
+    rebalances,
+    services,
+    settings,
+    site_settings,
+    stock,
+)
 from gd2raft.takeover.check import HERE, Copies, Facts
 from gd2raft.takeover.records import is_option
 from gd2volgen import tables
@@ -53,7 +61,8 @@ def facts(config: Config) -> Facts:
         config=config,
         state_in_use=used,
         cannot_listen=_cannot_listen(config),
-        lost_settings=tuple(name for name in options if name.startswith(settings.LOST)),
+        lost_settings=settings.lost(options),
+        site=site_settings.read(),
         unknown_options=tuple(sorted(itertools.filterfalse(is_user_option, unknown))),
         quota_at_risk=quotad_filter.at_risk(known),
         running=running,

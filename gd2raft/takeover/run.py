@@ -3,8 +3,9 @@
 The first peer creates the pool from its glusterd's configuration. The others join with a token.
 
 Every step can be repeated, and `run` starts from the first step again after any interruption. Until
-glusterd's volfile is renamed, the peer belongs to glusterd and gd2raft's files are rewritten on
-each attempt. After the rename it belongs to gd2raft.
+the guard against glusterd is installed, the peer belongs to glusterd and gd2raft's files are
+rewritten on each attempt. From then on it belongs to gd2raft. If a step fails before the daemon has
+started, the peer returns to glusterd.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from pathlib import Path
 
 import msgspec
 
+from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.config import Config, join_address
 from gd2raft.core import model
 from gd2raft.core.glusterd import glusterd_versions, takeover
@@ -31,11 +33,12 @@ from gd2raft.features.quota.quotad import QUOTAD
 from gd2raft.gluster import glusterd_directory as glusterd
 from gd2raft.gluster.generations import stamp_file
 from gd2raft.peers import identity as identities
-from gd2raft.peers.identity import Identity, raft_folder
+from gd2raft.peers.identity import Identity, IdentityError, raft_folder
 from gd2raft.peers.joining import takeover_arrival
 from gd2raft.process import inherited
-from gd2raft.recovery.recover import stopped
+from gd2raft.recovery.recover import RecoveryRefused, stopped
 from gd2raft.store.raft import offline_log
+from gd2raft.store.raft.errors import StorageError
 from gd2raft.takeover import (
     back,
     check,
@@ -53,10 +56,22 @@ from gd2raft.takeover import (
     webhooks,
 )
 from gd2raft.takeover import journal as journals
-from gd2raft.takeover.journal import Journal, TakeoverRefused
+from gd2raft.takeover.journal import Journal, JournalError, TakeoverRefused
 
 FIRST = 1
 """The index and term at which the pool's log starts."""
+TROUBLE = (
+    TakeoverRefused,
+    RecoveryRefused,
+    glusterd.DirectoryError,
+    CannotIssue,
+    JournalError,
+    services.ServiceError,
+    IdentityError,
+    StorageError,
+    OSError,
+)
+"""The failures of a takeover that have a message for the administrator."""
 
 
 class Over(msgspec.Struct, frozen=True):
@@ -77,11 +92,41 @@ def run(config: Config, code: str) -> Over:
     if journal is not None and journal.phase == "finished":
         raise TakeoverRefused("this peer already runs gd2raft, and the takeover is finished")
     config = settings.applied(config, settings.read())
-    if journal is None or not journal.is_gd2rafts():
-        if journal is None or not journal.checked or services.glusterd_runs():
-            journal = _begin(config, journal, code)
+    if journal is not None and journal.is_gd2rafts():
+        return _announce(config, _switch(config, journal))
+    if journal is None or not journal.checked or services.glusterd_runs():
+        journal = _begin(config, journal, code)
+    try:
         with stopped(state):
             journal = _go_over(config, journal)
+        started = _switch(config, journal)
+    except TROUBLE as error:
+        raise TakeoverRefused(f"{error}\n{_return_to_glusterd(config, journal)}") from error
+    return _announce(config, started)
+
+
+def _return_to_glusterd(config: Config, journal: Journal) -> str:
+    """Start glusterd again after a failed takeover, and describe the state of the peer."""
+    try:
+        if (journals.load(config.state) or journal).is_gd2rafts():
+            back.undo(config)
+        else:
+            # Nothing is written here, because a full disk may have caused the failure.
+            if not services.glusterd_runs():
+                services.start_glusterd(journal.command)
+            if journal.quorum:
+                quorum.restore(journal.quorum)
+    except TROUBLE as error:
+        return (
+            f"Returning to glusterd failed too: {error}\nThe bricks keep running. `gd2 takeover "
+            "status` shows whether a daemon runs. Run `gd2 takeover run` or `gd2 takeover undo`."
+        )
+    return "glusterd manages this peer again, and its bricks and clients keep running."
+
+
+def _switch(config: Config, journal: Journal) -> bool:
+    """Give the peer to gd2raft, and return whether its daemon runs."""
+    state = config.state
     back.complete_directory(state, journal)  # An `undo` may have been interrupted.
     settings.save(state, settings.read())
     known = glusterd.read(Path(journal.workdir))
@@ -93,11 +138,11 @@ def run(config: Config, code: str) -> Over:
     if quotad_filter.at_risk(known):
         inherited.replace(Path(config.rundir), QUOTAD.key)
     journals.save(state, msgspec.structs.replace(journal, phase="gd2raft"))
-    services.give_to_gd2raft(Path(journal.volfile))
-    return _start(config)
+    services.give_to_gd2raft(Path(journal.workdir))
+    return services.start_gd2raft() or any(back.daemons(state))
 
 
-def _start(config: Config) -> Over:
+def _announce(config: Config, started: bool) -> Over:
     identity = identities.load(config.state)
     if identity is None:
         raise TakeoverRefused(
@@ -105,7 +150,6 @@ def _start(config: Config) -> Over:
         )
     address = identity.address or join_address(socket.gethostname(), config.peer_port)
     code = joining.invite(config.state, msgspec.structs.replace(identity, address=address))
-    started = services.start_gd2raft() or any(back.daemons(config.state))
     if started:
         here = join_address(config.peer_host or "localhost", config.peer_port)
         joining.announce(code, identity.peer_id, here)

@@ -1,10 +1,7 @@
 """Controls glusterd and gd2raft as system services.
 
-This module starts either daemon, stops glusterd without stopping its bricks, and prevents glusterd
-from starting again.
-
-glusterd cannot start without its volfile (/etc/glusterfs/glusterd.vol). The name of that file
-therefore decides which daemon manages the peer, and a single rename switches between them.
+This module starts either daemon, and stops glusterd without stopping its bricks. The guard against
+glusterd (gluster/glusterd_guard.py) decides which of them manages the peer.
 """
 
 from __future__ import annotations
@@ -17,14 +14,15 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.daemon import process_name
-from gd2raft.durable_files import sync_directory
-from gd2raft.gluster.glusterd_volfile import AWAY as AWAY
+from gd2raft.gluster import glusterd_guard
+from gd2raft.gluster.glusterd_guard import SYSTEMD
 from gd2raft.gluster.glusterd_volfile import VOLFILE as VOLFILE
 
-SYSTEMD = Path("/run/systemd/system")
-KEEP_BRICKS = "[Service]\nKillMode=process\n"
-"""Debian's unit has KillMode=control-group, so stopping glusterd would stop every brick."""
+KEEP_BRICKS_FILE = SYSTEMD / "glusterd.service.d/zzz-gd2raft-keep-bricks.conf"
+KEEP_BRICKS = "[Service]\nKillMode=process\nExecStop=\nExecStopPost=\n"
+"""Debian's unit stops every brick with glusterd, and some sites add a command that does the same."""
 END_S = 20.0
 COMMAND_S = 90.0
 POLL_S = 0.05
@@ -83,12 +81,9 @@ def end_glusterd() -> None:
     Raises ServiceError.
     """
     if has_systemd():
-        drop_in = SYSTEMD / "glusterd.service.d" / "gd2raft.conf"
-        drop_in.parent.mkdir(exist_ok=True)
-        drop_in.write_text(KEEP_BRICKS)
-        _run("systemctl", "daemon-reload")
-        # Do not stop the units that require it, such as mounts from fstab.
-        _run("systemctl", "stop", "--job-mode=ignore-dependencies", "glusterd.service")
+        _keep_bricks()
+        # Do not stop the units that require it, such as mounts from fstab. The unit may be missing.
+        _succeeds("systemctl", "stop", "--job-mode=ignore-dependencies", "glusterd.service")
     for number in (signal.SIGTERM, signal.SIGKILL):
         for pid in glusterds():
             with contextlib.suppress(ProcessLookupError):
@@ -102,6 +97,12 @@ def end_glusterd() -> None:
     )
 
 
+def _keep_bricks() -> None:
+    KEEP_BRICKS_FILE.parent.mkdir(exist_ok=True)
+    KEEP_BRICKS_FILE.write_text(KEEP_BRICKS)
+    _run("systemctl", "daemon-reload")
+
+
 def _gone() -> bool:
     deadline = time.monotonic() + END_S
     while time.monotonic() < deadline:
@@ -111,43 +112,26 @@ def _gone() -> bool:
     return False
 
 
-def give_to_gd2raft(volfile: Path) -> None:
-    """Enable gd2raft and prevent glusterd from starting.
+def give_to_gd2raft(workdir: Path) -> None:
+    """Enable gd2raft and prevent glusterd from starting. Raises ServiceError or OSError.
 
-    glusterd's unit does not start either, because an enabled gd2raft takes the name
-    glusterd.service.
+    After a power cut at any step, exactly one of the two daemons starts.
     """
     if has_systemd():
         _run("systemctl", "unmask", "gd2raft.service", "glusterd.service")
+        glusterd_guard.replace_unit()
         _run("systemctl", "enable", "gd2raft.service")
-    if volfile.exists():
-        volfile.replace(_away(volfile))
-        sync_directory(volfile.parent)
+    glusterd_guard.mark(sorted({workdir, Path(WORKDIR)}))
 
 
-def give_to_glusterd(volfile: Path) -> None:
-    """Enable glusterd. The volfile is restored first, so that one daemon can always boot."""
-    if _away(volfile).exists():
-        _away(volfile).replace(volfile)
-        sync_directory(volfile.parent)
+def give_to_glusterd(workdir: Path) -> None:
+    """Enable glusterd, and only then disable gd2raft, so that one daemon can always boot."""
+    glusterd_guard.remove({workdir, Path(WORKDIR)})
     if has_systemd():
-        _run("systemctl", "disable", "gd2raft.service")  # This frees the name glusterd.service.
         _run("systemctl", "unmask", "glusterd.service")
-        _run("systemctl", "enable", "glusterd.service")
+        _run("systemctl", "reenable", "glusterd.service")  # Its link may lead to the guard's unit.
+        _run("systemctl", "disable", "gd2raft.service")
         _run("systemctl", "mask", "gd2raft.service")
-
-
-def is_gd2rafts(volfile: Path) -> bool:
-    return _away(volfile).exists() and not volfile.exists()
-
-
-def present(volfile: Path) -> Path | None:
-    """Return the path of the volfile under its current name, or None if it does not exist."""
-    return next((path for path in (volfile, _away(volfile)) if path.exists()), None)
-
-
-def _away(volfile: Path) -> Path:
-    return volfile.with_name(volfile.name + AWAY)
 
 
 def start_gd2raft() -> bool:
@@ -166,10 +150,24 @@ def stop_gd2raft() -> None:
 def start_glusterd(command: Sequence[str]) -> None:
     """Start glusterd, using its earlier `command` if there is no systemd. Raises ServiceError."""
     if has_systemd():
+        _keep_bricks()  # If the start fails, systemd would kill the bricks in the unit's group.
+        _succeeds("systemctl", "reset-failed", "glusterd.service")  # It allows six starts an hour.
+        # The guard's unit may still count as active, and a restart would unmount volumes.
+        _run("systemctl", "stop", "--job-mode=ignore-dependencies", "glusterd.service")
         _run("systemctl", "start", "glusterd.service")
+        KEEP_BRICKS_FILE.unlink()
+        _run("systemctl", "daemon-reload")
     else:
         words = [word for word in command if word not in ("-N", "--no-daemon")]
         _run(*(words or ["glusterd"]))
+
+
+def _succeeds(*command: str) -> bool:
+    try:
+        _run(*command)
+    except ServiceError:
+        return False
+    return True
 
 
 def _run(*command: str) -> None:

@@ -23,8 +23,32 @@ from gd2raft.takeover import services
 
 PORT, BIND = "transport.socket.listen-port", "transport.socket.bind-address"
 FAMILY, SOCKET = "transport.address-family", "glusterd-sockfile"
-LOST = ("mountbroker.", "rpc-auth", "run-with-valgrind", "transport.socket.ssl")
-"""Prefixes of options whose loss may matter. The others tune glusterd's threads and timers."""
+KEPT = (PORT, BIND, FAMILY, SOCKET, "working-directory", "base-port", "max-port")
+KEPT_PREFIXES = ("mountbroker-root", "mountbroker-geo-replication.")
+STOCK = {
+    "transport-type": ("socket", "socket,rdma"),
+    "transport.socket.keepalive-time": ("10",),
+    "transport.socket.keepalive-interval": ("2",),
+    "transport.socket.read-fail-log": ("off",),
+    "transport.rdma.listen-port": ("24008",),
+    "ping-timeout": ("0",),
+    "event-threads": ("1",),
+}
+"""The other options in the glusterd.vol that GlusterFS ships, which no site has chosen."""
+
+
+def lost(options: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the names of the site's own options that have no effect in gd2raft.
+
+    >>> lost({"base-port": "50000", "ping-timeout": "0", "event-threads": "4", "lock-timer": "60"})
+    ('event-threads', 'lock-timer')
+    """
+    names = []
+    for name, value in options.items():
+        is_kept = name in KEPT or name.startswith(KEPT_PREFIXES)
+        if not is_kept and value not in STOCK.get(name, ()):
+            names.append(name)
+    return tuple(names)
 
 
 def workdir(options: Mapping[str, str]) -> Path:

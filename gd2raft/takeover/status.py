@@ -45,6 +45,11 @@ def owners(config: Config) -> list[PeerOwner]:
     return [here, *sorted(others, key=lambda peer: peer.name)]
 
 
+def is_running(config: Config, owner: Owner) -> bool:
+    """Return whether the daemon that manages this peer is running."""
+    return any(back.daemons(config.state)) if owner == "gd2raft" else services.glusterd_runs()
+
+
 def _began_with_gd2raft(config: Config, workdir: Path) -> bool:
     """Return whether gd2raft manages a peer that was never taken over, even if it is stopped."""
     only_pool = (config.state / identity.FILE).exists() and not glusterd.is_in_use(workdir)

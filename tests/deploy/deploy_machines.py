@@ -31,6 +31,7 @@ mount -t overlay overlay -o lowerdir="$base",upperdir="$directory/layer/upper",w
 for shared in proc sys dev run; do mount --rbind "/$shared" "$directory/root/$shared"; done
 cd "$directory/root"
 rm -rf var/lib/gd2raft var/log/gd2raft etc/gd2raft opt/gd2raft opt/gd2raft.tar etc/systemd/system/glusterd.service
+rm -rf usr/local/lib/systemd/system/glusterd.service* var/lib/glusterd/snaps/gd2raft-*
 rm -f root/.bashrc  # of whoever works here: bash reads it for each command that comes by ssh
 rm -f etc/fstab
 [ "$base" != / ] || rm -f var/lib/apt/lists/*_*  # no way to Debian anyway, and apt reads them all again each time

@@ -95,7 +95,6 @@ def test_the_package_spares_its_own_volumes_and_those_of_glusterd(
 ) -> None:
     add_newer_package(package, machine)
     upgrade_removal_and_purge(machine)
-    machine.done("umount /srv/v && kill $(pgrep -x glusterfsd)")
     beside_glusterd(machine)
 
 
@@ -131,7 +130,7 @@ def upgrade_removal_and_purge(machine: SystemdMachine) -> None:
     assert SERVES in machine.done("apt-get remove --yes gd2raft")
     assert machine.done(LINKS) == ""
     assert machine.type("command -v gd2").code != 0
-    assert "gd2raft" not in machine.type("systemctl cat glusterd").out, "it has its name again"
+    assert machine.type("systemctl start glusterd").code != 0, "it would not know the volume"
     goes_on()
 
     # A link that is left over must not pass for a volume of glusterd.
@@ -148,6 +147,8 @@ def upgrade_removal_and_purge(machine: SystemdMachine) -> None:
     goes_on()
     left = "ls -d /usr/lib/gd2raft /var/lib/gd2raft /var/log/gd2raft /etc/gd2raft 2> /dev/null"
     assert machine.type(left).out == ""
+    (allow_glusterd,) = re.findall(r"stop all bricks and run: (.*)", purged)
+    machine.done(f"umount /srv/v && kill $({BRICKS}) && {allow_glusterd.strip()}")
 
 
 def beside_glusterd(machine: SystemdMachine) -> None:

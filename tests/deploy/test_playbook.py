@@ -31,6 +31,7 @@ from playbook_kit import (
 
 from bench.rig.namespaces import Host
 from gd2raft import __version__
+from gd2raft.gluster.glusterd_guard import MARKER
 
 __all__ = ["bundle", "tools"]  # pytest finds these by name.
 
@@ -229,7 +230,7 @@ def is_removed_with_its_state(there: Machines, before: list[set[str]]) -> None:
         left = {
             path for path in there.written(host) - own if not path.startswith("/var/log/glusterfs/")
         }
-        assert left <= {GLUSTERD_INFO}
+        assert left <= {GLUSTERD_INFO, f"/var/lib/glusterd/{MARKER}"}, "the bricks are left too"
     assert there.on(second, "ls -d /run/gd2raft*", check=False) == ""
     assert [there.on(peer, "cat /bricks/data/hello") for peer in (first, second)] == [
         "hello"

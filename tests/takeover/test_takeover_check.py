@@ -157,3 +157,35 @@ def test_the_owner_of_two_servers_learns_what_each_failure_means(
             check.Facts(directory=glusterd_directory.read(RECORDED), peers=(other, other))
         )
     )
+
+
+def test_each_setting_of_the_site_is_named_and_only_harmful_ones_are_obstacles() -> None:
+    site = check.Site(
+        arguments=("--log-level", "ERROR"),
+        settings=(("/etc/a.conf", "LimitNOFILE=9"), ("/etc/a.conf", "Before=nfs.service")),
+        starts_after=("zfs-mount.service",),
+        bound_units=("exporter.service",),
+        starts_at_boot=False,
+    )
+    facts = check.Facts(directory=glusterd_directory.read(RECORDED), peers=(), site=site)
+    assert check.problems(facts) == []
+    notices = {notice.code: f"{notice.message} {notice.hint}" for notice in check.notices(facts)}
+    assert "/etc/a.conf will not apply to gd2raft: LimitNOFILE=9; " in notices["service-settings"]
+    assert "After=zfs-mount.service" in notices["service-order"]
+    assert "systemctl start exporter.service" in notices["bound-units"]
+    assert "--log-level ERROR" in notices["arguments"]
+    assert "Pacemaker" in notices["not-enabled"]
+
+
+@pytest.mark.parametrize(
+    ("site", "named"),
+    [
+        (check.Site(lacks_service=True), "gd2raft.service is not installed"),
+        (check.Site(own_unit="/etc/systemd/system/glusterd.service"), "replaces the whole unit"),
+        (check.Site(settings=(("/etc/a.conf", "Before=a network-online.target"),)), "cycle"),
+    ],
+)
+def test_units_that_would_break_the_next_boot_are_obstacles(site: check.Site, named: str) -> None:
+    facts = check.Facts(directory=glusterd_directory.read(RECORDED), peers=(), site=site)
+    (problem,) = check.problems(facts)
+    assert named in problem.message

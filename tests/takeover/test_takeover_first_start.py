@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from gd2raft.config import Config
+from gd2raft.gluster import glusterd_guard
 from gd2raft.takeover import first_start, journal
 
 pytestmark = pytest.mark.fast
@@ -23,6 +24,7 @@ VOLFILE, VOLUME = "glusterd.vol", "glusterd/vols/v/info"
         ([f"{VOLFILE}.unused", VOLUME], True, False),
         ([VOLFILE, VOLUME, "state/peer.json"], True, False),
         ([VOLFILE, VOLUME, "state/takeover.json"], True, False),
+        ([VOLFILE, VOLUME, f"glusterd/{glusterd_guard.MARKER}"], True, False),
         ([VOLFILE, VOLUME], False, False),
     ],
 )
@@ -44,16 +46,18 @@ def test_only_the_first_start_beside_a_glusterd_in_use_is_refused(
 
 
 @pytest.mark.parametrize(
-    ("phase", "has_volfile", "refused"),
-    [("glusterd", True, True), ("glusterd", False, False), ("gd2raft", True, False)],
+    ("phase", "is_guarded", "refused"),
+    [("glusterd", False, True), ("glusterd", True, False), ("gd2raft", False, False)],
 )
 def test_the_daemon_does_not_start_with_its_old_state_after_an_undo(
-    tmp_path: Path, phase: journal.Phase, has_volfile: bool, refused: bool
+    tmp_path: Path, phase: journal.Phase, is_guarded: bool, refused: bool
 ) -> None:
-    volfile = tmp_path / VOLFILE
-    if has_volfile:
-        volfile.touch()
-    journal.save(tmp_path, journal.Journal(phase=phase, pool="p", workdir="", volfile=str(volfile)))
+    volfile, marker = tmp_path / VOLFILE, tmp_path / glusterd_guard.MARKER
+    if is_guarded:
+        marker.parent.mkdir()
+        marker.touch()
+    found = journal.Journal(phase=phase, pool="p", workdir=str(tmp_path), volfile=str(volfile))
+    journal.save(tmp_path, found)
     message = first_start.refusal(
         Config(localstatedir=str(tmp_path)), volfile, tmp_path / "glusterd"
     )

@@ -70,6 +70,7 @@ fi
 %{choose_python}
 python=$(basename "$(readlink %{home}/bin/python3)")
 %{home}/bin/python3 -m compileall -q -j 0 %{home}/shared "%{home}/lib/$python" > /dev/null || :
+%{home}/bin/gd2raft upgrade-guard || :
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload || :
     for unit in %{units}; do
@@ -86,7 +87,6 @@ fi
 %preun
 if [ "$1" = 0 ]; then
     if [ -d /run/systemd/system ]; then systemctl stop %{units} || :; fi
-    # This also removes the alias glusterd.service, so the name refers to glusterd again.
     systemctl --quiet --no-reload disable %{units} || :
     %{home}/bin/gd2raft prepare-removal || :
     %{home}/bin/gd2raft remove-glusterd-files || :

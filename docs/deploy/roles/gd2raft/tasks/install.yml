@@ -7,15 +7,6 @@
       gd2raft_bundle to an existing one.
     quiet: true
 
-# Do this before glusterfs-server is installed, because both daemons use port 24007. Units and fstab entries that depend on glusterd.service then get gd2raft.
-- name: Point glusterd.service at gd2raft
-  ansible.builtin.file:
-    src: /usr/local/lib/systemd/system/gd2raft-as-glusterd.service
-    dest: /etc/systemd/system/glusterd.service
-    state: link
-    follow: false
-    force: true
-
 - name: Install system packages
   ansible.builtin.import_tasks: packages.yml
   vars:

@@ -57,8 +57,3 @@
   loop: >-
     {{ [gd2raft_unpacked, gd2raft_home ~ '.tar']
        + (['/var/lib/gd2raft', '/var/log/gd2raft', '/run/gd2raft', gd2raft_configuration] if gd2raft_remove_state else []) }}
-
-- name: Restore glusterd.service
-  ansible.builtin.file:
-    path: /etc/systemd/system/glusterd.service
-    state: absent
