@@ -329,6 +329,10 @@ INTENDED: tuple[Deviation, ...] = (
         lambda words, theirs, ours, before: ours.accepted and "option : rest." in theirs.text,
     ),
     Deviation(
+        "the evacuation.* options exist only in gd2raft",
+        lambda words, theirs, ours, before: ours.accepted and "option : evacuation." in theirs.text,
+    ),
+    Deviation(
         "a directory that is not empty cannot replace a brick, because self-heal would trust its contents; glusterd accepts it",
         lambda words, theirs, ours, before: (
             words[0] == "replace-brick" and theirs.accepted and "is not empty" in ours.text

@@ -13,9 +13,11 @@ import msgspec
 from gd2raft.commands.new_bricks import normalise
 from gd2raft.commands.step_kinds import (
     BRICK_REDUNDANT,
+    BRICK_SPARE,
     KEEP_HEALING,
     MARK_PENDING_HEAL,
     BrickRedundant,
+    BrickSpare,
     KeepHealing,
     MarkPendingHeal,
 )
@@ -137,6 +139,20 @@ def nothing_lost(
             check = BrickRedundant(volume=volume.name, subvolume=number, leaving=ids)
             steps.append(BRICK_REDUNDANT.at(online[0], check))
     return (tuple(steps),) if steps else ()
+
+
+def nothing_interrupted(
+    view: View, volume: model.Volume, position: Position, *, can_wait: bool
+) -> tuple[plan.Barrier, ...]:
+    """Return a step that fails if the brick works and its set cannot spare it.
+
+    As in `nothing_lost`, there is none while any daemon lacks the step.
+    """
+    if any(p.steps and BRICK_SPARE.name not in p.steps for p in view.glance.peers()):
+        return ()
+    peer_id = next(b.peer_id for b in position.others if b.peer_id in view.online)
+    check = BrickSpare(volume=volume.name, brick=position.brick.id, can_wait=can_wait)
+    return ((BRICK_SPARE.at(peer_id, check),),)
 
 
 def mark_pending(volume: model.Volume, position: Position, peer_id: str, path: str) -> plan.Step:

@@ -58,6 +58,15 @@ def check_empty(
             code="has-bricks",
             http=403,
         )
+    if not force and (kept := [space for space in held if space.is_kept]):
+        raise Refused(
+            f"device {device.path} keeps the files of {counted(len(kept), 'replaced brick')} until "
+            f"self-heal has filled the new ones of {some(sorted({s.volume for s in kept}), 5)}",
+            hint=f"wait for `gd2 volume heal {kept[0].volume} --wait`, or use force to leave the "
+            "old bricks on the disk",
+            code="has-bricks",
+            http=403,
+        )
     if held and not force:
         raise Refused(
             f"{counted(len(held), 'brick')} of deleted volumes "

@@ -7,7 +7,6 @@ that use different devices therefore do not conflict. This module performs no I/
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import itertools
 from collections.abc import Callable, Iterable, Sequence
@@ -25,8 +24,10 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Ids, Refused, View
-from gd2raft.core.storage import devices, placement
+from gd2raft.core.storage import device_choice, devices, placement
+from gd2raft.core.storage.device_choice import unwanted as unwanted
 from gd2raft.core.storage.placement import Candidate, Spot, Wanted
+from gd2raft.core.storage.zones import zone_of as zone_of
 
 FACTOR_MAX = 100.0
 PROVISIONERS = ("", "lvm", "loop")
@@ -182,26 +183,10 @@ def replacement(
 ) -> Spot:
     """Place a replacement for `brick` on another device, taking the rest of its set into account.
 
-    The brick's own peer is preferred, because clients then keep their graph (brick_aliases.py).
-    Raises NoSpace if no device is suitable.
+    Raises NoSpace if no device is suitable. `others` is unused, because the volume names them.
     """
-    sizing = volume.sizing or model.Sizing()
-    wanted = Wanted(
-        size=brick.size, snapshot_factor=sizing.snapshot_factor, strict_zones=sizing.strict_zones
-    )
-    found = [
-        msgspec.structs.replace(
-            c,
-            rejected=c.rejected
-            or ("the brick to be replaced is on it" if c.device.id == brick.device else ""),
-        )
-        for c in candidates(view, sizing, Where())
-    ]
-    places = [(b.peer_id, zone_of(view, b.peer_id)) for b in others]
-    rest = (wanted, brick.size, places, brick.type is model.BrickType.ARBITER, ids.uuid)
-    with contextlib.suppress(placement.NoSpace):
-        return placement.place_one([c for c in found if c.device.peer_id == brick.peer_id], *rest)
-    return placement.place_one(found, *rest)
+    offered = device_choice.candidates(view.glance, view.online)
+    return device_choice.place_successor(view, volume, brick, offered, ids.uuid())
 
 
 def further(view: View, volume: model.Volume, size: int, sets: int, ids: Ids) -> tuple[Spot, ...]:
@@ -236,58 +221,25 @@ def bytes_of(subvols: Sequence[model.Subvolume]) -> int:
     return total
 
 
-def zone_of(view: View, peer_id: str) -> str:
-    peer = view.peer(peer_id)
-    return (peer.zone if peer is not None else "") or peer_id
-
-
 def candidates(view: View, sizing: model.Sizing, where: Where) -> list[Candidate]:
     """Return every device of the pool with its free space and any reason to reject it."""
     glance = view.glance
-    peers = {peer.id: peer for peer in glance.peers()}
-    limited, excluded = ids_of(glance, where.limit_peers), ids_of(glance, where.exclude_peers)
+    limited = ids_of(glance, where.limit_peers)
+    excluded = ids_of(glance, where.exclude_peers)
+
+    def exclusion(candidate: Candidate) -> str:
+        peer_id, zone = candidate.device.peer_id, candidate.zone
+        if (limited and peer_id not in limited) or peer_id in excluded:
+            return "its peer is excluded by the request"
+        if (where.limit_zones and zone not in where.limit_zones) or zone in where.exclude_zones:
+            return f"its zone {zone} is excluded by the request"
+        return ""
+
     found = []
-    for device in devices.all_devices(glance):
-        peer = peers.get(device.peer_id)
-        host, zone = (
-            (peer.hostname, peer.zone or peer.id)
-            if peer is not None
-            else (device.peer_id, device.peer_id)
-        )
-        if peer is not None and peer.tags:
-            device = msgspec.structs.replace(device, tags={**peer.tags, **device.tags})
-        rejected = (
-            f"its peer is marked {peer.state}"
-            if peer is not None and peer.state != "online"
-            else ""
-        )
-        rejected = (
-            rejected
-            or placement.usable(device, device.peer_id in view.online)
-            or unwanted(device, sizing)
-        )
-        if not rejected and (
-            (limited and device.peer_id not in limited) or device.peer_id in excluded
-        ):
-            rejected = "its peer is excluded by the request"
-        if not rejected and (
-            (where.limit_zones and zone not in where.limit_zones) or zone in where.exclude_zones
-        ):
-            rejected = f"its zone {zone} is excluded by the request"
-        free = max(0, devices.free(device, devices.spaces(glance, device.id)) - device.short)
-        found.append(Candidate(device=device, host=host, zone=zone, free=free, rejected=rejected))
+    for candidate in device_choice.candidates(glance, view.online):
+        rejected = candidate.rejected or unwanted(candidate.device, sizing) or exclusion(candidate)
+        found.append(msgspec.structs.replace(candidate, rejected=rejected))
     return found
-
-
-def unwanted(device: devices.Device, sizing: model.Sizing) -> str:
-    if sizing.provisioner and device.provisioner != sizing.provisioner:
-        return f"its provisioner is {device.provisioner}"
-    if sizing.snapshot_factor > 1 and device.provisioner == "loop":
-        return "space for snapshots cannot be reserved on loop devices"
-    for name, value in sizing.device_tags.items():
-        if device.tags.get(name) != value:
-            return f"its tag {name} is not {value}"
-    return ""
 
 
 def ids_of(view: model.View, texts: Iterable[str]) -> set[str]:

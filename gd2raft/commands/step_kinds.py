@@ -168,6 +168,17 @@ class BrickRecoverable(BrickRedundant, frozen=True, kw_only=True):
     successor: str
 
 
+class BrickSpare(Arguments, frozen=True, kw_only=True):
+    """Check that clients can do without this brick (an id) while its successor is filled.
+
+    `can_wait` selects the stricter rule of `availability.awaited_by_move`.
+    """
+
+    volume: str
+    brick: str
+    can_wait: bool = False
+
+
 class BrickEmptied(Arguments, frozen=True, kw_only=True):
     """Check that no files remain on a brick after its data was migrated."""
 
@@ -424,6 +435,7 @@ BRICK_REDUNDANT = StepKind(
 BRICK_RECOVERABLE = StepKind(
     "brick.recoverable", BrickRecoverable, undoable=True, timeout_s=110, traceless=True
 )
+BRICK_SPARE = StepKind("brick.spare", BrickSpare, undoable=True, traceless=True)
 COMPARE_BRICKS = StepKind(
     "brick.compare",
     CompareBricks,

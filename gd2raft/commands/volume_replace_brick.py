@@ -32,7 +32,7 @@ from gd2raft.commands.step_kinds import HOLD_BRICK, HoldBrick
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import devices, evacuation
 from gd2raft.core.storage.placement import Spot
 from gd2raft.core.transactions.requests import ADDED, FOUND
 from gd2raft.core.volumes import jobs
@@ -46,7 +46,8 @@ class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
 
     `force` allows the new directory to be created, to be on the root partition, to be a mount
     point, and to share a peer with another copy. `accept_loss` proceeds even if self-heal still has
-    to copy data from the old brick, or if the other copies are damaged.
+    to copy data from the old brick, if the other copies are damaged, or if clients need the old brick
+    because another one is offline or incomplete.
 
     The daemon sets `unmounted` if no FUSE client is connected, so that no alias is needed.
     """
@@ -90,7 +91,10 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
     new = brick_aliases.for_replacement(view, old, new, is_mounted=not request.unmounted)
     # Until the commit, the name still belongs to the old brick.
     reserved = claim(volume.name, msgspec.structs.replace(new, alias=""))
-    checks = () if request.accept_loss else brick_change.nothing_lost(view, volume, [old])
+    checks: tuple[plan.Barrier, ...] = ()
+    if not request.accept_loss:
+        checks += brick_change.nothing_lost(view, volume, [old])
+        checks += brick_change.nothing_interrupted(view, volume, position, can_wait=bool(spots))
     make = sizing.make(spots)
     changed = brick_change.with_brick(volume, old, new)
     made = Plan(
@@ -107,7 +111,7 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
             plan.put(view, model.volume_key(volume.name), changed),
             *claims_with_facts(view, volume, [new], sum(map(len, checks)) + len(make)),
             plan.delete(model.brick_key(old.peer_id, old.path)),
-            *devices.given_back(view, [old]),
+            *devices.given_back(view, [old], replaced=True),
             *brick_change.reset_rebalance(view, volume, "replace-brick"),
             *_in_removal(view, volume, old, new),
         ),
@@ -152,6 +156,8 @@ def spots_of(
             code="no-bricks",
         )
     check_filled(view, volume, position)
+    if not request.accept_loss:
+        _check_set_complete(view, volume, position)
     spots = (sizing.replacement(view, volume, position.brick, position.others, ids),)
     sizing.relied_on(view, spots)
     return spots
@@ -173,6 +179,18 @@ def check_filled(view: View, volume: model.Volume, position: brick_change.Positi
             f"{volume.name} info"
             if any(devices.is_filling(view, b) for b in position.others)
             else brick_change.regain_sources(view, volume, position),
+            code="not-filled",
+        )
+
+
+def _check_set_complete(view: View, volume: model.Volume, position: brick_change.Position) -> None:
+    """Raise Refused if the brick works, and the state shows a fault of another one of its set."""
+    if others := evacuation.awaited(view.glance, volume, position.brick, view.online):
+        raise Refused(
+            f"brick {position.brick.path} of volume {volume.name} works, and can be moved only "
+            f"while the rest of its set is online and complete, but {others}",
+            hint="bring that brick back or replace it first, as `gd2 health` shows, and wait for "
+            f"`gd2 volume heal {volume.name} --wait`",
             code="not-filled",
         )
 

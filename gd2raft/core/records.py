@@ -270,6 +270,10 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
         for subvol in self.subvols:
             yield from subvol.bricks
 
+    def subvol_of(self, brick: Brick) -> Subvolume:
+        """Return the subvolume that contains this brick of the volume."""
+        return next(s for s in self.subvols if any(b.id == brick.id for b in s.bricks))
+
     def with_bricks(self, changed: Callable[[Brick], Brick]) -> Volume:
         """Return a copy of the volume with `changed` applied to each brick."""
         subvols = tuple(

@@ -20,7 +20,7 @@ from gd2raft.core.transactions import effects
 from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.options import OptionTable
-from gd2raft.daemon.admission.graph_switch import check_open_files
+from gd2raft.daemon.admission.graph_switch import check_later_moves, check_open_files
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.registry import Registry
 from gd2raft.feature_context import FeatureContext
@@ -69,6 +69,7 @@ class DaemonSimulation:
         found = switches(self._context.view(), plan)
         consent = Consent.ACCEPT if consent is Consent.ASK else consent  # A person could confirm.
         warnings += await check_open_files(self._admission.context, found, consent)
+        warnings += await check_later_moves(self._admission.context, plan, consent)
         self.state.carry_out(plan, facts)
         warnings += await self._admission.cautions(view, request)
         cautions = [f"warning: {text}" for text in warnings]

@@ -3,7 +3,7 @@
 The manager is level-triggered. The records (devices.Space) say what to mount and what to delete.
 This peer deletes the record of a leaving space only after its file or logical volume is gone, so a
 daemon that dies in between continues at its next start. Nothing is deleted while this peer's state
-may be out of date.
+may be out of date. A replaced brick is only unmounted until its successor is full.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import Change, make_commit
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import Device, Space
+from gd2raft.devices import mounts
 from gd2raft.devices.loop_device import Loop
 from gd2raft.devices.lvm import Lvm, PoolInUse
 from gd2raft.devices.lvm_watch import LvmWatch
@@ -120,6 +121,7 @@ class Storage:
         self._busy: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()  # By brick id.
         self._turns: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
         self._emptied: set[str] = set()  # Leaving spaces that hold nothing but disk copies.
+        self._unmounted: set[str] = set()  # Leaving spaces that are kept for their files.
         self._wake = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -302,7 +304,7 @@ class Storage:
             key: (device, space)
             for key, (device, space) in self._spaces().items()
             if space.leaving and (space.path not in claims or claims[space.path].leaving)
-            if key not in self._emptied
+            if key not in self._emptied and not (space.is_kept and key in self._unmounted)
         }
 
     def _under_copies(self) -> set[str]:
@@ -333,6 +335,10 @@ class Storage:
         async with self._locked(part):
             await self._provisioner(part.provisioner).mount(part)
 
+    async def _unmount(self, part: MakeStorage) -> None:
+        async with self._locked(part):
+            await mounts.unmount(part.mount)
+
     async def _free(self, leaving: dict[str, tuple[Device, Space]]) -> list[str]:
         """Delete the bricks and then their records. Return the problems that occurred."""
         self._mounter.follow(self._in_use())  # Nothing may mount them again.
@@ -341,6 +347,9 @@ class Storage:
             *(self._unmake(key, *held, key in kept) for key, held in leaving.items())
         )
         gone = {key for key, problem in zip(leaving, found, strict=True) if not problem}
+        for_rescue = {key for key in gone if leaving[key][1].is_kept}
+        self._unmounted = (self._unmounted - gone) | for_rescue
+        gone -= for_rescue
         self._emptied |= gone & kept
         await self._forget(sorted(gone - kept))
         return [problem for problem in found if problem]
@@ -348,7 +357,8 @@ class Storage:
     async def _unmake(self, key: str, device: Device, space: Space, has_copies: bool) -> str:
         try:
             with contextlib.suppress(PoolInUse) if has_copies else contextlib.nullcontext():
-                await self.unmake(storage_of_space(device, space))
+                release = self._unmount if space.is_kept else self.unmake
+                await release(storage_of_space(device, space))
         except ProvisionFailed as error:
             hint = f" ({error.hint})" if error.hint else ""
             problem = (

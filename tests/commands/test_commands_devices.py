@@ -312,6 +312,7 @@ def test_a_brick_on_a_device_is_moved_to_an_automatically_chosen_device() -> Non
     plan: Plan = pool.plan("volume-replace-brick", **fields)
     assert [barrier[0].kind for barrier in plan.before] == [
         "brick.redundant",
+        "brick.spare",
         "storage.make",
         "brick.prepare",
         "brick.hold",

@@ -71,11 +71,12 @@ def test_the_old_brick_is_stopped_and_marked_pending_before_clients_learn_of_the
     plan = replicated().plan("volume-replace-brick", **change(2, 4))
     assert names(plan) == [
         [("brick.redundant", peer_id(1))],
+        [("brick.spare", peer_id(1))],
         [("brick.prepare", peer_id(4))],
         [("brick.hold", peer_id(2))],
         [("brick.blame", peer_id(4))],
     ]
-    [mark] = plan.before[3]
+    [mark] = plan.before[-1]
     assert (mark.arguments["index"], mark.arguments["others"], mark.arguments["others_min"]) == (
         1,
         [0, 2],
@@ -98,7 +99,7 @@ def test_a_dead_peers_brick_is_replaced_without_contacting_the_peer() -> None:
 def test_an_arbiter_is_replaced_by_an_arbiter_and_is_not_a_heal_source() -> None:
     pool = replicated(replica=2, arbiter=1)
     plan = pool.plan("volume-replace-brick", **change(1, 4))
-    assert plan.before[3][0].arguments["others"] == [1], (
+    assert plan.before[-1][0].arguments["others"] == [1], (
         "an arbiter has no data to fill a brick from"
     )
     assert pool.do("volume-replace-brick", None, **change(3, 4)).outcome == "done"
@@ -113,7 +114,7 @@ def test_an_erasure_coded_brick_needs_as_many_other_bricks_as_the_data_count() -
     pool = Pool(4)
     started(pool, *(f"{host(n)}:/b/{n}" for n in (1, 2, 3)), disperse=3, disperse_redundancy=1)
     assert (
-        pool.plan("volume-replace-brick", **change(3, 4)).before[3][0].arguments["others_min"] == 2
+        pool.plan("volume-replace-brick", **change(3, 4)).before[-1][0].arguments["others_min"] == 2
     )
     pool.online.discard(peer_id(2))
     assert refusal(pool, "volume-replace-brick", **change(3, 4)) == "peer-offline"

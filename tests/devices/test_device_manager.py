@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from memberships import KnownPool
 from memory_store import MemoryStore
+from msgspec.structs import replace
 from waiting import until
 
 from gd2raft.commands.step_kinds import MakeStorage, MeasureDevice
@@ -293,3 +294,19 @@ async def test_a_command_frees_the_named_bricks_and_is_idempotent(world: World) 
     await world.storage.free(keys)
     await world.storage.free(keys)
     assert world.disk.gone == ["a"] and world.held() == {"b"}
+
+
+@with_world
+async def test_a_replaced_brick_is_deleted_only_when_it_is_no_longer_kept(world: World) -> None:
+    await world.device("d1")
+    key = devices.space_key("d1", "old")
+    old = Space(brick="old", volume="v", path="/m/old/brick", size=1, pool=1, leaving=True)
+    await world.put(key, replace(old, kept_for=0))
+    await world.storage.start()
+    await world.storage.free([key])
+    await world.brick("d1", "deleted", leaving=True, claimed=False)
+    await until(lambda: world.held() == {"old"})
+    assert world.disk.gone == ["deleted"]
+    await world.put(key, old)
+    await until(lambda: not world.held())
+    assert world.disk.gone == ["deleted", "old"]

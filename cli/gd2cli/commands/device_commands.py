@@ -58,7 +58,10 @@ def set_state(session: Session, words: Parsed) -> None:
     state = one_of(words.name(1), STATES, "state")
     place = place_of(session, words.name(0))
     if state == "failed":
-        session.confirm(f"All bricks will be moved off device {words.name(0)}.")
+        session.confirm(
+            f"All bricks will be moved off device {words.name(0)}.\n"
+            "To retire several devices, set all of them to offline first, so that no brick moves twice."
+        )
     answer = session.write("POST", "devices", *place, body={"state": state})
     moving = (
         "\nits bricks are being moved; `gd2 device info` shows the remaining ones"
@@ -175,7 +178,8 @@ COMMANDS = {
         Grammar("DEVICE online|offline|failed", names=("DEVICE", "STATE")),
         f"Change the state of a device. {WHICH}\n\n"
         "An offline device receives no new bricks. The bricks of a failed device are moved to "
-        "other devices and healed there.",
+        "other devices and healed there. A brick that still works waits until the rest of its set is "
+        "online and complete.",
         set_state,
         examples=("gd2 device set node1:/dev/sdb offline",),
     ),

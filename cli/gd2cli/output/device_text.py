@@ -35,6 +35,12 @@ def free_cell(device: dict[str, Any]) -> str | Cell:
     return Cell(f"{free} ({size(short)} missing)", "bad") if short else free
 
 
+def _remark(brick: dict[str, Any]) -> str:
+    if brick.get("kept"):
+        return "kept until its successor is full"
+    return "leaving" if brick["leaving"] else ""
+
+
 def device_text(device: dict[str, Any], paint: Paint) -> str:
     sizes = device["size"]
     lines = [
@@ -60,8 +66,7 @@ def device_text(device: dict[str, Any], paint: Paint) -> str:
     )
     lines += [f"Note:        {device['note']}"] if device["note"] else []
     rows = [
-        [b["id"], b["volume"], size(b["size"]), b["path"], "leaving" if b["leaving"] else ""]
-        for b in device["bricks"]
+        [b["id"], b["volume"], size(b["size"]), b["path"], _remark(b)] for b in device["bricks"]
     ]
     return "\n".join(lines) + (
         "\n\n" + table(["Brick", "Volume", "Size", "Path", ""], rows, paint) if rows else ""

@@ -104,6 +104,12 @@ def of_peers(view: model.View) -> dict[str, Conditions]:
     return {whose: stored(view, whose) for whose in owners}
 
 
+def recorded_online(view: model.View) -> set[str]:
+    """Return the ids of the peers that the leader has not recorded as offline."""
+    offline = {found.name for found in stored(view, POOL).found}
+    return {peer.id for peer in view.peers()} - offline
+
+
 def lost_bricks(view: model.View, bricks: Iterable[model.Brick]) -> set[str]:
     """Return the ids of the bricks that are recorded as offline or whose peer is offline.
 

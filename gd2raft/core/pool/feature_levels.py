@@ -99,6 +99,7 @@ Feature = Literal[
     "paused-shares",
     "held-fragments",
     "recent-contents",
+    "evacuation-limit",
     "lazy-open",
     "kept-formats",
     "prepared-moves",
@@ -208,6 +209,8 @@ FEATURES: Mapping[Feature, int] = {
     "held-fragments": 8,
     # An older daemon would not compare the contents of the files that changed before a crash.
     "recent-contents": 8,
+    # An older leader would move bricks although the moves are paused.
+    "evacuation-limit": 10,
     # An older daemon turns lazy-open off, and would miss the files that it hides.
     "lazy-open": 9,
     # An older leader would turn sharding off when it resets all options.

@@ -89,6 +89,8 @@ class Space(Record, frozen=True, kw_only=True, omit_defaults=True):
     leaving: The brick has been removed from its volume.
     filling: The brick replaced another one and self-heal has not filled it yet, so it cannot be a
         source for other bricks.
+    kept_for: The leaving brick was replaced, and its files stay on the disk until the brick with
+        this index in the volume is full.
     """
 
     brick: str
@@ -100,6 +102,11 @@ class Space(Record, frozen=True, kw_only=True, omit_defaults=True):
     arbiter: bool = False
     leaving: bool = False
     filling: bool = False
+    kept_for: int | None = None
+
+    @property
+    def is_kept(self) -> bool:
+        return self.kept_for is not None
 
     @property
     def taken(self) -> int:
@@ -180,14 +187,22 @@ def claim(device_id: str, space: Space) -> plan.Change:
     return plan.Change(space_key(device_id, space.brick), msgspec.to_builtins(space))
 
 
-def given_back(view: model.View, bricks: Iterable[model.Brick]) -> tuple[plan.Change, ...]:
-    """Mark the storage of removed bricks as leaving, so that their peers release it."""
+def given_back(
+    view: model.View, bricks: Iterable[model.Brick], *, replaced: bool = False
+) -> tuple[plan.Change, ...]:
+    """Mark the storage of removed bricks as leaving, so that their peers release it.
+
+    The files of a `replaced` brick are kept, because the set may lose another copy before the
+    successor is full.
+    """
     bricks = tuple(bricks)
     return disk_copies.given_back(view, bricks) + tuple(
         plan.put(
             view,
             space_key(brick.device, brick.id),
-            msgspec.structs.replace(space, leaving=True, filling=False),
+            msgspec.structs.replace(
+                space, leaving=True, filling=False, kept_for=brick.index if replaced else None
+            ),
         )
         for brick in bricks
         if (space := space_of(view, brick)) is not None

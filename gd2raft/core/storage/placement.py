@@ -4,8 +4,8 @@ The algorithm follows heketi's, because its clients rely on it. The size is spli
 sets until no brick exceeds `brick_bytes_max`. The devices form a ring that alternates between
 zones, and between peers within a zone. A brick's id determines where its search of the ring starts.
 
-The bricks of a set are always on different peers. They are in different zones where possible, or
-always if strict zones are requested.
+The bricks of a set are always on different peers. Each goes to the zone that its set uses least. With
+strict zones, no zone gets more of them than the set can lose.
 
 If the ring has no room, the same sizes are tried with the emptiest peers first. For bricks of equal
 size, this finds a placement whenever one exists. If that fails too, the next smaller size is tried.
@@ -14,6 +14,7 @@ A refusal names every device and the reason why it was rejected.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain
 
@@ -21,6 +22,7 @@ import msgspec
 
 from gd2raft.core.plan import Refused
 from gd2raft.core.storage.devices import LOOP_EXTENT, Device, State
+from gd2raft.core.storage.zones import bricks_per_zone
 from gd2raft.core.wording import counted
 
 KIB, MIB, GIB, TIB = 1 << 10, 1 << 20, 1 << 30, 1 << 40
@@ -78,6 +80,11 @@ class Wanted(msgspec.Struct, frozen=True, kw_only=True):
     brick_bytes_max: int = BRICK_BYTES_MAX
     sets: int = 0
     bricks_max: int = BRICKS_MAX
+
+    @property
+    def zone_bricks_max(self) -> int:
+        """The most bricks of one set that a zone may get."""
+        return bricks_per_zone(self.set_size, self.data) if self.strict_zones else BRICKS_MAX
 
 
 class Spot(msgspec.Struct, frozen=True, kw_only=True):
@@ -247,7 +254,7 @@ class _Attempt:
         self._ring = ring([c for c in candidates if not c.rejected])
         self._left = {c.device.id: c.free for c in candidates}
         self._peers: set[str] = set()
-        self._zones: set[str] = set()
+        self._zones = Counter[str]()  # The bricks of the current set in each zone.
         self.reasons: dict[str, str] = {c.device.id: c.rejected for c in candidates if c.rejected}
         self.placed = 0
 
@@ -286,7 +293,7 @@ class _Attempt:
 
     def begin_set(self, others: Sequence[tuple[str, str]]) -> None:
         self._peers = {peer for peer, _ in others}
-        self._zones = {zone for _, zone in others}
+        self._zones = Counter(zone for _, zone in others)
 
     def brick(self, size: int, arbiter: bool) -> Spot | None:
         identity = self._new_id()
@@ -301,7 +308,7 @@ class _Attempt:
         pool, metadata = cost(chosen.device, size, self.wanted.snapshot_factor)
         self._left[chosen.device.id] -= pool + metadata
         self._peers.add(chosen.device.peer_id)
-        self._zones.add(chosen.zone)
+        self._zones[chosen.zone] += 1
         self.placed += 1
         return Spot(
             brick=identity,
@@ -313,15 +320,17 @@ class _Attempt:
         )
 
     def _next_in_ring(self, identity: str, size: int, arbiter: bool) -> Candidate | None:
-        """Return the first device that fits, preferring a zone that the set does not use yet."""
+        """Return the first device that fits among those in the zones that the set uses least."""
         start = int(identity[:START_DIGITS], 16) % len(self._ring) if self._ring else 0
-        near = None
+        best = None
         for each in chain(self._ring[start:], self._ring[:start]):
-            if self._fits(each, size, arbiter):
-                if each.zone not in self._zones:
-                    return each
-                near = near or each
-        return near
+            if not self._fits(each, size, arbiter):
+                continue
+            if not self._zones[each.zone]:
+                return each
+            if best is None or self._zones[each.zone] < self._zones[best.zone]:
+                best = each
+        return best
 
     def _emptiest(self, size: int, arbiter: bool) -> Candidate | None:
         slots = self._slots(size)
@@ -329,7 +338,7 @@ class _Attempt:
             (c for c in self._ring if self._fits(c, size, arbiter)),
             key=lambda c: (
                 -slots[self._group(c)],
-                c.zone in self._zones,
+                self._zones[c.zone],
                 -self._left[c.device.id],
                 c.device.id,
             ),
@@ -338,7 +347,7 @@ class _Attempt:
 
     def _group(self, candidate: Candidate) -> str:
         """Return the peer or zone that each set may use only once."""
-        return candidate.zone if self.wanted.strict_zones else candidate.device.peer_id
+        return candidate.zone if self.wanted.zone_bricks_max == 1 else candidate.device.peer_id
 
     def _slots(self, size: int) -> dict[str, int]:
         """Return how many more bricks of this size each group has room for."""
@@ -355,7 +364,7 @@ class _Attempt:
         device = candidate.device
         return (
             device.peer_id not in self._peers
-            and not (self.wanted.strict_zones and candidate.zone in self._zones)
+            and self._zones[candidate.zone] < self.wanted.zone_bricks_max
             and self._left[device.id] >= self._needed(candidate, size)
             and not _tag_says_no(device, arbiter)
         )
@@ -366,8 +375,13 @@ class _Attempt:
             return objection
         if device.peer_id in self._peers:
             return f"a brick of the same set is on its peer {candidate.host}"
-        if self.wanted.strict_zones and candidate.zone in self._zones:
-            return f"a brick of the same set is in its zone {candidate.zone}"
+        if (count := self._zones[candidate.zone]) >= self.wanted.zone_bricks_max:
+            bricks = (
+                "a brick of the same set is"
+                if count == 1
+                else f"{count} bricks of the same set are"
+            )
+            return f"{bricks} in its zone {candidate.zone}"
         needed, left = self._needed(candidate, size), self._left[device.id]
         if left < needed:
             given = candidate.free - left
@@ -427,9 +441,10 @@ def _hint(wanted: Wanted, attempt: _Attempt, any_device: bool) -> str:
             f"a set needs devices on {counted(wanted.set_size, 'peer')}, but usable ones are on "
             f"{len(peers)}: see gd2 device list"
         )
-    if wanted.strict_zones and len(zones) < wanted.set_size:
+    zones_needed = -(-wanted.set_size // wanted.zone_bricks_max)
+    if len(zones) < zones_needed:
         return (
-            f"a set needs devices in {wanted.set_size} zones, but usable ones are in {len(zones)}: "
+            f"a set needs devices in {zones_needed} zones, but usable ones are in {len(zones)}: "
             "see gd2 device list, or do not require separate zones"
         )
     return "add a device or ask for a smaller size: gd2 device list shows the free space"

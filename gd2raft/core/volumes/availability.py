@@ -99,6 +99,23 @@ def shortages(
             yield Shortage(reason, subvol, going, lacking)
 
 
+def awaited_by_move(
+    volume: model.Volume, copies: Copies, brick: model.Brick, *, can_wait: bool
+) -> tuple[model.Brick, ...]:
+    """Return the bricks that must be complete before a working brick gives way to an empty one.
+
+    Self-heal fills the successor only while the whole set is online, so a move that `can_wait`
+    awaits every other brick. A move that an administrator orders now awaits them only if clients
+    would otherwise lose access.
+    """
+    subvol = volume.subvol_of(brick)
+    others = (each for each in subvol.bricks if each.id != brick.id)
+    lacking = tuple(each for each in others if copy_of(each, copies) is not Copy.COMPLETE)
+    if can_wait or any(shortages(volume, copies, {brick.id})):
+        return lacking
+    return ()
+
+
 def _reason(
     volume: model.Volume, subvol: model.Subvolume, states: Copies, going: AbstractSet[str]
 ) -> Reason:

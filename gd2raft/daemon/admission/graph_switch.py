@@ -12,7 +12,7 @@ import asyncio
 import contextlib
 import time
 import uuid
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
@@ -24,6 +24,7 @@ from gd2raft.core.volumes import open_files
 from gd2raft.core.volumes.availability import can_spare, usable
 from gd2raft.core.volumes.open_files import Consent, OpenFiles
 from gd2raft.core.wording import listed
+from gd2raft.daemon.admission import device_moves
 from gd2raft.daemon.admission.runner import Resolved
 from gd2raft.daemon.registry import Registry
 from gd2raft.feature_context import FeatureContext
@@ -59,7 +60,8 @@ class GraphCheck:
         found, began, warnings = self._switches(plan), loop_time(), []
         for switch in found:
             warnings += await self._await_daemons(switch, began, timeout_s)
-        return warnings + await check_open_files(self._context, found, consent)
+        warnings += await check_open_files(self._context, found, consent)
+        return warnings + await check_later_moves(self._context, plan, consent)
 
     async def admit_own(self, command: str, request: Request) -> None:
         """Raise Conflict if the daemon would endanger open files without a need to do so."""
@@ -153,6 +155,24 @@ async def check_open_files(
 ) -> list[str]:
     """Return a warning for each volume with a new graph and open files, or raise Conflict."""
     volumes = {switch.before.name: switch.before for switch in found if switch.new_graph}
+    return await _judge_open_files(context, volumes, consent)
+
+
+async def check_later_moves(
+    context: FeatureContext, plan: Plan | None, consent: Consent
+) -> list[str]:
+    """Check the open files of the volumes whose bricks the daemon will move because of the plan."""
+    if plan is None:
+        return []
+    volumes = device_moves.volumes_to_switch(context.view(), plan)
+    # A protected volume is no reason to refuse a script, because each move respects that itself.
+    consent = Consent.ACCEPT if consent is Consent.WARN else consent
+    return await _judge_open_files(context, {volume.name: volume for volume in volumes}, consent)
+
+
+async def _judge_open_files(
+    context: FeatureContext, volumes: Mapping[str, model.Volume], consent: Consent
+) -> list[str]:
     files: dict[str, Survey] = dict.fromkeys(volumes, NOT_SURVEYED)
     few = asyncio.Semaphore(SURVEYS_AT_ONCE)
 

@@ -1,14 +1,18 @@
-"""Moves bricks off failed devices with replace-brick, one at a time, on the leader.
+"""Moves bricks off failed devices with replace-brick, on the leader.
 
-All progress is in the state, so a new leader continues the work. A device is `failed`, and a new
-brick is `filling` until self-heal has finished. A brick is moved only while enough other bricks of
-its subvolume are intact (commands/volume_replace_brick.py). If a brick cannot be moved yet, the
-reason is stored in the device's note and the move is retried. A lost device is removed once it has no
-bricks, because nothing can be cleaned up on its disk.
+All progress is in the state, so a new leader continues the work. A device is `failed`, a new brick
+is `filling` until self-heal has finished, and the old brick's space is kept until then.
+
+Dead bricks go first. A working brick moves only while the rest of its set is online and complete,
+and each peer fills only a few bricks at once (core/storage/evacuation.py). If a brick cannot be
+moved yet, the reason is stored in the device's note and the move is retried. A lost device is
+removed once it has no bricks, because nothing can be cleaned up on its disk.
 """
 
 from __future__ import annotations
 
+import asyncio
+from collections import Counter
 from collections.abc import Mapping
 
 import msgspec
@@ -18,14 +22,14 @@ from gd2raft.commands.device_remove import DeviceRemove
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.kv import Event, Expect
-from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import CommandError, make_commit, put
-from gd2raft.core.storage import devices, disk_copies
+from gd2raft.core.storage import device_choice, devices, disk_copies, evacuation, placement
 from gd2raft.core.storage.devices import Device, Space, State
-from gd2raft.core.volumes.availability import Copy, shortages
 from gd2raft.core.volumes.rating import Fault, without_damage
+from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster import spare_copies
 from gd2raft.gluster.survey import Surveyor
 
 EVERY_S = 5.0
@@ -39,6 +43,7 @@ log = structlog.get_logger("evacuation")
 class Evacuation:
     def __init__(self) -> None:
         self._polling = False
+        self._failed_before: set[str] = set()
 
     def controller(self) -> Controller:
         return Controller(
@@ -53,63 +58,173 @@ class Evacuation:
         """Ignore changes while polling, so that this controller's own commits do not wake it."""
         if self._polling or event.value is None:
             return False
-        return _is_failed(event.key, event.value) or _is_filling(event.key, event.value)
+        return _is_failed(event.key, event.value) or _awaits_refill(event.key, event.value)
 
     async def _reconcile(self, context: FeatureContext) -> float | None:
-        store = context.store
-        filling = [key for key, item in store.list(model.SPACES) if _is_filling(key, item.value)]
-        failed = [key for key, item in store.list(model.DEVICES) if _is_failed(key, item.value)]
-        self._polling = bool(filling or failed)
-        for key in filling:
-            await self._follow_heal(context, key)
-        for key in failed:
-            await _evacuate(context, key.removeprefix(model.DEVICES))
+        for key in _spaces_awaiting_refills(context):
+            await _follow_refill(context, key)
+        failed = _failed_devices(context)
+        # Devices are often failed in turn, by a script or a pool file. Wait for a round without a
+        # new one, so that no brick moves to the device that is failed next.
+        is_settled = failed <= self._failed_before
+        self._failed_before = failed
+        if failed and is_settled:
+            await _Round(context, failed).run()
+        self._polling = bool(_failed_devices(context) or _spaces_awaiting_refills(context))
         return EVERY_S if self._polling else None
 
-    async def _follow_heal(self, context: FeatureContext, key: str) -> None:
-        """Clear the `filling` mark of a new brick once it is healed."""
-        if (item := context.store.get(key)) is None:
-            return
-        space = model.load(key, item.value, Space)
-        volume = context.view().volume(space.volume)
-        if volume is None or volume.state is not model.VolumeState.STARTED:
-            return
-        for subvol in volume.subvols:
-            if all(brick.id != space.brick for brick in subvol.bricks):
-                continue
-            surveyor = Surveyor.of_daemon(context, first_fault=True)
-            faults = await surveyor.faults(volume, {space.brick})
-            if is_whole(subvol, space.brick, faults):
-                healed = msgspec.structs.replace(space, filling=False)
-                await _update(context, key, item.modified, healed)
-                log.info(
-                    "self-heal of a replaced brick is complete",
-                    volume=volume.name,
-                    brick=space.brick,
-                )
+
+def _failed_devices(context: FeatureContext) -> set[str]:
+    found = context.store.list(model.DEVICES)
+    return {key.removeprefix(model.DEVICES) for key, item in found if _is_failed(key, item.value)}
 
 
 def _is_failed(key: str, value: bytes) -> bool:
     return key.startswith(model.DEVICES) and model.load(key, value, Device).state is State.FAILED
 
 
-def _is_filling(key: str, value: bytes) -> bool:
-    # The search for the field's name avoids decoding the spaces of all other bricks.
+def _spaces_awaiting_refills(context: FeatureContext) -> dict[str, Space]:
+    """Return the spaces of the new bricks that are filling and of the kept old ones, by key."""
+    return {
+        key: model.load(key, item.value, Space)
+        for key, item in context.store.list(model.SPACES)
+        if _awaits_refill(key, item.value)
+    }
+
+
+def _awaits_refill(key: str, value: bytes) -> bool:
     is_space = key.startswith(model.SPACES) and key.count("/") == 2
-    return is_space and b'"filling"' in value and model.load(key, value, Space).filling
+    # The search for the fields' names avoids decoding the spaces of all other bricks.
+    if not is_space or not (b'"filling"' in value or b'"kept_for"' in value):
+        return False
+    space = model.load(key, value, Space)
+    return space.filling or space.is_kept
 
 
-async def _evacuate(context: FeatureContext, device_id: str) -> None:
-    problems = []
-    for space in devices.spaces(context.view(), device_id):
-        device = devices.find(context.view(), device_id)
-        if device is None or device.state is not State.FAILED:
-            return
-        if not space.leaving and (problem := await _move(context, device, space)):
-            problems.append(problem)
-    await _set_note(context, devices.device_key(device_id), "; ".join(problems[:NOTED_MAX]))
-    if not problems:
-        await _remove_if_lost(context, device_id)
+async def _follow_refill(context: FeatureContext, key: str) -> None:
+    """Once a new brick is healed, clear its `filling` mark and let the old brick be freed."""
+    if (item := context.store.get(key)) is None:
+        return
+    view = context.view()
+    space = model.load(key, item.value, Space)
+    if space.filling:
+        found = evacuation.find_brick(view, space)
+        if found and await _is_filled(context, *found):
+            healed = msgspec.structs.replace(space, filling=False)
+            await _update(context, key, item.modified, healed)
+            log.info(
+                "self-heal of a replaced brick is complete", volume=space.volume, brick=space.brick
+            )
+    elif space.is_kept:
+        if found := evacuation.find_successor(view, space):
+            volume, successor = found
+            if devices.is_filling(view, successor):
+                return
+            # A successor in a directory has no `filling` mark.
+            if not successor.device and not await _is_filled(context, volume, successor):
+                return
+        await _update(context, key, item.modified, msgspec.structs.replace(space, kept_for=None))
+
+
+async def _is_filled(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> bool:
+    if volume.state is not model.VolumeState.STARTED:
+        return False
+    faults = await Surveyor.of_daemon(context, first_fault=True).faults(volume, {brick.id})
+    return is_whole(volume.subvol_of(brick), brick.id, faults)
+
+
+class _Round:
+    """One attempt to move every brick of the failed devices."""
+
+    def __init__(self, context: FeatureContext, device_ids: set[str]) -> None:
+        self._context = context
+        self._problems: dict[str, list[str]] = {each: [] for each in sorted(device_ids)}
+        self._offered: list[placement.Candidate] | None = None
+        self._refills = Counter[str]()
+
+    async def run(self) -> None:
+        for device_id, space in self._dead_bricks_first():
+            await asyncio.sleep(0)  # A zone can have thousands of bricks that only wait.
+            device = devices.find(self._context.view(), device_id)
+            if device is None or device.state is not State.FAILED:
+                continue
+            if why := await self._reason_to_wait(space) or await self._move(device, space):
+                self._problems[device_id].append(f"brick {space.brick} of {space.volume}: {why}")
+        for device_id, problems in self._problems.items():
+            await _set_note(self._context, device_id, "; ".join(problems[:NOTED_MAX]))
+            if not problems:
+                await _remove_if_lost(self._context, device_id)
+
+    def _dead_bricks_first(self) -> list[tuple[str, Space]]:
+        """List the spaces to empty. The sets that already lack a copy must not wait for others."""
+        view = self._context.view()
+        online = self._context.online()
+        dead: list[tuple[str, Space]] = []
+        working: list[tuple[str, Space]] = []
+        for device_id in self._problems:
+            for space in devices.spaces(view, device_id):
+                if space.leaving:
+                    continue
+                found = evacuation.find_brick(view, space)
+                is_dead = found is not None and evacuation.is_dead(view, found[1], online)
+                (dead if is_dead else working).append((device_id, space))
+        return dead + working
+
+    async def _reason_to_wait(self, space: Space) -> str:
+        """Return why the brick must stay for now, or "" if replace-brick is to decide.
+
+        The command repeats the check of the set. Making it here first keeps a brick that waits
+        for days from failing a transaction in every round.
+        """
+        context = self._context
+        view = context.view()
+        if not evacuation.refills_per_peer(view):
+            return evacuation.PAUSED
+        found = evacuation.find_brick(view, space)
+        if found is None or not evacuation.can_move(found[0]):
+            return ""
+        volume, brick = found
+        needed = "it may still work, so it stays until the rest of its set is online and complete"
+        if others := evacuation.awaited(view, volume, brick, context.online()):
+            return f"{needed}, but {others}"
+        if why := self._wait_for_target(volume, brick):
+            return why
+        if awaited := await spare_copies.awaited_bricks(context, volume, brick, can_wait=True):
+            return f"{needed}, but {spare_copies.describe(view, awaited)}"
+        return ""
+
+    def _wait_for_target(self, volume: model.Volume, brick: model.Brick) -> str:
+        """Return why no peer can take the brick now, or "" if one can."""
+        view = self._context.view()
+        if self._offered is None:
+            online = self._context.online()
+            self._offered = list(device_choice.candidates(view, online))
+            spaces = _spaces_awaiting_refills(self._context).values()
+            self._refills = evacuation.count_refills(view, (s for s in spaces if s.filling), online)
+        try:
+            target = device_choice.place_successor(view, volume, brick, self._offered)
+        except placement.NoSpace as error:
+            return error.message
+        refills = self._refills[target.device.peer_id]
+        if refills < evacuation.refills_per_peer(view):
+            return ""
+        host = view.host(target.device.peer_id)
+        return f"it waits for {counted(refills, 'refill')} on {host} ({evacuation.PER_PEER})"
+
+    async def _move(self, device: Device, space: Space) -> str:
+        """Replace one brick. Return the reason if that is not possible yet, or else ""."""
+        request = VolumeReplaceBrick(
+            volume=space.volume, src_peerid=device.peer_id, src_brickpath=space.path
+        )
+        about = {"device": device.id, "volume": space.volume, "brick": space.brick}
+        self._offered = None  # Even a command that fails may have been committed.
+        try:
+            await self._context.run_command("volume-replace-brick", request, MOVE_S)
+        except CommandError as error:
+            log.info("cannot replace a brick of a failed device yet", why=error.message, **about)
+            return error.message
+        log.info("replaced a brick of a failed device", **about)
+        return ""
 
 
 async def _remove_if_lost(context: FeatureContext, device_id: str) -> None:
@@ -126,39 +241,12 @@ async def _remove_if_lost(context: FeatureContext, device_id: str) -> None:
         log.info("cannot remove a lost device yet", why=error.message, device=device.id)
 
 
-async def _move(context: FeatureContext, device: Device, space: Space) -> str:
-    """Replace one brick. Return the reason if that is not possible yet, or else ""."""
-    if is_needed_for_maintenance(context.view(), space.volume, space.brick):
-        why = "clients need it while another peer of its set is in maintenance"
-        return f"brick {space.brick} of {space.volume}: {why}"
-    request = VolumeReplaceBrick(
-        volume=space.volume, src_peerid=device.peer_id, src_brickpath=space.path
-    )
-    about = {"device": device.id, "volume": space.volume, "brick": space.brick}
-    try:
-        await context.run_command("volume-replace-brick", request, MOVE_S)
-    except CommandError as error:
-        log.info("cannot replace a brick of a failed device yet", why=error.message, **about)
-        return f"brick {space.brick} of {space.volume}: {error.message}"
-    log.info("replaced a brick of a failed device", **about)
-    return ""
-
-
-def is_needed_for_maintenance(view: model.View, name: str, brick_id: str) -> bool:
-    """Return whether the volume cannot spare the brick while maintenance stops other bricks."""
-    volume = view.volume(name)
-    if volume is None or volume.state is not model.VolumeState.STARTED:
-        return False
-    peers = {p.id for p in filter(None, map(view.peer, volume.peer_ids())) if p.bricks_suspended}
-    offline = {brick.id for brick in volume.bricks() if brick.peer_id in peers}
-    copies = dict.fromkeys(offline | lost_bricks(view, volume.bricks()), Copy.OFFLINE)
-    lacking = (b for shortage in shortages(volume, copies, {brick_id}) for b in shortage.lacking)
-    return any(brick.id in offline for brick in lacking)
-
-
-async def _set_note(context: FeatureContext, key: str, note: str) -> None:
-    item = context.store.get(key)
-    if item is not None and (device := model.load(key, item.value, Device)).note != note:
+async def _set_note(context: FeatureContext, device_id: str, note: str) -> None:
+    key = devices.device_key(device_id)
+    if (item := context.store.get(key)) is None:
+        return
+    device = model.load(key, item.value, Device)
+    if device.state is State.FAILED and device.note != note:
         await _update(context, key, item.modified, msgspec.structs.replace(device, note=note))
 
 

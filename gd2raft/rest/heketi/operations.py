@@ -29,8 +29,9 @@ from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_stop import VolumeStop
 from gd2raft.core import model
 from gd2raft.core.addresses import advertised_host, canonical, ip_address
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import CommandError, Failed, NotFound, Refused, Request
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import devices, evacuation
 from gd2raft.core.storage.devices import State, hex_of
 from gd2raft.core.storage.heketi import STORAGE
 from gd2raft.core.wording import counted
@@ -45,6 +46,8 @@ ONLINE_S = 30.0
 
 After this time the operation succeeds anyway, because the node is in the pool.
 """
+REFILL_S = 24 * 3600.0
+"""How long a refill that is under way counts as the progress of an evacuation."""
 NO_PROGRESS_S = 120.0
 """How long the evacuation of a failed device may stall before the operation fails.
 
@@ -176,19 +179,26 @@ async def device_resync(work: Work) -> str:
 
 
 async def _emptied(work: Work, identity: str) -> None:
-    """Wait until no brick is left on a failed device.
+    """Wait until no brick is left on a failed device, and until self-heal has filled the new ones.
 
-    Raises Failed, with the reason, if no brick has been moved for NO_PROGRESS_S.
+    Clients delete the device next, which is refused while it keeps the old bricks. Raises Failed,
+    with the reason, if no brick has been moved or filled for NO_PROGRESS_S.
     """
-    left, since = -1, loop_time()
+    left = -1
+    moved_at = since = loop_time()
     while True:
         view = work.view()
         device = devices.find(view, identity)
-        now_left = sum(1 for space in devices.spaces(view, identity) if not space.leaving)
-        if device is None or device.state is not State.FAILED or not now_left:
+        if device is None or device.state is not State.FAILED:
             return
+        now_left = sum(1 for space in devices.spaces(view, identity) if not space.leaving)
         if now_left != left:
-            left, since = now_left, loop_time()
+            left = now_left
+            moved_at = since = loop_time()
+        if loop_time() - moved_at < REFILL_S and _awaits_refill(view, device):
+            since = loop_time()
+        elif not left:
+            return
         elif loop_time() - since > NO_PROGRESS_S:
             raise Failed(
                 f"{counted(left, 'brick')} of device {device.path} could not be moved: "
@@ -197,6 +207,20 @@ async def _emptied(work: Work, identity: str) -> None:
                 "device online again",
             )
         await asyncio.sleep(LOOK_EVERY_S)
+
+
+def _awaits_refill(view: model.View, device: devices.Device) -> bool:
+    """Return whether self-heal is filling a brick in the set of one of the device's bricks."""
+    online = conditions.recorded_online(view)
+    for space in devices.spaces(view, device.id):
+        find = evacuation.find_successor if space.is_kept else evacuation.find_brick
+        if (found := find(view, space)) is None:
+            continue
+        volume, brick = found
+        is_filling = any(devices.is_filling(view, b) for b in volume.subvol_of(brick).bricks)
+        if is_filling and evacuation.is_progressing(view, volume, brick, online):
+            return True
+    return False
 
 
 async def brick_evict(work: Work) -> str:

@@ -31,6 +31,7 @@ class DeviceBrick(schemas.Shape, frozen=True, kw_only=True):
 
     `size` is the size of its file system and `taken` is the space it occupies on the device, both
     in bytes. `leaving` is true if the brick was removed from its volume but is still on the disk.
+    `kept` is true if it stays there until self-heal has filled the brick that replaced it.
     """
 
     id: str
@@ -39,6 +40,7 @@ class DeviceBrick(schemas.Shape, frozen=True, kw_only=True):
     size: int
     taken: int
     leaving: bool
+    kept: bool = False
 
 
 class DeviceInfo(schemas.Shape, frozen=True, kw_only=True):
@@ -148,6 +150,7 @@ def device_info(view: model.View, device: devices.Device) -> DeviceInfo:
                 size=s.size,
                 taken=s.taken,
                 leaving=s.leaving,
+                kept=s.is_kept,
             )
             for s in held
         ],

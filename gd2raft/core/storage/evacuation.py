@@ -1,0 +1,142 @@
+"""Says which bricks leave failed devices, in which order, and what the pool's state makes them await.
+
+daemon/controllers/device_evacuation.py carries the moves out. Before each one, the bricks themselves
+are asked too (gluster/spare_copies.py), because the stored conditions lag behind.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from collections.abc import Set as AbstractSet
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.storage import device_choice, devices, placement
+from gd2raft.core.storage.placement import Spot
+from gd2raft.core.volumes import availability
+from gd2raft.core.volumes.availability import Copy
+from gd2raft.core.volumes.option_values import integer
+from gd2raft.core.volumes.rating import Fault, copies_of
+
+PER_PEER = "evacuation.per-peer"
+PER_PEER_DEFAULT = 2
+PAUSED = f"all moves are paused until you run `gd2 cluster reset {PER_PEER}`"
+
+
+class Move(NamedTuple):
+    """A brick that is to leave its device. `target` is None if no device has room for it."""
+
+    volume: model.Volume
+    brick: model.Brick
+    target: Spot | None
+
+
+def refills_per_peer(view: model.View) -> int:
+    """Return how many moved bricks may be filling on one peer. The limit 0 pauses all moves."""
+    value = view.global_options().get(PER_PEER)
+    return PER_PEER_DEFAULT if value is None else integer(value)
+
+
+def find_brick(view: model.View, space: devices.Space) -> tuple[model.Volume, model.Brick] | None:
+    """Return the volume and the brick that occupy a space, if the brick is in service."""
+    volume = view.volume(space.volume)
+    if volume is None:
+        return None
+    brick = next((each for each in volume.bricks() if each.id == space.brick), None)
+    return (volume, brick) if brick else None
+
+
+def can_move(volume: model.Volume) -> bool:
+    """Return whether self-heal can fill a successor of the volume's bricks."""
+    return volume.kind != "distribute" and volume.state is model.VolumeState.STARTED
+
+
+def is_dead(view: model.View, brick: model.Brick, online: AbstractSet[str]) -> bool:
+    """Return whether the brick is known not to serve. Maintenance only interrupts a working one."""
+    if brick.reset or brick.peer_id not in online or conditions.lost_bricks(view, [brick]):
+        return True
+    reported = conditions.stored(view, brick.peer_id).found
+    return any(each.code == "BRICK_HANGS" and each.brick == brick.id for each in reported)
+
+
+def stored_faults(
+    view: model.View, bricks: Iterable[model.Brick], online: AbstractSet[str]
+) -> dict[str, Fault]:
+    """Return the faults of these bricks that the pool's state shows, by brick id."""
+    faults = {}
+    for brick in bricks:
+        peer = view.peer(brick.peer_id)
+        if peer is not None and peer.bricks_suspended:
+            faults[brick.id] = Fault(Copy.OFFLINE, "is stopped for maintenance", passing=True)
+        elif is_dead(view, brick, online):
+            faults[brick.id] = Fault(Copy.OFFLINE, "is offline", passing=False)
+        elif devices.is_filling(view, brick):
+            faults[brick.id] = Fault(Copy.STALE, "is still being filled", passing=True)
+    return faults
+
+
+def awaited(
+    view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
+) -> str:
+    """Describe the other bricks that a working brick must wait for, or return "" for none."""
+    if is_dead(view, brick, online):
+        return ""
+    faults = stored_faults(view, volume.subvol_of(brick).bricks, online)
+    lacking = availability.awaited_by_move(volume, copies_of(faults), brick, can_wait=True)
+    return ", and ".join(f"{brick_name(view, each)} {faults[each.id].why}" for each in lacking)
+
+
+def is_progressing(
+    view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
+) -> bool:
+    """Return whether self-heal can fill the brick now, for which it needs the whole set."""
+    faults = stored_faults(view, volume.subvol_of(brick).bricks, online)
+    return can_move(volume) and all(fault.serving for fault in faults.values())
+
+
+def count_refills(
+    view: model.View, filling: Iterable[devices.Space], online: AbstractSet[str]
+) -> Counter[str]:
+    """Count the refills by peer id, except those that wait for an absent brick."""
+    counts = Counter[str]()
+    for space in filling:
+        if (found := find_brick(view, space)) is None:
+            continue
+        volume, brick = found
+        if is_progressing(view, volume, brick, online):
+            counts[brick.peer_id] += 1
+    return counts
+
+
+def find_successor(
+    view: model.View, kept: devices.Space
+) -> tuple[model.Volume, model.Brick] | None:
+    """Return the volume and the brick that now have the position of a kept, former brick."""
+    volume = view.volume(kept.volume)
+    if volume is None or volume.kind == "distribute":
+        return None
+    brick = next((each for each in volume.bricks() if each.index == kept.kept_for), None)
+    return (volume, brick) if brick else None
+
+
+def preview(view: model.View, device_id: str, online: AbstractSet[str]) -> Iterator[Move]:
+    """Yield where the bricks of a device would move now, each after the ones before it."""
+    offered = {each.device.id: each for each in device_choice.candidates(view, online)}
+    for space in devices.spaces(view, device_id):
+        if (found := find_brick(view, space)) is None:
+            continue
+        volume, brick = found
+        target = None
+        if volume.kind != "distribute":
+            with contextlib.suppress(placement.NoSpace):
+                target = device_choice.place_successor(view, volume, brick, offered.values())
+        if target is not None:
+            chosen = offered[target.device.id]
+            offered[target.device.id] = replace(chosen, free=chosen.free - target.taken)
+        yield Move(volume, brick, target)

@@ -1,0 +1,127 @@
+"""A pool in memory whose leader evacuates devices, one round at a time, with the real commands."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from types import SimpleNamespace
+from typing import Any
+
+import msgspec
+from devices_kit import GIB, device, spaces
+from pool_kit import Pool, host, peer_id, peer_record
+
+from gd2raft.core import model
+from gd2raft.core.kv import Commit
+from gd2raft.core.storage import devices
+from gd2raft.core.volumes.brick_survey import BrickReport
+from gd2raft.core.volumes.heal_sources import Marks
+from gd2raft.daemon.controllers.device_evacuation import Evacuation
+from gd2raft.rest.backend import Answered
+
+
+class Fleet:
+    """The leader's FeatureContext. Each peer has one device, and is in its entry of `zones`.
+
+    `stopped` and `stale` hold brick ids. `listening` holds the peers whose bricks outlive a daemon.
+    """
+
+    def __init__(self, peers: int, zones: Sequence[str] = ()) -> None:
+        self.pool = Pool(peers)
+        self.peer_id = peer_id(1)
+        self.stopped: set[str] = set()
+        self.stale: set[str] = set()
+        self.listening: set[str] = set()
+        self.moved: list[str] = []
+        self.store = SimpleNamespace(
+            get=self.pool.get,
+            list=self.pool.list,
+            commit=self._commit,
+            status=lambda: SimpleNamespace(voters=(), leader=""),
+        )
+        self._reconcile = Evacuation().controller().reconcile
+        for number in range(1, peers + 1):
+            self.pool.store(devices.device_key(device(number).id), device(number))
+        for number, zone in enumerate(zones, 1):
+            self.edit_peer(number, zone=zone)
+
+    def edit_peer(self, number: int, **fields: Any) -> None:
+        peer = self.view().peer(peer_id(number)) or peer_record(number)
+        self.pool.store(model.peer_key(peer.id), msgspec.structs.replace(peer, **fields))
+
+    def create(self, name: str, peers: Sequence[int], **shape: Any) -> None:
+        """Create and start a volume by size on these peers."""
+        fields = {"size": GIB, "limit_peers": [host(number) for number in peers], **shape}
+        assert self.pool.do("volume-create", None, name=name, **fields).outcome == "done"
+        assert self.pool.do("volume-start", None, volume=name).outcome == "done"
+
+    def volume(self, name: str = "v") -> model.Volume:
+        volume = self.view().volume(name)
+        assert volume is not None
+        return volume
+
+    def brick(self, number: int, name: str = "v") -> model.Brick:
+        return next(b for b in self.volume(name).bricks() if b.peer_id == peer_id(number))
+
+    def peers_of(self, name: str = "v") -> set[int]:
+        return {int(identity[:8]) for identity in self.volume(name).peer_ids()}
+
+    def fail(self, *numbers: int) -> None:
+        for number in numbers:
+            edit = {"peer": host(number), "device": "/disk", "state": "failed"}
+            assert self.pool.do("device-edit", None, **edit).outcome == "done"
+
+    def switch_off(self, *numbers: int) -> None:
+        self.pool.online -= {peer_id(number) for number in numbers}
+
+    def note(self, number: int) -> str:
+        found = devices.find(self.view(), device(number).id)
+        assert found is not None
+        return found.note
+
+    def kept(self) -> list[str]:
+        return [space.brick for space in spaces(self.pool) if space.is_kept]
+
+    def rounds(self, count: int = 3) -> None:
+        for _ in range(count):
+            asyncio.run(self._reconcile(self))  # type: ignore[arg-type]
+
+    # The FeatureContext
+
+    def view(self) -> model.View:
+        return model.View(self.pool.state)
+
+    def online(self) -> frozenset[str]:
+        return frozenset(self.pool.online)
+
+    async def _commit(self, commit: Commit, timeout_s: float) -> None:
+        self.pool.commit(commit)
+
+    async def run_command(self, command: str, request: Any, timeout_s: float) -> None:
+        before = {brick.id for brick in self.volume(request.volume).bricks()}
+        assert self.pool.do(command, None, **msgspec.structs.asdict(request)).outcome == "done"
+        self.stale |= {brick.id for brick in self.volume(request.volume).bricks()} - before
+        self.moved.append(request.volume)
+
+    async def query_peers(
+        self, volume: model.Volume, name: str, arguments: Any, *, peers: Any, timeout_s: float
+    ) -> dict[str, Answered]:
+        answers = dict.fromkeys(peers, Answered(error="the peer is offline"))
+        for peer in set(peers) & self.pool.online:
+            if name == "brick-port":
+                brick = next(b for b in volume.bricks() if b.id == arguments["brick"])
+                answers[peer] = Answered(value={"listening": brick.peer_id in self.listening})
+            elif name == "brick-copies":
+                own = [brick for brick in volume.bricks() if brick.peer_id == peer]
+                reports = {brick.id: self._report(volume, brick) for brick in own}
+                answers[peer] = Answered(value=msgspec.to_builtins(reports))
+            else:
+                own = [brick for brick in volume.bricks() if brick.peer_id == peer]
+                marks = {brick.id: self._report(volume, brick).marks for brick in own}
+                answers[peer] = Answered(value=msgspec.to_builtins(marks))
+        return answers
+
+    def _report(self, volume: model.Volume, brick: model.Brick) -> BrickReport:
+        accused = [b.id for b in volume.subvol_of(brick).bricks if b.id in self.stale]
+        marks = Marks(pending=[] if brick.id in self.stale else accused)
+        return BrickReport(online=brick.id not in self.stopped, mounts=0, marks=marks)

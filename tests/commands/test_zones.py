@@ -1,0 +1,63 @@
+"""Placement spreads a set evenly over the zones, and avoids peers in maintenance."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+import pytest
+from devices_kit import GIB, refused
+from evacuation_kit import Fleet
+
+from gd2raft.commands import sizing
+from gd2raft.core.records import Maintenance
+
+pytestmark = pytest.mark.fast
+WIDE = {"disperse": 6, "disperse_redundancy": 2, "size": 4 * GIB}
+STRICT = {"subvolume_zones_overlap": False}
+
+
+def placed_zones(fleet: Fleet, name: str, **shape: Any) -> Counter[str]:
+    request = fleet.pool.request("volume-create", name=name, **shape)
+    _, spots = sizing.placed(fleet.pool.view(), request, fleet.pool.ids())
+    return Counter(sizing.zone_of(fleet.view(), spot.device.peer_id) for spot in spots)
+
+
+@pytest.mark.parametrize("strict", [{}, STRICT])
+@pytest.mark.parametrize("zones", ["abc" * 4, "abcd" * 3, "aaaaaaaabbcc"])
+def test_a_dispersed_set_can_lose_any_zone(zones: str, strict: dict[str, bool]) -> None:
+    fleet = Fleet(len(zones), zones)
+    for number in range(30):
+        assert max(placed_zones(fleet, f"v{number}", **WIDE, **strict).values()) == 2
+
+
+def test_strict_zones_refuse_a_set_that_could_not_lose_one() -> None:
+    fleet = Fleet(8, "abababab")
+    why = refused(fleet.pool, "volume-create", name="v", **WIDE, **STRICT)
+    assert "a set needs devices in 3 zones" in why.hint
+    assert "2 bricks of the same set are in its zone" in why.message
+    assert refused(fleet.pool, "volume-create", name="v", size=GIB, replica=3, **STRICT)
+
+
+@pytest.mark.parametrize("strict", [{}, STRICT])
+def test_the_evacuation_keeps_the_zones_of_a_dispersed_set_even(strict: dict[str, bool]) -> None:
+    fleet = Fleet(12, "abc" * 4)
+    fleet.create("v", range(1, 7), **WIDE, **strict)
+    fleet.fail(1)
+    fleet.rounds()
+    assert fleet.peers_of() - set(range(2, 7)) in ({7}, {10})
+
+
+@pytest.mark.parametrize("keep_bricks", [False, True])
+def test_a_peer_in_maintenance_gets_no_new_brick(keep_bricks: bool) -> None:
+    fleet = Fleet(4, "abcd")
+    fleet.edit_peer(4, maintenance=Maintenance(since=1.0, keep_bricks=keep_bricks))
+    for number in range(10):
+        assert "d" not in placed_zones(fleet, f"v{number}", size=GIB, replica=3)
+    fleet.create("v", (1, 2, 3), replica=3)
+    fleet.fail(1)
+    fleet.rounds()
+    assert "node4:/disk rejected because its peer is in maintenance" in fleet.note(1)
+    fleet.edit_peer(4, maintenance=Maintenance(since=1.0, healing=True))
+    fleet.rounds(1)
+    assert fleet.peers_of() == {2, 3, 4}

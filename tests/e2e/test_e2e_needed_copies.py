@@ -1,0 +1,90 @@
+"""A disk that still works is retired while another peer of its set is offline."""
+
+from __future__ import annotations
+
+import fcntl
+import subprocess
+from pathlib import Path
+
+import pytest
+from kit.devices import all_there, devices, disk_of, equip, images, mounted, write
+from kit.peer import Peer
+from kit.pool import NO_SPINNING, MakePool
+from kit.waiting import until
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
+HEAL_S = 90.0
+
+
+def switch_off(peer: Peer) -> None:
+    peer.kill()
+    for pid in peer.machine.gluster_processes():
+        peer.kill_process(pid)
+
+
+def rescued(image: Path, directory: Path, texts: dict[str, bytes]) -> bool:
+    """Read the files in the way that the manual describes."""
+    subprocess.run(["mount", "-o", "loop,ro,nouuid", image, directory], check=True)
+    try:
+        return all_there(directory / "brick", texts)
+    finally:
+        subprocess.run(["umount", directory], check=True)
+
+
+def test_a_working_brick_waits_for_its_set_and_is_kept_until_its_successor_is_full(
+    make_pool: MakePool, tmp_path: Path
+) -> None:
+    pool = equip(make_pool(5).start().form(), "2GiB")
+    asked, retired, absent = pool[0], pool[3], pool[4]
+    members = [peer.address for peer in (asked, retired, absent)]
+    asked.must(
+        "POST", "/v1/volumes", {"name": "v", "size": 1 << 30, "replica": 3, "limit-peers": members}
+    )
+    asked.must("POST", "/v1/volumes/v/options", {"options": NO_SPINNING})
+    asked.must("POST", "/v1/volumes/v/start")
+    brick = next(name for name in pool.online("v") if name.startswith(f"{retired.address}:"))
+    device = f"{retired.address}:{disk_of(retired)}"
+    mount = pool.mount("v")
+    texts = write(mount.path, "before")
+    with (mount.path / "before/f0").open("r+b") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        preview = asked.gd2_done("device", "set", device, "failed", "--dry-run").prose
+    assert "a new graph" in preview and "/before/f0" in preview
+
+    def note() -> str:
+        return str(devices(asked)[retired.address]["note"])
+
+    # The retired peer's brick outlives its daemon, and still makes up the quorum.
+    switch_off(absent)
+    texts |= write(mount.path, "meanwhile")
+    retired.kill()
+    until(lambda: sum(peer["online"] for peer in asked.peers()) == 3, "both peers are offline")
+    asked.gd2_done("device", "set", device, "failed")
+    until(lambda: "it may still work" in note(), "the brick waits")
+    assert all_there(mount.path, texts)
+
+    retired.start().ready()
+    until(lambda: note().endswith("/brick is offline"), "the brick waits for the absent one")
+    refusal = asked.gd2(
+        "volume", "replace-brick", "v", brick, pool[1].brick("v"), "commit", "force"
+    )
+    assert refusal.code and f"still needs {brick}, which works" in refusal.prose
+    assert all_there(pool.mount("v").path, texts)
+
+    asked.gd2_done("cluster", "set", "evacuation.per-peer", "0")
+    absent.start().ready()
+    pool.online("v")
+    asked.gd2_done("volume", "heal", "v", "--wait")
+    asked.gd2_done("volume", "heal", "v", "disable")
+    until(lambda: "paused" in note(), "the move is paused")
+    asked.gd2_done("cluster", "reset", "evacuation.per-peer")
+    until(lambda: not mounted(retired), "the old brick is unmounted", HEAL_S)
+    assert "kept until its successor is full" in asked.gd2_done("device", "info", device).out
+    assert "keeps the files" in asked.gd2("device", "remove", device).prose
+    (image,) = images(retired)
+    assert rescued(retired.machine.seen(disk_of(retired)) / image, tmp_path, texts)
+
+    asked.gd2_done("volume", "heal", "v", "enable")
+    until(lambda: not images(retired), "the old brick is freed", HEAL_S, every=0.5)
+    switch_off(absent)
+    assert all_there(pool.mount("v").path, texts)
