@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from bench.advice import retirement
 from bench.advice.faults import FAULTS, NONE, PROBED, RENAMED, SAME, SINGLE, UNNOTICED
 from bench.advice.follower import DeadEnd, Follower, Harmful, is_well
 from bench.advice.lab import Lab
@@ -66,6 +67,7 @@ CELLS = (
     Cell("plain", "two-servers", 3, SAME),
     Cell("snapshots", "servers-in-turn", 3, SAME),
     Cell("snapshots", "system-disks-in-turn", 2, NONE),
+    *(Cell(scene, retirement.FAULT, 3, SAME) for scene in retirement.SCENES),
 )
 
 
@@ -90,7 +92,8 @@ def _play(cell: Cell, scene: Plain, follower: Follower) -> None:
     wait_for("the pool is healthy", lambda: (h := lab.health()) and is_well(h), every=1.0)
     before = _redundancy(lab)
     scene.before_fault()
-    for sign in FAULTS[cell.fault](lab, cell.spare):
+    faults = FAULTS | {retirement.FAULT: retirement.retire_during_outage}
+    for sign in faults[cell.fault](lab, cell.spare):
         scene.after_fault()
         _await_finding(scene, may_stay_healthy=sign == UNNOTICED)
         follower.follow()

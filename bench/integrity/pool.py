@@ -68,9 +68,10 @@ def _virt(kind: VolumeType) -> list[str]:
 class Mounter:
     """A machine that mounts volumes."""
 
+    _numbers = itertools.count()  # Shared, so that two mounters of one machine do not collide.
+
     def __init__(self, host: Host) -> None:
         self.host = host
-        self._numbers = itertools.count()
 
     def mount(self, servers: Sequence[Host], volume: str, *more: str) -> str:
         """Mount a volume or snapshot with a new client, and return its path on the machine."""
