@@ -56,7 +56,10 @@ def plan_refill(view: View, request: VolumeResetBrickRefill, ids: Ids) -> Plan:
     brick_change.check_sources(view, volume, position)
     back = replace(generations.emptied(brick), reset=False)
     changed = brick_change.with_brick(volume, brick, back)
-    checks = () if request.accept_loss else brick_change.nothing_lost(view, volume, [brick])
+    checks: tuple[plan.Barrier, ...] = ()
+    if not request.accept_loss:
+        checks += brick_change.nothing_lost(view, volume, [brick])
+        checks += brick_change.nothing_interrupted(view, volume, position, can_wait=False)
     hold = HoldBrick(volume=volume.name, path=brick.path)
     aside = SetAside(volume=volume.name, path=brick.path, name=str(back.epoch))
     commit = VolumeResetBrickCommit(volume=volume.name, peerid="", path=brick.path, force=True)

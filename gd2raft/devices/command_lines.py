@@ -130,6 +130,12 @@ def lvm_report(program: str, columns: Iterable[str], devices: Iterable[str] | No
     return (*words, "-S", " || ".join(f"vg_name={group(device)}" for device in devices))
 
 
+IGNORING_DEVICES_FILE = ("--config", "devices/use_devicesfile=0")
+"""Lets a report see the disks that are not in /etc/lvm/devices/system.devices. LVM versions that
+have no such file ignore the setting.
+"""
+
+
 def lvm_make(part: MakeStorage) -> tuple[Words, ...]:
     create = (
         "lvm", "lvcreate", "-qq", "--poolmetadatasize", f"{part.metadata // KIB}K", "--poolmetadataspare", "n",

@@ -28,8 +28,16 @@ from gd2raft.commands.step_kinds import (
 from gd2raft.core.paths import overlap
 from gd2raft.core.storage.devices import LOOP_EXTENT
 from gd2raft.core.storage.placement import shown
+from gd2raft.core.wording import counted, some
 from gd2raft.devices import command_lines, mounts
-from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, ProvisionRefused, TimedOut, run
+from gd2raft.devices.run_command import (
+    DeviceAway,
+    ProvisionFailed,
+    ProvisionRefused,
+    TimedOut,
+    WrongDisk,
+    run,
+)
 from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import is_mounted
 from gd2raft.process.disk_calls import DISKS
@@ -79,8 +87,18 @@ class Loop:
         mark = await DISKS.run(wanted.path, read_mark, wanted.path)
         return mark is not None and mark.device == wanted.device
 
+    async def found_instead(self, wanted: FindDevice) -> list[str]:
+        mark = await DISKS.run(wanted.path, read_mark, wanted.path)
+        return [mark.device] if mark is not None and mark.device != wanted.device else []
+
     async def drop(self, gone: DropDevice) -> None:
-        await DISKS.run(gone.path, self._unmark, gone.path, gone.device)
+        """Remove the marker. A dead disk is no error, so that it can be given up."""
+        try:
+            await DISKS.run(gone.path, self._unmark, gone.path, gone.device)
+        except ProvisionFailed as error:
+            cause = error.__cause__
+            if not (isinstance(cause, OSError) and cause.errno in AWAY):
+                raise
 
     async def make(self, part: MakeStorage) -> None:
         if is_mounted(part.mount):
@@ -104,10 +122,7 @@ class Loop:
         except TimedOut:
             raise
         except ProvisionFailed:
-            raise ProvisionFailed(
-                f"{command_lines.image(part)} does not exist",
-                hint="check that the disk with the device's directory is mounted",
-            ) from None
+            raise await DISKS.run(part.device_path, _explain_missing_image, part) from None
         await asyncio.to_thread(make_nodes)
         await mounts.mount(command_lines.loop_mount(part), part.mount)
 
@@ -132,10 +147,7 @@ class Loop:
             and mark.device != wanted.device
             and not (mark.peer == self._peer_id and mark.device not in self._known)
         ):
-            raise ProvisionRefused(
-                f"directory {directory} belongs to device {mark.device} of peer {mark.peer}",
-                hint=f"if that device no longer exists, remove {directory}/{MARK}",
-            )
+            raise _refuse_other_device(directory, mark)
         found = os.statvfs(directory)
         free = found.f_bavail * found.f_frsize // LOOP_EXTENT * LOOP_EXTENT
         size = wanted.size // LOOP_EXTENT * LOOP_EXTENT if wanted.size else free
@@ -213,6 +225,36 @@ class Loop:
         mark = read_mark(directory)
         if mark is not None and mark.device == device:
             remove(os.path.join(directory, MARK))
+
+
+def _explain_missing_image(part: MakeStorage) -> ProvisionFailed:
+    directory = part.device_path
+    missing = f"{command_lines.image(part)} does not exist"
+    with contextlib.suppress(UnreadableMark):
+        mark = read_mark(directory)
+        if mark is not None and mark.device == part.device:
+            return ProvisionFailed(missing, hint="the image was deleted from the device's disk")
+        if mark is not None:
+            return WrongDisk(f"{missing}, because another device's disk is there", mark.device)
+    return ProvisionFailed(
+        f"{missing}; mount the device's disk at {directory}",
+        hint="check that the disk with the device's directory is mounted",
+    )
+
+
+def _refuse_other_device(directory: str, mark: Mark) -> WrongDisk:
+    """Return the refusal to reuse a device's directory. Its images may be the last copies."""
+    message = f"directory {directory} belongs to device {mark.device} of peer {mark.peer}"
+    hint = f"if that device no longer exists, remove {directory}/{MARK}"
+    if images := sorted(path.name for path in Path(directory).glob("*.img")):
+        message += f", and holds the files of {counted(len(images), 'brick')}: {some(images, 5)}"
+        hint = (
+            "to get their volumes back, restore an export of that pool with `gd2 cluster restore`. "
+            f"Without one, mount each image, as in `mount -o loop,ro,nouuid {directory}/{images[0]} "
+            "/mnt`, and save the files from /mnt/brick. When the images are no longer needed, "
+            f"delete them and {directory}/{MARK}"
+        )
+    return WrongDisk(message, mark.device, hint=hint)
 
 
 def make_nodes() -> None:

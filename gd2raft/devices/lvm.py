@@ -68,7 +68,18 @@ class Lvm:
         return (await _present(wanted.device, wanted.path))[0].vg_size
 
     async def is_present(self, wanted: FindDevice) -> bool:
-        return lvm_report.is_complete(await lvm_report.disks([wanted.device]))
+        """Raise ProvisionRefused for a disk that is merely hidden, so that it is not given up."""
+        if lvm_report.is_complete(await lvm_report.disks([wanted.device])):
+            return True
+        if why := await lvm_report.why_hidden(wanted.device):
+            raise ProvisionRefused(
+                f"the disk of device {wanted.path} {why}", hint="then repeat this command"
+            )
+        return False
+
+    async def found_instead(self, wanted: FindDevice) -> list[str]:
+        groups = {disk.vg_name for disk in await lvm_report.connected_disks()}
+        return sorted({group.removeprefix("vg_") for group in groups} - {wanted.device})
 
     async def drop(self, gone: DropDevice) -> None:
         """Remove the volume group. A missing disk is no error, so that it can be given up."""

@@ -62,6 +62,25 @@ async def disks(devices: Sequence[str]) -> list[Disk]:
     return parse(report, "pv", Disk)
 
 
+async def connected_disks() -> list[Disk]:
+    """Return the disks of all volume groups, even those that LVM's devices file hides."""
+    words = command_lines.lvm_report("pvs", Disk.__struct_fields__, None)
+    in_groups = ("-S", "vg_name=~^vg_")
+    return parse(await run((*words, *in_groups, *command_lines.IGNORING_DEVICES_FILE)), "pv", Disk)
+
+
+async def why_hidden(device: str) -> str:
+    """Explain a device that LVM does not find although its disk is connected, or return ""."""
+    group = command_lines.group(device)
+    own = [disk for disk in await connected_disks() if disk.vg_name == group]
+    if not is_complete(own):
+        return ""
+    return (
+        f"is connected as {own[0].pv_name}, but LVM's devices file hides it; run `vgimportdevices "
+        f"{group}` on that machine"
+    )
+
+
 async def volumes(devices: Sequence[str] | None = None) -> list[Volume]:
     """Return the logical volumes of these devices, or of all volume groups on this machine."""
     report = await run(command_lines.lvm_report("lvs", Volume.__struct_fields__, devices))

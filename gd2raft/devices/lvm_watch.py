@@ -8,9 +8,10 @@ down.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 import os
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 import structlog
 
@@ -67,7 +68,7 @@ class LvmWatch:
         except ProvisionFailed as error:
             self._found = {ids[0]: [("DEVICE_MISSING", f"LVM cannot list the disks: {error}")]}
             return False
-        self._found = {device.id: list(_of_disks(device, disks)) for device in devices}
+        self._found = {device.id: await _disk_problems(device, disks) for device in devices}
         pools = _by_pool(volumes)
         bricks = [brick for brick in self._bricks() if brick.storage.device in self._found]
         self._trimmed_at = {b.path: self._trimmed_at.get(b.path, -math.inf) for b in bricks}
@@ -151,11 +152,15 @@ async def _used(mount: str) -> int:
     return int((await run(command_lines.used_bytes(mount))).split()[-1])
 
 
-def _of_disks(device: Device, disks: Iterable[Disk]) -> Iterator[tuple[str, str]]:
+async def _disk_problems(device: Device, disks: Iterable[Disk]) -> list[tuple[str, str]]:
     group = command_lines.group(device.id)
     own = [disk for disk in disks if disk.vg_name == group]
     names = [disk.pv_name for disk in own]
     if not lvm_report.is_complete(own):
-        yield "DEVICE_MISSING", f"the disk of device {device.path} ({group}) is missing"
-    elif os.path.realpath(device.path) not in map(os.path.realpath, names):
-        yield "DEVICE_RENAMED", f"the disk of device {device.path} is now {', '.join(names)}"
+        with contextlib.suppress(ProvisionFailed):
+            if why := await lvm_report.why_hidden(device.id):
+                return [("DEVICE_MISPLACED", f"the disk of device {device.path} {why}")]
+        return [("DEVICE_MISSING", f"the disk of device {device.path} ({group}) is missing")]
+    if os.path.realpath(device.path) not in map(os.path.realpath, names):
+        return [("DEVICE_RENAMED", f"the disk of device {device.path} is now {', '.join(names)}")]
+    return []

@@ -31,13 +31,13 @@ from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import Change, make_commit
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import Device, Space
-from gd2raft.devices import mounts
+from gd2raft.devices import mounts, wrong_disks
 from gd2raft.devices.loop_device import Loop
 from gd2raft.devices.lvm import Lvm, PoolInUse
 from gd2raft.devices.lvm_watch import LvmWatch
 from gd2raft.devices.mounter import Mounter, Placed
 from gd2raft.devices.pause import Pauses
-from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, ProvisionRefused
+from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, ProvisionRefused, WrongDisk
 from gd2raft.devices.snapshots.keeper import Keeper
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
@@ -75,6 +75,10 @@ class Provisioner(Protocol):
         ...
 
     async def is_present(self, wanted: FindDevice) -> bool: ...
+
+    async def found_instead(self, wanted: FindDevice) -> list[str]:
+        """Return the ids of the other devices whose disks are where this one was expected."""
+        ...
 
     async def drop(self, gone: DropDevice) -> None: ...
 
@@ -150,6 +154,7 @@ class Storage:
         held = self._leaving() if self._unfreed else {}
         leaving = {key for key, (device, _) in held.items() if not device.lost}
         return [
+            *(("DEVICE_MISPLACED", text) for text in self._mounter.wrong_disks()),
             *(("BRICK_NOT_MOUNTED", text) for text in self._mounter.problems()),
             *(("SPACE_NOT_FREED", text) for key, text in self._unfreed.items() if key in leaving),
             *self._lvm.problems(),
@@ -183,7 +188,9 @@ class Storage:
         identity = key.removeprefix(model.DEVICES)
         device = None if value is None else model.load(key, value, Device)
         if device is not None and device.peer_id == self._membership.peer_id:
-            if identity not in self._mine:  # An inherited device already has bricks.
+            known = self._mine.get(identity)
+            # An inherited device already has bricks, and those of a renamed one are elsewhere.
+            if known is None or known.path != device.path:
                 self._wake.set()
             self._mine[identity] = device
         else:
@@ -209,10 +216,11 @@ class Storage:
 
     async def set_up(self, wanted: SetUpDevice) -> dict[str, Any]:
         """Set up a device and return its facts (see SetUpDevice). Repeating it has no effect."""
-        return {
-            **await self._provisioner(wanted.provisioner).set_up(wanted),
-            "mounts": str(self._mounts_directory),
-        }
+        try:
+            facts = await self._provisioner(wanted.provisioner).set_up(wanted)
+        except WrongDisk as error:
+            raise wrong_disks.explain(self._membership.view(), wanted.path, error) from None
+        return {**facts, "mounts": str(self._mounts_directory)}
 
     async def undo_set_up(self, wanted: SetUpDevice) -> None:
         """Restore the disk or directory to its state before `set_up`, if it was set up."""
@@ -235,8 +243,12 @@ class Storage:
 
     async def find(self, wanted: FindDevice) -> dict[str, Any]:
         """Look for the disk of a lost peer's device, and return its facts (see FindDevice)."""
-        if await self._provisioner(wanted.provisioner).is_present(wanted):
+        provisioner = self._provisioner(wanted.provisioner)
+        if await provisioner.is_present(wanted):
             return {"mounts": str(self._mounts_directory)}
+        others = await provisioner.found_instead(wanted)
+        view = self._membership.view()
+        wrong_disks.check_successor(view, self._membership.peer_id, wanted.device, others)
         if wanted.may_be_lost:
             return {"state": devices.State.FAILED.value, "lost": True}
         raise ProvisionRefused(
@@ -333,7 +345,11 @@ class Storage:
 
     async def _mount(self, part: MakeStorage) -> None:
         async with self._locked(part):
-            await self._provisioner(part.provisioner).mount(part)
+            try:
+                await self._provisioner(part.provisioner).mount(part)
+            except WrongDisk as error:
+                view = self._membership.view()
+                raise wrong_disks.explain(view, part.device_path, error) from None
 
     async def _unmount(self, part: MakeStorage) -> None:
         async with self._locked(part):

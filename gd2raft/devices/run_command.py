@@ -36,6 +36,14 @@ class ProvisionRefused(ProvisionFailed):
     """The disk or the peer does not meet a precondition of the request. Nothing has gone wrong."""
 
 
+class WrongDisk(ProvisionRefused):
+    """The disk of another device, whose id is `device`, was found in place of the expected one."""
+
+    def __init__(self, message: str, device: str, *, hint: str = "") -> None:
+        super().__init__(message, hint=hint)
+        self.device = device
+
+
 class NotInstalled(ProvisionRefused):
     """The program is not installed, so it cannot have changed anything."""
 

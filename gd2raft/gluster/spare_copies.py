@@ -10,7 +10,7 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.volumes import availability, stored_evidence
-from gd2raft.core.volumes.rating import Fault, copies_of, without_damage
+from gd2raft.core.volumes.rating import Fault, Unconfirmed, copies_of, without_damage
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence import brick_ports
 from gd2raft.gluster.survey import Surveyor
@@ -33,6 +33,9 @@ async def awaited_bricks(
     """Return the bricks whose faults make the set need `brick`. No set needs a dead brick."""
     # Waiting repairs no damage, so the step brick.redundant judges that.
     faults = without_damage(await Surveyor.of_daemon(context).faults(volume, {brick.id}))
+    if not can_wait:
+        # A brick that serves, and that nothing accuses, is no reason to refuse an administrator.
+        faults = {b: fault for b, fault in faults.items() if not isinstance(fault, Unconfirmed)}
     lacking = availability.awaited_by_move(volume, copies_of(faults), brick, can_wait=can_wait)
     if not lacking or not await _may_work(context, volume, brick, faults.get(brick.id)):
         return []
@@ -42,10 +45,11 @@ async def awaited_bricks(
 async def _may_work(
     context: FeatureContext, volume: model.Volume, brick: model.Brick, fault: Fault | None
 ) -> bool:
-    """Return whether the brick serves clients, or is expected to do so again by itself."""
+    """Return whether the brick is a usable copy, or is expected to become one by itself."""
     if brick.peer_id not in context.online():
         # Bricks outlive their daemon, so a peer that is offline may still serve.
         return await brick_ports.is_listening(context, volume, brick)
     if "DISK_FAILED" in stored_evidence.codes_around(context.view(), [volume]).get(brick.id, ()):
         return False  # Its process can keep running without serving.
-    return fault is None or fault.serving or fault.passing
+    # A copy that was rolled back never recovers, so two of them must not wait for each other.
+    return fault is None or fault.passing or isinstance(fault, Unconfirmed)

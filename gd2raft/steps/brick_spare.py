@@ -1,4 +1,4 @@
-"""The step brick.spare, which keeps replace-brick from taking a working brick that clients need.
+"""The step brick.spare, which keeps a command from emptying a working brick that clients need.
 
 brick.redundant asks whether the data survives. This step asks whether clients can still reach it
 while the successor is empty. It runs under the volume's lock, so two replacements in one set cannot

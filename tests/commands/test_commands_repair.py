@@ -82,7 +82,7 @@ def test_the_old_brick_is_stopped_and_marked_pending_before_clients_learn_of_the
         [0, 2],
         1,
     )
-    [prepare] = plan.before[1]
+    [prepare] = plan.before[2]
     assert prepare.arguments["empty"], "self-heal would trust what it finds on the new brick"
 
 

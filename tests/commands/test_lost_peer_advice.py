@@ -5,12 +5,15 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from devices_kit import device
+from evacuation_kit import Fleet
 from pool_kit import Pool, peer_id
 from snapshot_kit import started, volume
 
 from bench.advice.follower import commands_in
 from gd2raft.core.monitoring import health_checks, recovery_advice
 from gd2raft.core.monitoring.conditions import COPY_BEHIND, POOL, Condition, Conditions, key_of
+from gd2raft.core.records import Maintenance
 from gd2raft.core.volumes import heal_blockers
 
 pytestmark = pytest.mark.fast
@@ -36,6 +39,61 @@ def test_replacing_comes_before_giving_up(
     wanted = ["peer replace node1 NEWHOST", f"volume {command}", "peer detach node1 force"]
     assert commands_in(text) == wanted
     assert ("gives up the only copy" in text) == (not shape)
+
+
+def advice_without(fleet: Fleet, number: int) -> str:
+    fleet.switch_off(number)
+    return recovery_advice.advise_on_lost_peer(fleet.view(), peer_id(number), fleet.online())
+
+
+def test_the_bricks_on_a_lost_peers_device_are_left_to_the_evacuation() -> None:
+    fleet = Fleet(6, "abcbaa")
+    for name in "vwxy":
+        fleet.create(name, (1, 2, 3), replica=3, subvolume_zones_overlap=False)
+    wanted = ["peer replace node1 NEWHOST", "device set node1:/disk failed"]
+    assert commands_in(advice_without(fleet, 1)) == wanted
+    fleet.fail(1)
+    assert commands_in(advice_without(fleet, 1)) == wanted[:1]
+    for _ in range(3):
+        fleet.rounds()
+        fleet.stale.clear()
+    assert all(fleet.peers_of(name) in ({2, 3, 5}, {2, 3, 6}) for name in "vwxy")
+    assert commands_in(advice_without(fleet, 1))[1:] == ["peer detach node1 force"]
+
+
+def test_without_room_a_new_device_comes_before_a_directory() -> None:
+    fleet = Fleet(4, "abcb")
+    fleet.create("v", (1, 2, 3), replica=3, subvolume_zones_overlap=False)
+    text = advice_without(fleet, 1)
+    assert commands_in(text)[1:3] == [
+        "device add node4 NEWDISK provisioner loop",
+        f"volume replace-brick v node1:{fleet.brick(1).path} node4:/NEW/PATH commit",
+    ]
+    assert "outside any device, but the set then cannot lose zone b" in text
+
+
+def test_bricks_in_directories_are_spread_over_peers_in_service_in_a_free_zone() -> None:
+    fleet = Fleet(7, "abcbaaa")
+    fleet.edit_peer(5, maintenance=Maintenance(since=1.0))
+    for name in "vw":
+        fleet.pool.volume(name, *(f"node{number}:/{name}" for number in (1, 2, 3)), replica=3)
+    moves = [each for each in commands_in(advice_without(fleet, 1)) if "replace-brick" in each]
+    assert [each.split()[4] for each in moves] == ["node6:/NEW/PATH", "node7:/NEW/PATH"]
+
+
+def test_a_working_brick_of_a_device_that_was_failed_by_mistake_is_not_given_up() -> None:
+    fleet = Fleet(2)
+    fleet.create("v", (1,))
+    fleet.fail(1)
+    text = recovery_advice.advise_on_failed_device(fleet.view(), device(1))
+    assert commands_in(text) == [
+        "volume expand v size 1024MiB",
+        f"volume remove-brick v node1:{fleet.brick(1).path} start",
+    ]
+    assert "named the wrong device" in text
+    lost = recovery_advice.advise_on_failed_device(fleet.view(), device(1, lost=True))
+    assert "mount it at /disk" in lost and "volume delete v force" in commands_in(lost)
+    assert lost.index("in another server") < lost.index("gd2 volume stop")
 
 
 def stopped(pool: Pool, sources: dict[int, float], accused: int = 0) -> str:

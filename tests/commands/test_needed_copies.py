@@ -17,7 +17,10 @@ from gd2raft.core.monitoring.conditions import POOL, Condition, Conditions, key_
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.records import Maintenance
 from gd2raft.core.storage import devices
+from gd2raft.core.volumes.availability import Copy
+from gd2raft.core.volumes.rating import Fault
 from gd2raft.daemon.admission import device_moves
+from gd2raft.gluster import spare_copies
 from gd2raft.rest.heketi import operations
 from gd2raft.steps import brick_spare
 from gd2raft.steps.step import StepFailed
@@ -269,6 +272,20 @@ def test_a_named_replacement_that_causes_no_outage_is_accepted_as_by_glusterd(
     spare(fleet, 2, monkeypatch)
 
 
+def test_a_refill_asks_the_set_too_but_two_rolled_back_bricks_do_not_await_each_other() -> None:
+    fleet = replicated()
+    set_limit(fleet, 2)
+    brick = fleet.brick(2)
+    refill = {"volume": "v", "peerid": host(2), "path": brick.path}
+    (step,) = fleet.pool.plan("volume-reset-brick-refill", **refill).before[1]
+    assert step.kind == BRICK_SPARE.name and step.arguments["brick"] == brick.id
+    context: Any = fleet
+    for is_passing in (True, False):
+        fault = Fault(Copy.STALE, "is stale", passing=is_passing)
+        may_work = spare_copies._may_work(context, fleet.volume(), brick, fault)
+        assert asyncio.run(may_work) == is_passing
+
+
 def test_failing_a_device_says_which_bricks_stay_and_which_mounts_switch() -> None:
     fleet = replicated(4)
     fleet.create("single", (2,))
@@ -287,3 +304,13 @@ def test_failing_a_device_says_which_bricks_stay_and_which_mounts_switch() -> No
     fleet.pool.store(devices.device_key(second.id), second)
     fleet.pool.do("volume-stop", None, volume="single")
     assert not device_moves.volumes_to_switch(fleet.view(), plan), "the brick stays on its peer"
+
+
+def test_one_of_two_copies_can_be_replaced_while_only_its_daemon_is_down(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    fleet = Fleet(7)
+    fleet.create("v", (1, 2), replica=2)
+    fleet.switch_off(2)
+    fleet.listening.add(peer_id(2))
+    spare(fleet, 2, monkeypatch)

@@ -10,7 +10,9 @@ from devices_kit import GIB, refused
 from evacuation_kit import Fleet
 
 from gd2raft.commands import sizing
+from gd2raft.core.monitoring import health_checks
 from gd2raft.core.records import Maintenance
+from gd2raft.daemon.admission import zone_overlaps
 
 pytestmark = pytest.mark.fast
 WIDE = {"disperse": 6, "disperse_redundancy": 2, "size": 4 * GIB}
@@ -61,3 +63,27 @@ def test_a_peer_in_maintenance_gets_no_new_brick(keep_bricks: bool) -> None:
     fleet.edit_peer(4, maintenance=Maintenance(since=1.0, healing=True))
     fleet.rounds(1)
     assert fleet.peers_of() == {2, 3, 4}
+
+
+@pytest.mark.parametrize("strict", [{}, STRICT])
+def test_a_zone_that_breaks_a_set_is_warned_of_and_stays_a_finding_if_strict(
+    strict: dict[str, bool],
+) -> None:
+    fleet = Fleet(4, "abcd")
+    fleet.create("v", (1, 2, 3), replica=3, **strict)
+
+    def edit(zone: str) -> tuple[list[str], list[str]]:
+        fleet.pool.do("peer-edit", None, peer="node2", zone=zone)
+        request = fleet.pool.request("peer-edit", peer="node2", zone=zone)
+        hooks = [entry.cautions for entry in zone_overlaps.ENTRIES if entry.applies_to(request)]
+        seen = health_checks.Seen(quorum=True, leader="l", voters=3, online=fleet.online())
+        found = health_checks.findings(fleet.view(), seen)
+        return (
+            [text for hook in hooks if hook for text in hook(fleet.view(), request)],
+            [each.what for each in found if each.code == "ZONE_OVERLAP"],
+        )
+
+    warnings, findings = edit("a")
+    assert len(warnings) == 1 and "volume v cannot lose zone a" in warnings[0]
+    assert findings == (warnings if strict else [])
+    assert edit("d") == ([], [])

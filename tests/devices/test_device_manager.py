@@ -310,3 +310,17 @@ async def test_a_replaced_brick_is_deleted_only_when_it_is_no_longer_kept(world:
     await world.put(key, old)
     await until(lambda: not world.held())
     assert world.disk.gone == ["deleted", "old"]
+
+
+@with_world
+async def test_a_pending_mount_follows_its_device_to_another_path(world: World) -> None:
+    await world.device("d1")
+    await world.brick("d1", "a")
+    world.disk.broken = {"a"}
+    await world.storage.start()
+    await until(lambda: "on device /d is" in str(world.storage.problems()))
+    device = devices.all_devices(model.View(world.store))[0]
+    await world.put(devices.device_key("d1"), replace(device, path=device.former_path))
+    await until(lambda: "on device /d.former-d1 is" in str(world.storage.problems()))
+    world.disk.broken = set()
+    await until(lambda: world.disk.mounted == {"a"})

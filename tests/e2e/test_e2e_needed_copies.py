@@ -1,4 +1,6 @@
-"""A disk that still works is retired while another peer of its set is offline."""
+"""A disk that still works is retired while another peer of its set is offline, or turns up
+after it was given up.
+"""
 
 from __future__ import annotations
 
@@ -77,7 +79,7 @@ def test_a_working_brick_waits_for_its_set_and_is_kept_until_its_successor_is_fu
     asked.gd2_done("volume", "heal", "v", "--wait")
     asked.gd2_done("volume", "heal", "v", "disable")
     until(lambda: "paused" in note(), "the move is paused")
-    asked.gd2_done("cluster", "reset", "evacuation.per-peer")
+    asked.gd2_done("cluster", "set", "evacuation.per-peer", "2")
     until(lambda: not mounted(retired), "the old brick is unmounted", HEAL_S)
     assert "kept until its successor is full" in asked.gd2_done("device", "info", device).out
     assert "keeps the files" in asked.gd2("device", "remove", device).prose
@@ -87,4 +89,40 @@ def test_a_working_brick_waits_for_its_set_and_is_kept_until_its_successor_is_fu
     asked.gd2_done("volume", "heal", "v", "enable")
     until(lambda: not images(retired), "the old brick is freed", HEAL_S, every=0.5)
     switch_off(absent)
+    assert all_there(pool.mount("v").path, texts)
+
+
+def test_a_brick_starts_when_its_disk_turns_up_after_a_new_one_took_its_name(
+    make_pool: MakePool,
+) -> None:
+    pool = equip(make_pool(1).start().form(), "2GiB")
+    peer = pool[0]
+    peer.gd2_done("volume", "create", "v", "size", "1GiB")
+    peer.gd2_done("volume", "start", "v")
+    mount = pool.mount("v")
+    texts = write(mount.path, "before")
+    mount.detach()
+    (old,) = peer.get("/v1/devices")
+    switch_off(peer)
+    for path in mounted(peer):
+        until(lambda path=path: peer.machine.run(["umount", path]).returncode == 0, "unmounted")
+    disk = peer.machine.seen(disk_of(peer))
+    in_drawer = disk.rename(disk.with_name("drawer"))
+    disk.mkdir()
+    peer.start().ready()
+
+    peer.gd2_done("device", "set", old["id"], "failed")
+    peer.gd2_done(
+        "device", "add", peer.address, disk_of(peer), "provisioner", "loop", "size", "1GiB"
+    )
+    peer.gd2_done("device", "set", old["id"], "online")
+    former = f"{disk_of(peer)}.former-{old['id'][:8]}"
+
+    def finding() -> dict[str, str] | None:
+        found = (f for f in peer.get("/v1/health")["findings"] if f["code"] == "BRICK_NOT_MOUNTED")
+        return next((f for f in found if f"mount the device's disk at {former}" in f["what"]), None)
+
+    assert f"{former} failed" in until(finding, "health says where the disk belongs")["do"]
+    in_drawer.rename(peer.machine.seen(Path(former)))
+    pool.online("v")
     assert all_there(pool.mount("v").path, texts)

@@ -15,7 +15,8 @@ if TYPE_CHECKING:
 
 ACCEPT_LOSS = (
     "With accept-loss, the command proceeds even if the brick has data that self-heal has not "
-    "copied yet, or if a check has found the other copies damaged."
+    "copied yet, if a check has found the other copies damaged, or if clients need the brick "
+    "because another one of its set is offline or incomplete."
 )
 RESET = (
     "VOLUME BRICK start [accept-loss] | VOLUME BRICK BRICK commit [force] | "

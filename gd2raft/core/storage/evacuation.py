@@ -26,7 +26,7 @@ from gd2raft.core.volumes.rating import Fault, copies_of
 
 PER_PEER = "evacuation.per-peer"
 PER_PEER_DEFAULT = 2
-PAUSED = f"all moves are paused until you run `gd2 cluster reset {PER_PEER}`"
+PAUSED = "all moves are paused until you run `gd2 cluster set evacuation.per-peer 2`"
 
 
 class Move(NamedTuple):

@@ -8,7 +8,11 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.findings import brick_name
 from gd2raft.core.volumes import availability
+from gd2raft.core.wording import listed
+
+NAMED_MAX = 4
 
 
 class Overlap(NamedTuple):
@@ -17,6 +21,14 @@ class Overlap(NamedTuple):
     volume: model.Volume
     zone: str
     bricks: tuple[model.Brick, ...]
+
+    def describe(self, view: model.View) -> str:
+        names = listed([brick_name(view, brick) for brick in self.bricks], NAMED_MAX)
+        strict = ", although it was created with `zones strict`" if is_strict(self.volume) else ""
+        return (
+            f"volume {self.volume.name} cannot lose zone {self.zone}{strict}: {names} belong to "
+            "one set"
+        )
 
 
 def zone_of(view: model.View, peer_id: str) -> str:

@@ -15,6 +15,7 @@ from gd2raft.daemon.admission import (
     undurable_bricks,
     unmounted,
     volume_options,
+    zone_overlaps,
 )
 from gd2raft.daemon.admission.connectivity import Connectivity
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
@@ -41,6 +42,7 @@ def entries(
         *new_copies.entries(),
         unmounted.ENTRY,
         device_moves.ENTRY,
+        *zone_overlaps.ENTRIES,
         *free_space.ENTRIES,
         *data_fit.ENTRIES,
         undurable_bricks.ENTRY,

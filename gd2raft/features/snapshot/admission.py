@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from gd2raft.commands import lookup
+from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
 from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.commands.volume_expand import VolumeExpand
@@ -21,7 +22,7 @@ from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.devices.snapshots import backends
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.snapshot import bricks, dispersed, records, remains
+from gd2raft.features.snapshot import bricks, dispersed, records, remains, succession
 from gd2raft.features.snapshot.commands import activation, restore
 from gd2raft.features.snapshot.commands.activation import SnapshotActivate
 from gd2raft.features.snapshot.commands.clone import SnapshotClone
@@ -185,6 +186,7 @@ async def _after_change_of_bricks(context: FeatureContext, request: Any) -> list
 
 
 ENTRIES = (
+    Admission(requests=(PeerReplace,), prepare=succession.check_leader),
     Admission(requests=(SnapshotCreate,), prepare=_surveyed, warnings=_after_create),
     Admission(requests=(SnapshotCreate, VolumeClone), wait=dispersed.mark_all_changes),
     Admission(requests=(SnapshotActivate,), prepare=_with_lost, warnings=_after_activate),

@@ -13,7 +13,7 @@ from gd2raft.core.findings import (
 )
 from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.observations import Facts
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import devices, zones
 from gd2raft.core.storage.placement import shown
 from gd2raft.core.wording import counted
 
@@ -23,8 +23,9 @@ DEVICE_FAILED = Code(
     "A device that is marked `failed` still has bricks. The finding names their volumes and "
     "the reason why the last attempt to move a brick failed.",
     "The bricks are moved automatically if other devices have room. `gd2 device info DEVICE` "
-    "shows what prevents the move, and `gd2 device add` adds room. For a distribute volume, "
-    "use add-brick and remove-brick instead.",
+    "shows what prevents the move, and `gd2 device add` adds room. A brick that still works "
+    "waits until the rest of its set is online and complete. For a distribute volume, use "
+    "add-brick and remove-brick instead.",
     "gd2 device info {name}",
 )
 DEVICE_OFFLINE = Code(
@@ -50,9 +51,18 @@ DEVICE_MISSING = Code(
     Severity.WARNING,
     "LVM does not find a device's disk under any name, or cannot list the disks at all. The "
     "device's peer checks once a minute.",
-    "Reconnect the disk. If it is lost, move its bricks with `gd2 device set DEVICE failed`, "
-    "then run `gd2 device remove DEVICE force`.",
+    "Reconnect the disk, which may be in another server. If it is lost, move its bricks with "
+    "`gd2 device set DEVICE failed`, then run `gd2 device remove DEVICE force`.",
     "ssh {peer} pvs",
+)
+DEVICE_MISPLACED = Code(
+    "DEVICE_MISPLACED",
+    Severity.WARNING,
+    "A device's directory holds the disk of another device, or LVM's devices file hides a "
+    "device's disk. The bricks stay offline, and nothing on that disk is changed.",
+    "No disk is known to be lost, so do not mark a device as failed. Do what the finding says, "
+    "and the bricks start automatically.",
+    "ssh {peer} lsblk --fs",
 )
 BRICK_NOT_MOUNTED = Code(
     "BRICK_NOT_MOUNTED",
@@ -62,7 +72,7 @@ BRICK_NOT_MOUNTED = Code(
     "Check the disk with `dmesg`. The daemon keeps trying, and starts the brick when it is "
     "mounted. If the disk of a device is lost, run `gd2 device set DEVICE failed`.",
     "ssh {peer} dmesg",
-    caused_by=("DEVICE_MISSING",),
+    caused_by=("DEVICE_MISPLACED", "DEVICE_MISSING"),
 )
 DISK_COPY_LOST = Code(
     "DISK_COPY_LOST",
@@ -103,9 +113,32 @@ DEVICE_RENAMED = Code(
     "in `/dev/disk/by-id` do not change, so prefer them for new devices.",
     "ssh {peer} pvs",
 )
+ZONE_OVERLAP = Code(
+    "ZONE_OVERLAP",
+    Severity.WARNING,
+    "A volume that was created with `zones strict` would stop if one zone were lost. A peer has "
+    "moved to another zone, or a brick was put there by hand.",
+    "If a peer's zone is wrong, correct it with `gd2 peer edit`. Otherwise move one of the named "
+    "bricks to another zone, with `gd2 volume replace-brick` or by marking its device as failed.",
+    "gd2 volume info {volume}",
+)
 
 
 def find(view: model.View, facts: Facts) -> Iterator[Finding]:
+    yield from _find_in_devices(view, facts)
+    yield from _find_zone_overlaps(view)
+
+
+def _find_zone_overlaps(view: model.View) -> Iterator[Finding]:
+    if not (named := zones.named_zones(view)):
+        return
+    for volume in filter(zones.is_strict, view.volumes()):
+        if overlap := next(zones.overlaps(volume, named), None):
+            what = overlap.describe(view)
+            yield Finding(ZONE_OVERLAP.name, what, About.VOLUME, volume.name, volume=volume.name)
+
+
+def _find_in_devices(view: model.View, facts: Facts) -> Iterator[Finding]:
     """Report devices that are short of space, and offline or failed ones that still have bricks."""
     for device in devices.all_devices(view):
         name = f"{view.host(device.peer_id)}:{device.path}"
