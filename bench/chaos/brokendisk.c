@@ -1,8 +1,9 @@
 /* A disk that fails when it is told to: preloaded into the daemons that `bench chaos` starts, never part of the product.
 
    The file $CHAOS_DISK says what is wrong with the files below $CHAOS_STATE: absent, nothing; "fsync": fsync and fdatasync answer
-   EIO, and what was written since the last good one is gone (Linux drops the pages of a failed write-back); "write": writes answer
-   EIO; "slow": a sync takes 0.3 s; "hang": a sync waits until the order is withdrawn.
+   EIO, and what was written since the last good one is gone; "keep": they answer EIO, and what was written stays readable, as
+   in Linux's cache, while $CHAOS_DISK.unwritten gets a line "OFFSET END PATH" for what a reboot would lose; "write": writes answer
+   EIO; "slow": a sync takes 0.3 s; "crawl": a sync takes 2 s; "hang": a sync waits until the order is withdrawn.
    Once something failed there is a file $CHAOS_DISK.failed. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -30,7 +31,7 @@ struct before { /* what a pwrite wrote over, newest first */
     ssize_t length;
     char bytes[];
 };
-static struct { char seen, ours; off_t size; struct before *since; } files[FILES]; /* since the last good sync */
+static struct { char seen, ours; off_t size, written_from, written_to; struct before *since; } files[FILES]; /* since the last good sync */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 /* Whether it is a file (or directory) of the daemon's state; found out once for each descriptor. */
@@ -74,6 +75,7 @@ static int fail(void) {
 }
 
 static void forget(int fd) {
+    files[fd].written_from = files[fd].written_to = 0;
     while (files[fd].since) {
         struct before *one = files[fd].since;
         files[fd].since = one->older;
@@ -88,6 +90,17 @@ static void drop_what_is_not_synced(int fd) {
     if (ftruncate(fd, files[fd].size)) perror("brokendisk");
 }
 
+static void note_unwritten(int fd) {
+    char link[64], path[PATH_MAX] = "", notes[PATH_MAX];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    snprintf(notes, sizeof notes, "%s.unwritten", getenv("CHAOS_DISK"));
+    if (!files[fd].written_to || readlink(link, path, sizeof path - 1) < 0) return;
+    int file = open(notes, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (file < 0) return;
+    dprintf(file, "%lld %lld %s\n", (long long)files[fd].written_from, (long long)files[fd].written_to, path);
+    close(file);
+}
+
 static int sync_with(const char *name, int fd) {
     struct stat about;
     char wrong = is_ours(fd) ? what_is_wrong() : 0;
@@ -97,7 +110,12 @@ static int sync_with(const char *name, int fd) {
         pthread_mutex_unlock(&lock);
         return fail();
     }
+    if (wrong == 'k') {
+        note_unwritten(fd);
+        return fail();
+    }
     if (wrong == 's') usleep(300000);
+    if (wrong == 'c') sleep(2);
     for (; wrong == 'h'; wrong = what_is_wrong()) usleep(20000);
     int answer = NEXT(int (*)(int), name)(fd);
     if (!answer && is_ours(fd) && !fstat(fd, &about)) {
@@ -130,6 +148,8 @@ ssize_t write(int fd, const void *data, size_t size) {
 
 /* What is there now, before it is written over. */
 static void remember(int fd, size_t size, off_t offset) {
+    if (!files[fd].written_to || offset < files[fd].written_from) files[fd].written_from = offset;
+    if (offset + (off_t)size > files[fd].written_to) files[fd].written_to = offset + size;
     struct before *one = malloc(sizeof *one + size);
     ssize_t length = one ? pread(fd, one->bytes, size, offset) : -1;
     if (length > 0) {

@@ -17,7 +17,7 @@ from contextlib import AbstractContextManager
 from typing import NamedTuple
 
 from bench.chaos.network import Link
-from bench.chaos.pool import Daemon, Pool
+from bench.chaos.pool import READY_S, Daemon, Pool
 from bench.rig.sides import wait_for
 
 SLOW_S = ((0.0, 0.02), (0.0, 0.1), (0.05, 0.3))
@@ -25,6 +25,9 @@ LOSS_PERCENT = (5, 20, 50)
 RESUME_APART_S = 0.1
 STOPS_WITHIN_S = 15.0
 JOINS_WITHIN_S = 60.0
+REPLACED_WITHIN_S = 10.0
+CRAWLS_WITHIN_S = 60.0
+"""The time for a start, an election and a commit while every flush takes two seconds."""
 
 Do = Callable[[Pool, random.Random], AbstractContextManager[str]]
 
@@ -255,6 +258,55 @@ def fail_a_write(pool: Pool, dice: random.Random) -> AbstractContextManager[str]
 
 
 @contextlib.contextmanager
+def fail_an_fsync_and_keep_its_pages(pool: Pool, dice: random.Random) -> Iterator[str]:
+    """Restart a daemon on records that are only in the cache, and lose them after more commits."""
+    daemon = pool.daemons[leader_or_any(pool, dice)]
+    daemon.wanted = False
+    daemon.break_disk("keep")
+    yield daemon.host.name
+    daemon.kill()
+    daemon.repair_disk()
+    with daemon.losing_unwritten_pages():
+        daemon.start()
+        pool.wait_caught_up(pool.daemons)
+        pool.require_change([daemon], CRAWLS_WITHIN_S, "after a failed flush")
+        daemon.kill()
+    daemon.start()
+    wait_for(f"{daemon.host.name} starts after its reboot", daemon.ping, READY_S, every=0.1)
+
+
+@contextlib.contextmanager
+def hang_the_leaders_disk(pool: Pool, dice: random.Random) -> Iterator[str]:
+    """Slow the leader's flushes down and then block them. The other voters must continue."""
+    pool.wait_caught_up(pool.daemons)
+    daemon = pool.daemons[leader_or_any(pool, dice)]
+    voters = len((daemon.status() or {}).get("voters", ()))
+    daemon.break_disk("slow")
+    time.sleep(dice.choice((0.0, 3.0)))
+    daemon.break_disk("hang")
+    if voters >= 3:
+        others = [other for other in pool.daemons if other is not daemon]
+        pool.require_change(others, REPLACED_WITHIN_S, "while the leader's disk hangs")
+    yield daemon.host.name
+    daemon.repair_disk()
+
+
+@contextlib.contextmanager
+def elect_on_slow_disks(pool: Pool, dice: random.Random) -> Iterator[str]:
+    """Restart the leader while every flush takes two seconds, as on a busy SD card."""
+    pool.wait_caught_up(pool.daemons)
+    leader = pool.daemons[leader_or_any(pool, dice)]
+    for daemon in pool.daemons:
+        daemon.break_disk("crawl")
+    leader.kill()
+    leader.start()
+    pool.require_change(pool.daemons, CRAWLS_WITHIN_S, "while flushes take two seconds")
+    yield leader.host.name
+    for daemon in pool.daemons:
+        daemon.repair_disk()
+
+
+@contextlib.contextmanager
 def slow_disk(pool: Pool, dice: random.Random) -> Iterator[str]:
     daemon = pool.daemons[some(pool, dice)[0]]
     daemon.break_disk("slow")
@@ -360,7 +412,10 @@ FAULTS = (
     Fault(fail_an_fsync, 1, (0.5, 3.0)),
     Fault(fail_an_fsync_of_the_leader, 2, (0.5, 3.0)),
     Fault(fail_a_write, 1, (0.5, 3.0)),
+    Fault(fail_an_fsync_and_keep_its_pages, 2, (1.0, 3.0)),
     Fault(slow_disk, 2, (2.0, 8.0)),
+    Fault(hang_the_leaders_disk, 2, (0.0, 4.0)),
+    Fault(elect_on_slow_disks, 1, (0.0, 4.0)),
     Fault(stall_all_disks, 2, (1.0, 4.0)),
     Fault(restore_one, 2, (1.0, 8.0)),
     Fault(restore_the_leader, 2, (1.0, 8.0)),

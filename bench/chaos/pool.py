@@ -24,10 +24,13 @@ from bench.rig import ours
 from bench.rig.namespaces import Host, Rig, RigError
 from bench.rig.ours import RestFailed
 from bench.rig.sides import NotDone, wait_for
+from gd2raft.store.raft.storage import WAL
 
 STATE_MIB = 192
 READY_S = 120.0
 CALL_S = 3.0
+SETTLE_S = 1.0
+"""Commits from before a fault have reached all peers after this time."""
 SHIM_SOURCE = Path(__file__).with_name("brokendisk.c")
 BALLAST = "ballast"
 
@@ -74,6 +77,7 @@ class Daemon(ours.Peer):
             self.state = host.path(str(state))
         self._order = host.directory / "disk-order"
         self._failed = host.directory / "disk-order.failed"
+        self._unwritten = host.directory / "disk-order.unwritten"
         self._env = {
             **{
                 name: value
@@ -121,7 +125,7 @@ class Daemon(ours.Peer):
         self._process.send_signal(signal.SIGCONT)
 
     def break_disk(self, how: str) -> None:
-        """Break the disk. `how` is fsync, write, slow or hang (see brokendisk.c)."""
+        """Break the disk. `how` is fsync, keep, write, slow, crawl or hang (see brokendisk.c)."""
         self._order.write_text(how)
 
     def repair_disk(self) -> None:
@@ -131,6 +135,28 @@ class Daemon(ours.Peer):
     def disk_failed(self) -> bool:
         """Return whether the daemon has hit an error on its broken disk."""
         return self._failed.exists()
+
+    @contextlib.contextmanager
+    def losing_unwritten_pages(self) -> Iterator[None]:
+        """After the block, zero the parts of the log whose flush had failed, as a reboot does.
+
+        The files are opened first, so that a file that has replaced one of them stays intact.
+        """
+        lines = self._unwritten.read_text().splitlines() if self._unwritten.exists() else []
+        self._unwritten.unlink(missing_ok=True)
+        with contextlib.ExitStack() as stack:
+            ranges = []
+            for line in lines:
+                start, end, path = line.split(" ", 2)
+                if not path.endswith(WAL):
+                    continue
+                file = stack.enter_context(self.host.path(path).open("r+b", buffering=0))
+                # The preallocated zeros are left out, because later records there reach the disk.
+                records_end = len(file.readall().rstrip(b"\0"))
+                ranges.append((file.fileno(), int(start), min(int(end), records_end)))
+            yield
+            for descriptor, first, last in ranges:
+                os.pwrite(descriptor, bytes(max(0, last - first)), first)
 
     def fill_disk(self) -> None:
         """Leave no space at all on the file system of the state."""
@@ -260,6 +286,26 @@ class Pool:
         ids = [daemon.id for daemon in self.daemons]
         known = [leader for leader in leaders if leader in ids]
         return ids.index(max(known, key=known.count)) if known else None
+
+    def require_change(self, daemons: list[Daemon], within_s: float, when: str) -> None:
+        """Wait until one of these daemons commits something that it lacks now. Raises NotDone."""
+
+        def revisions() -> list[int]:
+            statuses = [daemon.status() for daemon in daemons]
+            return [status["revision"] for status in statuses if status is not None]
+
+        began = time.monotonic()
+        time.sleep(SETTLE_S)
+        while not (first := revisions()):
+            if time.monotonic() - began > within_s:
+                raise NotDone(f"no daemon answers {when}")
+            time.sleep(0.25)
+        wait_for(
+            f"a change of the clients is committed {when}",
+            lambda: max(revisions(), default=0) > max(first),
+            began + within_s - time.monotonic(),
+            every=0.25,
+        )
 
     def wait_caught_up(self, daemons: list[Daemon]) -> None:
         """Wait until these daemons have a leader among them, and all have the newest revision."""

@@ -152,12 +152,23 @@ def ask(
     return json.loads(data) if data else None
 
 
+def daemon_of_commit(commit: str, directory: Path) -> list[str]:
+    """Unpack a commit's sources, and return the command that runs its daemon. Raises NotDone."""
+    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True)
+    if archive.returncode:
+        raise NotDone(f"cannot read the commit {commit}: {archive.stderr.decode().strip()}")
+    directory.mkdir()
+    subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
+    path = ":".join(str(directory / part) for part in ("", "cli", "volgen"))
+    return ["/usr/bin/env", f"--chdir={directory}", f"PYTHONPATH={path}", str(binary())]
+
+
 class Ours(Processes):
     side = label = "ours"
 
-    def __init__(self, directory: Path, program: Sequence[str] = ()) -> None:
+    def __init__(self, directory: Path, program: Sequence[str] = (), subnet: int = 11) -> None:
         """`program`: what is run in the place of `gd2raft`."""
-        super().__init__(directory, 11)
+        super().__init__(directory, subnet)
         self._program = program or [str(binary())]
         self._ids: list[str] = []
 

@@ -24,7 +24,7 @@ from typing import Any
 
 from bench.commit import etcd_build
 from bench.commit.commit_load import VALUE_BYTES
-from bench.commit.commit_sides import Etcd, Ours, Servers
+from bench.commit.commit_sides import Etcd, Ours, Servers, daemon_of_commit
 from bench.common import arguments, report
 from bench.rig.ours import why_not
 from bench.rig.sides import NotDone
@@ -53,12 +53,19 @@ def main(words: list[str]) -> int:
         return 1
     numbers: Numbers = defaultdict(list)
     try:
+        if options.against:
+            _compare_with_commit(options)
+            return 0
         options.etcd = options.etcd or etcd_build.newest()
         version = etcd_build.version_of(options.etcd)
         with tempfile.TemporaryDirectory(
             prefix="bench-commit-", dir=options.directory
         ) as directory:
-            _measure(Path(directory), options, numbers)
+            with (
+                Ours(Path(directory, "ours")) as ours,
+                Etcd(Path(directory, "etcd"), options.etcd) as etcd,
+            ):
+                _measure([(ours, numbers), (etcd, numbers)], options)
             floor = measure_floor(Path(directory))
             kind = report.file_system(Path(directory))
     except (NotDone, OSError) as error:
@@ -108,28 +115,53 @@ def _options(words: list[str]) -> argparse.Namespace:
         help=f"the program, 3.5 or later (default: {etcd_build.VERSION}, built once)",
     )
     parser.add_argument(
+        "--against",
+        metavar="COMMIT",
+        help="compare with the daemons of this commit of gd2raft instead, and only print the table",
+    )
+    parser.add_argument(
         "--folder",
         dest="directory",
         default=None,
         help="where the data goes (default: the directory for temporary files)",
     )
     arguments.output(parser, "write the section of bench/RESULTS.md, and its plot")
-    return parser.parse_args(words)
+    options = parser.parse_args(words)
+    if options.against and (options.json or options.write_docs):
+        parser.error("--against only prints a table; leave out --json and --write-docs")
+    return options
 
 
-def _measure(directory: Path, options: argparse.Namespace, numbers: Numbers) -> None:
-    with Ours(directory / "ours") as ours, Etcd(directory / "etcd", options.etcd) as etcd:
-        sides: list[Servers] = [ours, etcd]
-        for round_ in range(options.rounds):
-            for concurrency in CONCURRENCY:
-                for side in sides if round_ % 2 == 0 else sides[::-1]:
-                    _load(side, concurrency, options.seconds, numbers)
-        for side in sides:
-            numbers[side.side, "rss"].append(side.rss_mib())
-        for _ in range(options.failovers):
-            for side in sides:
-                numbers[side.side, "failover"].append(_failover(side))
-                _say(f"{side.label}: failover {numbers[side.side, 'failover'][-1]:.2f} s")
+def _measure(sides: list[tuple[Servers, Numbers]], options: argparse.Namespace) -> None:
+    for round_ in range(options.rounds):
+        for concurrency in CONCURRENCY:
+            for side, numbers in sides if round_ % 2 == 0 else sides[::-1]:
+                _load(side, concurrency, options.seconds, numbers)
+    for side, numbers in sides:
+        numbers[side.side, "rss"].append(side.rss_mib())
+    for _ in range(options.failovers):
+        for side, numbers in sides:
+            numbers[side.side, "failover"].append(_failover(side))
+            _say(f"{side.label}: failover {numbers[side.side, 'failover'][-1]:.2f} s")
+
+
+def _compare_with_commit(options: argparse.Namespace) -> None:
+    now: Numbers = defaultdict(list)
+    then: Numbers = defaultdict(list)
+    with tempfile.TemporaryDirectory(prefix="bench-commit-", dir=options.directory) as directory:
+        program = daemon_of_commit(options.against, Path(directory, "sources"))
+        earlier = Ours(Path(directory, "earlier"), program, subnet=13)
+        earlier.label = options.against
+        with Ours(Path(directory, "ours")) as ours, earlier:
+            _measure([(ours, now), (earlier, then)], options)
+    names = {f"throughput_c{c}": f"commits/s, {c} at a time" for c in CONCURRENCY}
+    if options.failovers:
+        names["failover"] = "failover s"
+    rows = [["", "ours", options.against, "ratio"]]
+    for what, name in names.items():
+        ratio = _median(now, "ours", what) / _median(then, "ours", what)
+        rows.append([name, _cell(now, "ours", what), _cell(then, "ours", what), f"{ratio:.2f}"])
+    report.show(rows)
 
 
 def _say(text: str) -> None:

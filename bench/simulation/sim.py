@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from bench.common import arguments, report
-from tests.store import planted, sim, simrestores, simtransactions
+from tests.store import planted, sim, simdisks, simrestores, simtransactions
 
 PLANTED = {
     "acknowledge_before_fsync": "a follower acknowledges before its fsync",
@@ -40,6 +40,7 @@ PROGRESS_EVERY_S = 5.0
 CHUNK = 4
 TRANSACTIONS_EVERY = 4
 RESTORES_EVERY = 8
+DISKS_EVERY = 16
 
 
 class Life(NamedTuple):
@@ -54,7 +55,9 @@ class Life(NamedTuple):
 
 
 def kind_of(seed: int) -> Any:
-    """Every fourth run has transactions and every eighth has restores, each with its own checks."""
+    """Some runs have transactions, restores or bad disks, each with its own checks."""
+    if seed % DISKS_EVERY == 3:
+        return simdisks
     if seed % RESTORES_EVERY == RESTORES_EVERY - 1:
         return simrestores
     return simtransactions if seed % TRANSACTIONS_EVERY == 0 else sim
@@ -63,7 +66,7 @@ def kind_of(seed: int) -> Any:
 def live(seed: int) -> Life:
     try:
         kind = kind_of(seed)
-        one = kind.run(seed, peers=(kind if kind is simrestores else sim).peers_of(seed))
+        one = kind.run(seed, peers=(sim if kind is simtransactions else kind).peers_of(seed))
     except Exception as error:  # whatever it is: the seed counts
         return Life(seed, f"{type(error).__name__}: {error}")
     return Life(seed, "", len(one.writes), one.reads, len(one.committed), len(one.leaders))
@@ -231,7 +234,8 @@ def _write_docs(
         "",
         f"- Commit {report.commit()}; {report.machine()}.",
         f"- Seeds {options.seed} to {options.seed + options.runs - 1}. Odd seeds have 3 peers, and even seeds have 5. "
-        "Every eighth seed restores peers from backups, in a pool of 2, 3 or 5 (`python -m tests.store.simrestores SEED`).",
+        "Every eighth seed restores peers from backups, in a pool of 2, 3 or 5 (`python -m tests.store.simrestores SEED`). "
+        "Every sixteenth has slow, hanging and failing disks (`python -m tests.store.simdisks SEED`).",
         f"- Repeat: `./dev bench sim --runs {options.runs} --seed {options.seed} --write-docs`; "
         "to trace one seed, run `python -m tests.store.sim SEED`, or `python -m tests.store.simtransactions SEED` if it is a multiple of 4.",
         "",

@@ -174,6 +174,7 @@ class PeerRpc:
         store = self._pool.member.store
         index, term = store.last_applied
         status = store.status()
+        undecided = list(self._pool.member.undecided().items())
         return methods.PeerState(
             status.role,
             index,
@@ -181,4 +182,5 @@ class PeerRpc:
             store.revision,
             status.disk_full,
             [*own, *self._pool.member.notices()][:NOTICES_MAX],
+            [methods.Undecided(*each) for each in undecided[:NOTICES_MAX]],
         )

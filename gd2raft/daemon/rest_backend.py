@@ -177,7 +177,7 @@ class DaemonApi:
         voters = set(member.known_voters() if member.replicates else ())
         asked = online if len(online) <= ASKED_MAX else online & {status.leader, *voters}
         if not status.leader:  # Only a leader knows who is online.
-            asked |= voters
+            asked |= member.members() if len(member.members()) <= ASKED_MAX else voters
         elif only_troubled and (troubled := member.troubled_voters()) is not None:
             asked = asked.intersection(troubled)
         others = sorted(asked - {self.peer_id})
@@ -188,14 +188,27 @@ class DaemonApi:
         if not member.replicates:
             ours += await etcd_notices(member.store)
         states = {peer: state for peer, state in zip(others, answers, strict=True) if state}
-        full = {peer for peer, state in states.items() if state.disk_full and peer in voters}
+        full = {peer for peer, state in states.items() if state.disk_full}
         notices = [*ours, *(notice for state in states.values() for notice in state.notices)]
         found = dict.fromkeys((n.code, n.peer_id, n.what) for n in notices)
         return PeerReports(
             full_disks=frozenset(full | {self.peer_id} if status.disk_full else full),
             notices=[{"code": code, "peer": peer, "what": what} for code, peer, what in found],
             silent=frozenset(others).difference(states),
+            answered=frozenset(states),
         )
+
+    async def undecided_commands(self) -> Mapping[str, str]:
+        member = self._pool.member
+        if not member.replicates:
+            return {}
+        leader = member.store.status().leader
+        asked = {leader} if leader else set(member.known_voters())
+        states = await asyncio.gather(*map(self._peers.report, sorted(asked - {self.peer_id})))
+        found = member.undecided()
+        for state in filter(None, states):
+            found.update((each.transaction, each.command) for each in state.undecided)
+        return found
 
     # Extensions can reach these two released methods through `Call.api`.
 

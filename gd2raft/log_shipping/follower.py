@@ -146,6 +146,7 @@ class Follower(Worker):
         self._leader_hint: Upstream | None = None
         self._wake = asyncio.Event()
         self._held = False
+        self._overflowed = False  # Entries were dropped, so the feed must be opened again.
         self._given = 0  # The index of the last entry that was passed to the sink.
         self._ignored_since: float | None = None
         self._lost = ""  # The upstream that was followed last.
@@ -208,15 +209,16 @@ class Follower(Worker):
             if len(entries) > 1 and now - self._leased_at >= LEASE_EVERY_S - LEASE_LATE_S:
                 # Do not renew after a single entry, because other peers are still waiting for it.
                 self._answer(connection)
-        else:
+        elif self._queue.qsize() < QUEUE_MESSAGES_MAX and not self._overflowed:
             self._queue.put_nowait(entries)
-            if self._queue.qsize() > QUEUE_MESSAGES_MAX:
-                log.warning(
-                    "log entries arrive faster than they can be applied; reconnecting later; if "
-                    "this repeats, check this peer's load and state disk",
-                    upstream=self.upstream,
-                )
-                self._spawn_close(connection, "slow follower")
+        elif not self._overflowed:
+            # The connection carries the lease, so it stays open until the disk has caught up.
+            self._overflowed = True
+            log.warning(
+                "log entries arrive faster than they can be applied; requesting them again later; "
+                "if this repeats, check this peer's load and state disk",
+                upstream=self.upstream,
+            )
 
     def _take_at_once(self, entries: Sequence[Entry]) -> bool:
         """Apply the entries directly in the handler if the task is idle, and return whether it did.
@@ -349,6 +351,7 @@ class Follower(Worker):
         reconnected instead, its upstream would start to treat it as offline.
         """
         self._queue = asyncio.Queue()
+        self._overflowed = False
         self._connection = connection
         self.upstream = connection.peer.peer_id
         self._heard_at = loop_time()
@@ -399,7 +402,7 @@ class Follower(Worker):
     async def _hold(self, connection: Connection, *, votes: bool) -> None:
         """Apply entries and renew the lease until the connection breaks or the upstream changes."""
         self._reported_below = None
-        while not connection.closed:
+        while not connection.closed and not self._overflowed:
             now = loop_time()
             if now - self._heard_at > scaled(SILENCE_MAX_S):
                 log.info(
@@ -422,7 +425,7 @@ class Follower(Worker):
                 return
             self._renew_lease(connection)
             due = self._next_look()
-            await self._apply_next()
+            await self._apply_next(connection)
             if (late_s := loop_time() - due) > STALL_S:  # This peer could not have heard anything.
                 self._heard_at = min(loop_time(), self._heard_at + late_s)
 
@@ -442,7 +445,7 @@ class Follower(Worker):
         """Return the time at which the lease is due or the upstream has been silent too long."""
         return min(self._lease_due, self._heard_at + scaled(SILENCE_MAX_S) + 0.01)
 
-    async def _apply_next(self) -> None:
+    async def _apply_next(self, connection: Connection) -> None:
         try:
             # Avoid wait_for. In Python 3.11 it swallows a cancellation that arrives together with
             # an entry, which makes close() wait forever.
@@ -456,8 +459,18 @@ class Follower(Worker):
         while not self._queue.empty():
             entries = [*entries, *self._queue.get_nowait()]
         if entries:
-            await self._sink.accept_entries(entries)
+            renewing = asyncio.create_task(self._keep_lease(connection))
+            try:
+                await self._sink.accept_entries(entries)
+            finally:
+                renewing.cancel()
             self._given = max([self._given, *(entry.index for entry in entries)])
+
+    async def _keep_lease(self, connection: Connection) -> None:
+        """Renew the lease while the store waits for its disk, because this peer is still online."""
+        while not connection.closed:
+            self._renew_lease(connection)
+            await asyncio.sleep(LEASE_LATE_S)
 
     def _ignored(self, now: float) -> bool:
         """Return whether the sink has been missing delivered entries for over IGNORED_MAX_S."""

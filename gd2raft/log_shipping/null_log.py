@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Sequence
 
+from gd2raft.core.kv import Put
 from gd2raft.store.interface import StoreError
 
 WHY = (
@@ -24,6 +25,9 @@ class NoLog:
 
     def contradicts(self, position: object) -> bool:
         return False
+
+    def unapplied_puts(self) -> Sequence[Put]:
+        return ()
 
     def take_entries(self, entries: Sequence[object]) -> bool:
         raise StoreError(WHY)

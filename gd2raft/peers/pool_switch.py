@@ -39,7 +39,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.server import RpcServer
 from gd2raft.store.interface import NoLeader, NoQuorum, OutcomeUnknown, StoreError
 from gd2raft.store.raft.adoption import ADOPTED
-from gd2raft.store.raft.commit_index_file import CommitHint
+from gd2raft.store.raft.commit_index_file import HINT, CommitHint
 from gd2raft.store.raft.disk import RealDisk
 from gd2raft.store.raft.errors import WalCorrupt
 from gd2raft.store.raft.log import Entry
@@ -101,7 +101,7 @@ class PoolSwitch:
 
     async def close(self) -> None:
         if self.pool.is_open:
-            await self._close_member(self.pool.member)
+            await self.pool.member.close()
 
     async def _open_member(self) -> Member:
         directory = identities.raft_folder(self._state, self.pool.pool_id)
@@ -166,8 +166,10 @@ class PoolSwitch:
             )
         directory.mkdir(parents=True, exist_ok=True)
         if (directory / ADOPTED).exists():
-            (directory / "committed").unlink(missing_ok=True)  # It belongs to the old history.
-        self._hint = hint = CommitHint(directory / "committed")
+            (directory / HINT).unlink(missing_ok=True)  # It belongs to the old history.
+        disk = RealDisk(directory)
+        hint = disk.commit_hint
+        self._hint = hint
         self._hint_waits = False
         opened: list[RaftStore] = []  # Holds the store once it is open.
         links = Links(
@@ -185,7 +187,7 @@ class PoolSwitch:
         )
         store = await RaftStore.open(
             self.pool.peer_id,
-            RealDisk(directory),
+            disk,
             links,
             Settings().times(multiplier()),
             expect=expect,
@@ -200,11 +202,6 @@ class PoolSwitch:
                 await store.reset_to_learner(self.pool.pool_id)
             marker.touch()
         return store
-
-    async def _close_member(self, member: Member) -> None:
-        await member.close()
-        if self._hint is not None:
-            self._hint.close()
 
     def _committed(
         self, entries: Sequence[Entry], hint: CommitHint, opened: list[RaftStore]
@@ -375,7 +372,7 @@ class PoolSwitch:
 
     async def _reopen(self, left: Identity) -> None:
         identity = self.pool.identity
-        await self._close_member(self.pool.member)
+        await self.pool.member.close()
         if self.pool.member.members() == {left.peer_id}:
             await store_backend.forget(
                 self.pool.member.store, identities.raft_folder(self._state, left.pool_id)
@@ -397,7 +394,7 @@ class PoolSwitch:
             if self.pool.member is not member:
                 return
             try:
-                await self._close_member(member)
+                await member.close()
                 if secret != self.pool.secret:
                     async with self.pool.saving_secret:
                         identities.save_secret(self._state, secret)

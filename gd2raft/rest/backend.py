@@ -110,10 +110,11 @@ class PeerReports(msgspec.Struct, frozen=True, kw_only=True):
     """The problems that peers report about their machines, and the leader about other peers."""
 
     full_disks: frozenset[str]
-    """The ids of the voters, and of this peer, if the disk of their log is full."""
+    """The ids of the queried peers, and of this peer, if the disk of their log is full."""
     notices: Sequence[Mapping[str, str]]
-    silent: frozenset[str] = frozenset()  # The peers that were queried and did not answer.
     """Each notice has the keys `code` (as in `gd2 health`), `peer` and `what`."""
+    silent: frozenset[str] = frozenset()  # The peers that were queried and did not answer.
+    answered: frozenset[str] = frozenset()
 
 
 class Watch(Protocol):
@@ -244,6 +245,13 @@ class Api(Protocol):
 
         `only_troubled` skips the voters of a large pool that the leader recently found healthy.
         Never raises. A peer that replies too slowly is assumed to have nothing to report.
+        """
+        ...
+
+    async def undecided_commands(self) -> Mapping[str, str]:
+        """Map the ids of the commands that are submitted but not applied here to their names.
+
+        This queries the leader, or the voters if there is none. Never raises.
         """
         ...
 

@@ -382,6 +382,13 @@ class Notice(Message, frozen=True, array_like=True):
     read_only: Annotated[list[Text], Meta(max_length=NOTICE_PATHS_MAX)] = []
 
 
+class Undecided(Message, frozen=True, array_like=True):
+    """A command whose entry is in a peer's log, and which that peer has not applied yet."""
+
+    transaction: Name
+    command: Name
+
+
 class PeerState(Message, frozen=True, array_like=True):
     """The status of a peer's store. `disk_full` is true while the disk that holds its log is full.
     Until there is space again, the peer neither leads nor acknowledges entries.
@@ -395,6 +402,7 @@ class PeerState(Message, frozen=True, array_like=True):
     revision: Index
     disk_full: bool = False
     notices: Annotated[list[Notice], Meta(max_length=NOTICES_MAX)] = []
+    undecided: Annotated[list[Undecided], Meta(max_length=NOTICES_MAX)] = []
 
 
 class VolumeQuery(Message, frozen=True, array_like=True):

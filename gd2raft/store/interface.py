@@ -64,6 +64,8 @@ class StoreStatus(msgspec.Struct, frozen=True):
     revision: int
     # While its disk is full, this peer neither leads nor acknowledges entries.
     disk_full: bool = False
+    # While a write to its disk is overdue, this peer's state does not follow changes.
+    disk_hangs: bool = False
 
 
 BATCH_MAX = 1024
@@ -114,7 +116,8 @@ class Store(Protocol):
         """Propose a commit and wait until it is committed and this peer has applied it.
 
         The result's outcome is "done" or "conflict" (see kv.Result). Raises TooLarge, NoQuorum,
-        NoLeader or OutcomeUnknown.
+        NoLeader or OutcomeUnknown. While this peer's disk is slow, the time for its flushes is
+        added to `timeout_s`.
         """
         ...
 

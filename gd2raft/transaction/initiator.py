@@ -244,6 +244,7 @@ class Initiator:
             self._store.revision < revision
             and (left := deadline - time.monotonic()) > 0
             and not self._store.status().disk_full
+            and not self._store.status().disk_hangs
         ):
             with contextlib.suppress(TimeoutError):
                 await self._store.wait_revision(revision, timeout_s=min(left, DISK_CHECK_S))
@@ -274,8 +275,8 @@ def no_leader(status: StoreStatus) -> CommandError:
     if status.quorum:
         return Unavailable(
             "no leader was elected in time, nothing was changed",
-            hint="try again in a few seconds; if the problem persists, check the daemons' logs "
-            "to see why no leader is elected",
+            hint="try again in a few seconds; if the problem persists, run `gd2 health`, which "
+            "names a slow disk, and check the daemons' logs",
             code="no-leader",
         )
     return Unavailable(

@@ -151,6 +151,12 @@ def test_full_disks_and_a_missing_leader_are_reported() -> None:
     assert found[0].what.endswith("full on peer node2")
 
 
+def test_without_a_leader_no_peer_is_called_offline_or_given_up() -> None:
+    *_, found = findings(pool(), seen(leader="", online={"p1"}))
+    assert found.code == "PEER_OFFLINE" and "it may still be running" in found.what
+    assert "force" not in found.do
+
+
 def test_a_job_whose_process_keeps_dying_is_named() -> None:
     job = jobs.Job(
         id="j", kind=jobs.Kind.REMOVE_BRICK, volume="v1", volume_id="v", how=jobs.How.PLAIN,

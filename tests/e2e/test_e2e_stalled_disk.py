@@ -20,8 +20,6 @@ WATCHDOG_S = 6
 FREEZES = """
 import os, subprocess
 from gd2raft.peers.pool_switch import PoolSwitch
-from gd2raft.store.raft import disk
-disk.FAST_S = {fast_s}
 os.environ.update(NOTIFY_SOCKET="{directory}/notify", WATCHDOG_USEC="{watchdog_s}000000")
 async def frozen_first(self, found=PoolSwitch._found_pool):
     if os.path.exists("{directory}/freeze"):
@@ -60,16 +58,15 @@ def is_alone(peer: Peer) -> bool:
     return peer.answers() and [each["id"] for each in peer.peers()] == [peer.id]
 
 
-@pytest.mark.parametrize("fast_s", [0.0, 1.0], ids=["writes in a thread", "writes on the loop"])
 def test_a_daemon_survives_a_stall_during_its_first_start_a_join_and_a_detach(
-    make_pool: MakePool, fast_s: float
+    make_pool: MakePool,
 ) -> None:
     pool = make_pool(2, "namespaces")
     first, slow = pool[0].start(), pool[1]
     image: Path = slow.directory / "disk.img"
     shell(slow, f"truncate -s 400M {image}; mkfs.xfs -q {image}; mkdir {slow.state}")
     shell(slow, f"mount -o loop {image} {slow.state}")
-    freezes = FREEZES.format(directory=slow.directory, fast_s=fast_s, watchdog_s=WATCHDOG_S)
+    freezes = FREEZES.format(directory=slow.directory, watchdog_s=WATCHDOG_S)
     slow.altered(freezes, after_imports=True)
     probe = ("POST", "/v1/peers", {"addresses": [slow.address]})
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:

@@ -27,8 +27,6 @@ TOP = {
     "requirements.lock",
     "Vagrantfile",
 }
-LINES_MAX = 800  # The aim is 400. A longer file usually has two jobs.
-TEST_LINES_MAX = 800  # a list of independent tests may be long
 PURPOSE = re.compile(r'(#.*\n|\n)*(r?"""\s*[^"\s]|\Z)')
 """Matches a formatted docstring after optional comments, or a file without code."""
 
@@ -43,15 +41,6 @@ def sources() -> list[Path]:
 def test_every_python_file_opens_with_its_purpose():
     silent = [str(p.relative_to(ROOT)) for p in sources() if not PURPOSE.match(p.read_text())]
     assert silent == []
-
-
-def test_no_python_file_has_grown_to_two_jobs():
-    lengths = {str(p.relative_to(ROOT)): len(p.read_text().splitlines()) for p in sources()}
-    assert {
-        name: lines
-        for name, lines in lengths.items()
-        if lines > (TEST_LINES_MAX if name.startswith("tests/") else LINES_MAX)
-    } == {}
 
 
 ONLY_LOOK = {

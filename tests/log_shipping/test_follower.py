@@ -353,6 +353,30 @@ def test_entries_that_arrive_behind_queued_entries_are_queued_too() -> None:
     scene(body, "v1")
 
 
+def test_a_learner_whose_disk_hangs_stays_online_and_then_asks_for_what_it_dropped() -> None:
+    resumed = asyncio.Event()
+
+    class Hung(Peer):
+        async def accept_entries(self, entries: Sequence[Entry]) -> None:
+            await super().accept_entries(entries)
+            await resumed.wait()
+
+    async def body(peer: Peer) -> None:
+        line = await peer.follows("v1", 1)
+        peer.follower.on_entries(line, entries_of(1))
+        await until(lambda: peer.accepts == 1)
+        for number in range(2, 2 * follower.QUEUE_MESSAGES_MAX):
+            peer.follower.on_entries(line, entries_of(number))
+        before = line.leases
+        await until(lambda: line.leases >= before + 3)
+        assert not line.closed
+        resumed.set()
+        await peer.follows("v1", 2)
+        assert peer.accepted == 1
+
+    play(Hung("v1"), body)
+
+
 def test_all_queued_entries_are_accepted_together() -> None:
     """Each call waits for the disk, so a lagging peer would otherwise fall further behind."""
 

@@ -178,8 +178,12 @@ class MemoryApi:
     group_files: dict[str, dict[str, str]] = {}
 
     async def peer_reports(self, *, only_troubled: bool = False) -> PeerReports:
-        return PeerReports(full_disks=self.full, notices=self.noticed)
+        return PeerReports(full_disks=self.full, notices=self.noticed, answered=self.full)
 
+    async def undecided_commands(self) -> dict[str, str]:
+        return self.undecided
+
+    undecided: dict[str, str] = {}
     full: frozenset[str] = frozenset()
     noticed: list[dict[str, str]] = []
 

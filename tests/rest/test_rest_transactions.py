@@ -28,6 +28,16 @@ def record_of(rest: Rest) -> Transaction:
     return model.load("", item.value, Transaction)
 
 
+def test_a_command_that_is_only_in_the_log_is_listed_until_the_state_has_it(rest: Rest) -> None:
+    rest.api.undecided = {ID: "volume-create"}
+    (listed,) = rest.get("/v1/transactions").json
+    assert (listed["id"], listed["command"], listed["undecided"]) == (ID, "volume-create", True)
+    assert rest.get(f"/v1/transactions/{ID}").json == listed
+    put(rest, Phase.UNDOING)
+    (listed,) = rest.get("/v1/transactions").json
+    assert (listed["phase"], listed["undecided"]) == ("undoing", False)
+
+
 def test_resume_asks_the_leader_to_undo_again(rest: Rest) -> None:
     put(rest, Phase.STUCK)
     answer = rest.ask("POST", f"/v1/transactions/{ID}/resume")

@@ -202,6 +202,7 @@ class LossyProxy:
         self._host = host
         self.lose_answers = 0
         self.lost = 0
+        self.is_down = False  # New connections are closed at once.
         self._server: asyncio.Server | None = None
         self._writers: set[asyncio.StreamWriter] = set()
 
@@ -220,6 +221,9 @@ class LossyProxy:
             writer.transport.abort()
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if self.is_down:
+            writer.transport.abort()
+            return
         try:
             far_reader, far_writer = await asyncio.open_connection(self._host, CLIENT)
         except OSError:  # The member is stopped, which the client must notice as well.

@@ -2,12 +2,14 @@
 
 It has the same interface and order of effects as RealDisk. crash() returns what a machine would
 find after a power cut: the synced bytes of every file, and a torn part of the rest. Pieces of that
-part may be zeros, because a disk can reorder writes.
+part may be zeros, because a disk can reorder writes. The pages of a failed flush stay readable, as
+in Linux's cache, but no later flush writes them.
 """
 
 from __future__ import annotations
 
 import asyncio
+import copy
 import random
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
@@ -24,6 +26,7 @@ class Inode:
     def __init__(self, data: bytes = b"") -> None:
         self.data = bytearray(data)
         self.synced = self.last_group = len(data)  # last_group: where the last synced group began
+        self.unwritten: list[tuple[int, int]] = []  # the ranges whose flush failed
 
 
 class MemoryDisk:
@@ -37,7 +40,9 @@ class MemoryDisk:
         self.files: dict[str, Inode] = {}
         self.rng = rng
         self.latency_s = latency_s
-        self.stalled_until = 0.0  # No flush of an append finishes before this time of the loop.
+        self.stalled_until = 0.0  # No flush finishes before this time of the loop.
+        self.flush_s = 0.0  # Every flush takes this much longer.
+        self.keeps_cache = False  # The next crash ends only the daemon, and not its machine.
         self.space: int | None = None
         self.fail_sync = False
         self.dead = False
@@ -49,7 +54,10 @@ class MemoryDisk:
         """
         self.dead = True
         disk = MemoryDisk(self.rng, self.latency_s)
-        disk.files = {name: self._after_crash(inode) for name, inode in self.files.items()}
+        for name, inode in self.files.items():
+            disk.files[name] = (
+                copy.deepcopy(inode) if self.keeps_cache else self._after_crash(inode)
+            )
         return disk
 
     def _after_crash(self, inode: Inode) -> Inode:
@@ -60,6 +68,8 @@ class MemoryDisk:
             start = self.rng.randint(inode.synced, kept - 1)
             end = min(kept, start + self.rng.randint(1, 64))
             data[start:end] = bytes(end - start)
+        for start, end in inode.unwritten:
+            data[start:end] = bytes(len(data[start:end]))
         after = Inode(bytes(data))
         after.last_group = inode.last_group
         return after
@@ -81,6 +91,13 @@ class MemoryDisk:
         if self.dead:
             await asyncio.get_running_loop().create_future()
 
+    async def flush(self) -> None:
+        if self.flush_s:
+            await asyncio.sleep(self.flush_s)
+        if (left_s := self.stalled_until - asyncio.get_running_loop().time()) > 0:
+            await asyncio.sleep(left_s)
+        await self.wait()
+
     def take_space(self, size: int) -> None:
         if self.space is not None:
             if size > self.space:
@@ -93,18 +110,16 @@ class MemoryDisk:
 
     async def replace(self, name: str, chunks: Iterable[bytes]) -> None:
         data = b"".join(chunks)
-        await self.wait()
+        await self.flush()
         self.take_space(len(data))
         self.check_sync()
         # The rename has happened, so the new file may survive a crash from here on.
         self.files[name] = Inode(data)
-        await self.wait()
+        await self.flush()
 
     async def open_append(self, name: str, size: int) -> AppendFile:
         inode = self.files[name]
-        del inode.data[size:]
-        inode.synced = len(inode.data)
-        inode.last_group = min(inode.last_group, size)
+        assert inode.synced == len(inode.data) == size
         await self.wait()
         return MemoryAppendFile(self, inode)
 
@@ -121,6 +136,8 @@ class MemoryDisk:
     async def compute(self, work: Callable[[], T]) -> T:
         await self.wait()
         return work()
+
+    async def drain(self) -> None: ...
 
     def close(self) -> None: ...
 
@@ -140,7 +157,7 @@ class MemoryAppendFile:
             loop.call_soon(done, error)
             return
         self._inode.data += b"".join(data)
-        delay_s = disk.rng.random() * disk.latency_s
+        delay_s = disk.rng.random() * disk.latency_s + (disk.flush_s if sync else 0)
         if disk.latency_s and delay_s < disk.latency_s * AT_ONCE:
             self._end(after_sync, sync, done)
         else:
@@ -159,6 +176,7 @@ class MemoryAppendFile:
                 self._inode.last_group = self._inode.synced
                 self._inode.synced = len(self._inode.data)
         except OSError as error:
+            self._inode.unwritten.append((self._inode.synced, len(self._inode.data)))
             done(error)
             return
         self._inode.data += after_sync

@@ -80,7 +80,8 @@ class Sim(Faults):
     async def write(self, peer: Peer, store: RaftStore, name: str) -> None:
         key = f"k{self.rng.randrange(8)}"
         timeout_s = self.rng.choice([0.3, 1.0, 4.0])
-        write = Write(key, name.encode(), self.loop.now, self.loop.now + timeout_s, peer.clock)
+        allowed_s = store.commit_timeout_s(timeout_s)
+        write = Write(key, name.encode(), self.loop.now, self.loop.now + allowed_s, peer.clock)
         self.writes.append(write)
         self.written[write.value] = write
         item = store.get(key)
@@ -114,8 +115,8 @@ class Sim(Faults):
         elif write.outcome == "refused":
             self.history.forget(operation)
         write.returned = self.loop.now
-        assert write.returned <= write.invoked + 2 * timeout_s + 0.5, (
-            f"a commit took {write.returned - write.invoked:.3f} s of {timeout_s}"
+        assert write.returned <= write.invoked + 2 * allowed_s + 0.5, (
+            f"a commit took {write.returned - write.invoked:.3f} s of {allowed_s}"
         )
         if write.outcome == "done":
             assert write.revision > before, (

@@ -58,7 +58,7 @@ class _Selector:
         assert timeout is not None, "the simulation is stuck: nothing will ever happen"
         self._loop.now += timeout
         self._loop.rounds += 1
-        assert self._loop.rounds < ROUNDS_MAX, (
+        assert self._loop.rounds < self._loop.rounds_max, (
             "the simulation turns in place: something asks again and again without pausing"
         )
         return []
@@ -73,6 +73,7 @@ class SimLoop(asyncio.BaseEventLoop):
         super().__init__()
         self.now = 0.0
         self.rounds = 0
+        self.rounds_max = ROUNDS_MAX
         self._selector = _Selector(self)
         self._clock_resolution = 1e-9
 

@@ -51,7 +51,9 @@ async def test_a_delete_is_not_lost_when_a_watch_resumes_at_a_compaction(
     pool = new_pool()
     async with opened(etcd.endpoints, pool, may_lead=lambda store: False) as store:
         seen = await store.commit(one("k"), timeout_s=T)
-        mirror = Mirror(store._gateway, Layout(pool), on_leader=lambda: None, on_lost=print)
+        mirror = Mirror(
+            store._gateway, Layout(pool), on_leader=lambda: None, on_lost=print, copy_path=""
+        )
         assert await mirror.load()
         reader = mirror.history.watch("", None)
         missed = await store.commit(Commit(delete=("k",)), timeout_s=T)

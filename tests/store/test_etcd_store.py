@@ -6,6 +6,8 @@ The tests are in one file because they share one etcd.
 from __future__ import annotations
 
 import asyncio
+import shutil
+import signal
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -13,11 +15,12 @@ import msgspec
 import pytest
 
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put, TooLarge
-from gd2raft.store.etcd.commits import SEALED, Commits
+from gd2raft.store.etcd.commits import SEALED, Commits, StoreFull
+from gd2raft.store.etcd.errors import of_answer
 from gd2raft.store.etcd.gateway import RANGE, REVOKE, TXN, BadEndpoint, Gateway
 from gd2raft.store.etcd.layout import Layout
 from gd2raft.store.etcd.messages import LeaseAnswer, RangeAnswer, TxnAnswer, delete, prefix_end, put
-from gd2raft.store.etcd.store import EtcdStore, Settings, endpoints
+from gd2raft.store.etcd.store import EtcdStore, Links, Settings, endpoints
 from gd2raft.store.interface import NoLeader, NoQuorum, OutcomeUnknown, StoreError
 from gd2raft.store.raft.disk import RealDisk
 from tests.store.etcd_kit import T, awaited, new_pool, one, opened
@@ -327,6 +330,118 @@ async def test_restoring_etcd_from_an_older_backup_stops_the_store(etcd: EtcdSer
         store._mirror.head += 1000  # as if this peer had seen more than the backup holds
         await until(lambda: bool(errors))
         assert "older backup" in str(errors[0]) and not store.status().quorum
+
+
+@pytest.mark.parametrize("later_commits", [0, 10])
+@awaited
+async def test_a_store_starts_on_a_restored_etcd_only_after_its_copy_is_removed(
+    tmp_path: Path, later_commits: int
+) -> None:
+    pool, directory = new_pool(), tmp_path / "copy"
+    with etcd_servers(tmp_path, 1) as etcd:
+        settings = Settings(endpoints=endpoints(etcd.endpoints))
+        (data,) = tmp_path.glob("etcd*/e0")
+
+        async def start(on_fatal=lambda _error: None) -> EtcdStore:
+            links, disk = Links(on_fatal=on_fatal), RealDisk(directory)
+            return await EtcdStore.open("a", pool, settings, links, create=True, disk=disk)
+
+        def copy_while_stopped(source: Path, target: Path) -> None:
+            etcd.kill(0, signal.SIGTERM)
+            shutil.rmtree(target, ignore_errors=True)
+            shutil.copytree(source, target)
+            etcd.start_all()
+
+        await (await start()).close()
+        copy_while_stopped(data, tmp_path / "backup")
+        errors: list[Exception] = []
+        store = await start(errors.append)
+        await store.commit(one("volume"), timeout_s=T)
+        copy_while_stopped(tmp_path / "backup", data)
+        await until(lambda: bool(errors))
+        await store.close()
+        async with opened(etcd.endpoints, pool, "b") as other:
+            for number in range(later_commits):
+                await other.commit(one(f"k{number}"), timeout_s=T)
+        for _ in range(2):
+            with pytest.raises(StoreError, match=f"older backup.*remove {directory}/copy"):
+                await start()
+        (directory / "copy").unlink()
+        store = await start()
+        assert store.get("volume") is None
+        await store.close()
+
+
+@pytest.mark.parametrize("compacted", [False, True])
+@awaited
+async def test_a_store_with_an_old_copy_starts_on_an_etcd_that_has_moved_on(
+    tmp_path: Path, compacted: bool
+) -> None:
+    with etcd_servers(tmp_path, 1) as etcd:
+        pool, settings = new_pool(), Settings(endpoints=endpoints(etcd.endpoints))
+        directory = tmp_path / "copy"
+        store = await EtcdStore.open("a", pool, settings, create=True, disk=RealDisk(directory))
+        for key in ("kept", "changed", "deleted"):
+            await store.commit(one(key), timeout_s=T)
+        await store.close()
+        async with opened(etcd.endpoints, pool, "b") as other:
+            change = Commit(put=(Put("changed", b"2"), Put("new", b"2")), delete=("deleted",))
+            done = await other.commit(change, timeout_s=T)
+            if compacted:
+                body = {"revision": done.revision}
+                await other._gateway.call("/v3/kv/compaction", body, AllWritten, timeout_s=T)
+        store = await EtcdStore.open("a", pool, settings, create=False, disk=RealDisk(directory))
+        assert [key for key, _ in store.list("")] == ["changed", "kept", "new"]
+        await store.close()
+
+
+@awaited
+async def test_a_store_that_started_from_its_copy_learns_who_leads(
+    etcd: EtcdServers, tmp_path: Path
+) -> None:
+    pool, proxy = new_pool(), LossyProxy(etcd.addresses[0])
+    settings = Settings(endpoints=endpoints([await proxy.open()]), open_timeout_s=1.0)
+    async with opened(etcd.endpoints, pool) as leader:
+        await until(leader.leads)
+        await leader.commit(one("k"), timeout_s=T)
+        direct = Settings(endpoints=endpoints(etcd.endpoints))
+        store = await EtcdStore.open("b", pool, direct, create=False, disk=RealDisk(tmp_path))
+        await store.close()
+        proxy.is_down = True
+        store = await EtcdStore.open("b", pool, settings, create=False, disk=RealDisk(tmp_path))
+        assert store.get("k") is not None and not store.status().leader
+        proxy.is_down = False
+        await until(lambda: store.status().leader == "a")
+        await store.close()
+    await proxy.close()
+
+
+@pytest.mark.parametrize("applied", [True, False])
+@pytest.mark.parametrize(
+    ("code", "text"),
+    [(14, "etcdserver: server stopped"), (8, "etcdserver: mvcc: database space exceeded")],
+)
+@awaited
+async def test_an_error_that_etcd_can_send_after_applying_a_commit_is_not_taken_for_a_refusal(
+    etcd: EtcdServers, monkeypatch: pytest.MonkeyPatch, code: int, text: str, applied: bool
+) -> None:
+    send = Commits.send
+
+    async def failing(self: Commits, request: dict[str, object], timeout_s: float) -> TxnAnswer:
+        if applied:
+            await send(self, request, timeout_s)
+        raise of_answer(code, text)
+
+    async with opened(etcd.endpoints, new_pool()) as store:
+        await store.commit(one("first"), timeout_s=T)
+        monkeypatch.setattr(Commits, "send", failing)
+        if code == 8 and applied:
+            assert (await store.commit(one("k"), timeout_s=T)).outcome == "done"
+        else:
+            with pytest.raises(StoreFull if code == 8 else OutcomeUnknown):
+                await store.commit(one("k"), timeout_s=1.0)
+        await store.linearizable(timeout_s=T)
+        assert (store.get("k") is not None) == applied
 
 
 # limits and configuration

@@ -15,7 +15,15 @@ import pytest
 from gd2raft.store.raft import messages as m
 from gd2raft.store.raft.errors import BadMessage
 from gd2raft.store.raft.instructions import Conflict
-from gd2raft.store.raft.log import OPERATIONS, Config, Entry, HardState, Log, command
+from gd2raft.store.raft.log import (
+    OPERATIONS,
+    Config,
+    Entry,
+    HardState,
+    Log,
+    command,
+    config_command,
+)
 from gd2raft.store.raft.raft_core import BUSY_COMMITS, RaftCore
 from gd2raft.store.raft.settings import Settings
 from tests.store import planted
@@ -257,9 +265,30 @@ def test_a_commit_announcement_is_answered_only_if_there_is_something_new_to_rep
     assert [
         r.match for r in of(m.AppendReply, scene.say("b", append(1, (1, 1), commit=1, round_=3)))
     ] == [1], "after a denial it is"
-    assert [
-        r.match for r in of(m.AppendReply, scene.say("c", append(2, (1, 1), commit=1, round_=3)))
-    ] == [1], "so is another leader"
+    of_another = append(2, (1, 1), commit=1, round_=3)
+    matches = [r.match for _ in range(2) for r in of(m.AppendReply, scene.say("c", of_another))]
+    assert matches == [0, 1], "so is another leader, without a promise until its term is on disk"
+
+
+@pytest.mark.parametrize("voters", [FIVE[:4], FIVE])
+def test_a_voter_that_is_being_removed_counts_neither_its_vote_nor_its_copy(voters) -> None:
+    others = voters[1:]
+    *too_few, last = others[: len(others) // 2 + 1]
+    scene = Scene(voters, entries=(Entry(config_command(others), 1, 1),))
+    scene.pass_time(3.0)
+    steps = [
+        (m.PreVoteReply(2, True, False), lambda: scene.core.role == "candidate"),
+        (m.VoteReply(2), lambda: scene.core.is_leader),
+        (m.AppendReply(2, 1, 2, 0), lambda: scene.core.commit_index == 2),
+    ]
+    for answer, has_succeeded in steps:
+        for peer in too_few:
+            scene.say(peer, answer)
+        assert not has_succeeded()
+        scene.say(last, answer)
+        assert has_succeeded() and not scene.core.can_propose
+    assert of(m.TimeoutNow, scene.pass_time(SETTINGS.heartbeat_s)) and not scene.core.is_leader
+    assert of(m.PreVote, scene.pass_time(3.0)) == []
 
 
 def test_under_load_the_commit_index_is_sent_with_the_next_entries_and_soon_after_the_last() -> (

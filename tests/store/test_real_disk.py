@@ -7,19 +7,17 @@ from __future__ import annotations
 
 import asyncio
 import errno
-import itertools
 import os
 import threading
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
 from gd2raft import durable_files
 from gd2raft.store.raft import disk as module
-from gd2raft.store.raft.disk import AppendFile, DiskFull, Pace, RealDisk
+from gd2raft.store.raft.disk import AppendFile, DiskFull, RealDisk
 
 pytestmark = pytest.mark.fast
 NO_ROOM = [errno.ENOSPC, errno.EDQUOT]
@@ -107,12 +105,6 @@ def test_an_unreadable_file_is_not_a_missing_one(disk):
         asyncio.run(disk.read_later("snapshot"))
 
 
-@pytest.mark.parametrize("kept", [b"ol", b"old"])
-def test_a_recovered_log_is_cut_and_synced_before_it_is_used(disk, kernel, kept):
-    asyncio.run(disk.open_append("log", len(kept))).close()
-    assert kernel.synced == [("log", kept)]
-
-
 def test_an_archive_and_a_removal_are_durable_and_can_be_repeated(disk, kernel):
     for _ in range(2):
         asyncio.run(disk.archive(["missing", "log"], "former"))
@@ -123,24 +115,38 @@ def test_an_archive_and_a_removal_are_durable_and_can_be_repeated(disk, kernel):
     assert (kernel.synced[4:], disk.read("former/log")) == ([{"former"}] * 2, b"old")
 
 
-@pytest.mark.parametrize("fast", [True, False])
-def test_records_are_synced_before_their_seal_and_their_answer(
-    disk, log, kernel, monkeypatch, fast
-):
-    monkeypatch.setattr(Pace, "fast", fast)
+def test_records_are_synced_in_a_thread_before_their_seal_and_their_answer(disk, log, kernel):
     assert (append(log, b"1", sync=False), kernel.synced) == (4, [])
     assert (append(log, b"2"), append(log, b"3")) == (6, 8)
     assert kernel.synced == [("log", b"old12"), ("log", b"old12!3")]
-    assert (kernel.thread is threading.current_thread()) == fast
+    assert kernel.thread is not threading.current_thread()
 
 
-def test_only_repeated_stalls_move_the_appends_off_the_event_loop(log, kernel, monkeypatch):
-    for took_s, count, fast in ((0.4, 2, True), (0.4, 5, False), (0.001, 25, True)):
-        clock = itertools.count(100, took_s).__next__
-        monkeypatch.setattr(module, "time", SimpleNamespace(perf_counter=clock))
-        for _ in range(count):
-            append(log, b"1")
-        assert (kernel.thread is threading.current_thread()) == fast
+@pytest.mark.parametrize("call", ["pwrite", "pwritev", "fdatasync"])
+def test_a_fast_disk_that_suddenly_hangs_does_not_block_the_event_loop(
+    disk, log, monkeypatch, call
+):
+    real, resumed = getattr(os, call), threading.Event()
+
+    def hang(*arguments):
+        assert resumed.wait(30), "the event loop did not run"
+        return real(*arguments)
+
+    async def run() -> None:
+        outcome = asyncio.get_running_loop().create_future()
+        disk.commit_hint.write("pool", 7, 3, peers_revision=1)
+        disk.commit_hint.sync_new_peers()
+        log.append([b"2"], b"!", sync=True, done=outcome.set_result)
+        drained = asyncio.create_task(disk.drain())
+        await asyncio.sleep(0)
+        assert not outcome.done() and not drained.done()
+        resumed.set()
+        await drained
+        assert (await outcome, disk.commit_hint.read("pool")) == (7, (7, 3))
+
+    append(log, b"1")
+    monkeypatch.setattr(os, call, hang)
+    asyncio.run(run())
 
 
 def test_the_directory_stays_locked_until_its_threads_have_ended(tmp_path, monkeypatch):
@@ -187,15 +193,12 @@ def test_records_do_not_need_room_for_their_seal_or_for_zeros(disk, log, kernel)
     assert (append(log, b"3"), disk.read("log").rstrip(b"\0")) == (8, b"old12!3!")
 
 
-def test_a_log_on_a_read_only_disk_waits_until_it_can_be_opened(disk, kernel):
-    kernel.fail("open", errno.EIO, errno.EROFS, errno.EROFS, errno.EIO)
+def test_a_log_on_a_read_only_disk_counts_as_full(disk, kernel):
+    kernel.fail("open", errno.EIO, errno.EROFS)
     with pytest.raises(OSError, match="Input/output"):
         asyncio.run(disk.open_append("log", 3))
-    file = asyncio.run(disk.open_append("log", 3))
-    assert [type(append(file, b"0")) for _ in range(2)] == [DiskFull, OSError]
-    assert (append(file, b"1"), append(file, b"2")) == (5, 7)
-    assert kernel.synced[-1] == ("log", b"old1!2")
-    file.close()
+    with pytest.raises(DiskFull):
+        asyncio.run(disk.open_append("log", 3))
 
 
 def test_opening_a_directory_drops_drafts_and_hides_keys_and_needs_no_write(tmp_path, kernel):

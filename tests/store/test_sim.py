@@ -198,10 +198,10 @@ def test_new_seeds_keep_all_invariants() -> None:
 
 SEEDS_MAX = 200
 FIRST = {
-    "stale_read": 1063,
-    "two_votes": 422,
-    "two_changes_at_once": 182,
-    "deadline_from_arrival": 41,
+    "stale_read": 1107,
+    "two_votes": 456,
+    "two_changes_at_once": 322,
+    "deadline_from_arrival": 53,
 }
 """The first seed to try, chosen to find the bug quickly. The benchmark starts at 0."""
 

@@ -13,7 +13,6 @@ from running_controllers import settle
 
 from gd2raft.core.kv import KeyValueState
 from gd2raft.store.raft import snapshot, storage, wal
-from gd2raft.store.raft.commit_index_file import CommitHint
 from gd2raft.store.raft.disk import DiskFull, RealAppendFile, RealDisk
 from gd2raft.store.raft.errors import SnapshotCorrupt, StorageError, WalCorrupt
 from gd2raft.store.raft.log import OPERATIONS, Config, Entry, HardState, Log, command
@@ -172,7 +171,6 @@ def test_a_log_opens_only_with_a_log_snapshot_that_leaves_no_gap(disk):
             meta = snapshot.make_meta(*pool_index_term, CONFIG, state := KeyValueState().freeze())
             Path(disk.path(SNAPSHOT)).write_bytes(b"".join(snapshot.encode(meta, state)))
         found = load(disk, "peer")
-        assert found.reset == (found.log.last_index != base + 1)
         return found.log.last_index, found.meta and found.meta.index
 
     assert load(disk, "peer") is None
@@ -196,12 +194,51 @@ def test_a_log_remembers_the_timelines_of_its_log_snapshot(disk):
     assert tuple(load(disk, "peer").log.timelines) == meta.timelines
 
 
-def test_the_commit_hint_is_synced_for_new_peers_and_valid_only_in_its_pool(tmp_path, monkeypatch):
-    hint, synced = CommitHint(tmp_path / "hint"), []
+def test_the_commit_hint_is_synced_for_new_peers_and_valid_only_in_its_pool(disk, monkeypatch):
+    hint, synced = disk.commit_hint, []
     monkeypatch.setattr(os, "fdatasync", lambda _: synced.append(hint.read("pool")))
-    for index, peers_revision in ((5, 1), (6, 1), (7, 2)):
-        hint.write("pool", index, 3, peers_revision)
-        hint.sync_new_peers()
-    hint.close()
-    hint.write("pool", 8, 3)
-    assert (synced, hint.read("pool"), hint.read("other")) == ([(5, 3), (7, 3)], (7, 3), (0, 0))
+
+    async def body() -> None:
+        for index, peers_revision in ((5, 1), (6, 1), (7, 2)):
+            hint.write("pool", index, 3, peers_revision)
+            hint.sync_new_peers()
+        for index in range(8, 100):
+            hint.write("pool", index, 3, 2)
+        await disk.drain()
+        hint.write("pool", 100, 3)
+
+    asyncio.run(body())
+    assert (synced, hint.read("pool"), hint.read("other")) == ([(5, 3), (7, 3)], (99, 3), (0, 0))
+
+
+@pytest.mark.parametrize("error", [0, errno.ENOSPC, errno.EROFS])
+def test_what_was_read_at_startup_is_durable_only_in_new_files(disk, monkeypatch, error):
+    (log := Log(5, 2, CONFIG, HardState(2, "other"))).append(entry(6))
+    meta = snapshot.make_meta("pool", 5, 2, CONFIG, state := KeyValueState().freeze())
+    Path(disk.path(WAL)).write_bytes(wal.encode_file(IDENTITY, NONCE, log)[0] + b"torn")
+    Path(disk.path(SNAPSHOT)).write_bytes(b"".join(snapshot.encode(meta, state)))
+    synced, errors = [], [error] if error else []
+
+    def fsync(descriptor: int) -> None:
+        if errors:
+            raise OSError(errors[0], "refused")
+        synced.append(Path(f"/proc/self/fd/{descriptor}").resolve().name)
+
+    async def body() -> None:
+        found = load(disk, "peer")
+        files = Storage(disk, found.identity, found.log, lambda: os.urandom(8))
+        await files.write_again(found.image)
+        if error:
+            assert (files.full, files.kept_index, found.log.is_hard_durable) == (True, 0, False)
+            errors.clear()
+            await files.flush()
+        assert (files.full, files.kept_index, found.log.is_hard_durable) == (False, 6, True)
+        await files.close()
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    monkeypatch.setattr(storage, "FULL_RETRY_S", 0)
+    asyncio.run(body())
+    assert synced[::2] == [f"{SNAPSHOT}.tmp", f"{WAL}.tmp"]
+    again = load(disk, "peer")
+    assert (again.log.entries, again.log.hard, again.torn) == (log.entries, log.hard, 0)
+    assert again.meta == meta

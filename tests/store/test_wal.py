@@ -248,8 +248,6 @@ def test_preallocated_zeros_are_not_a_torn_tail_and_are_overwritten_by_new_recor
             and not data[13:].strip(b"\0")
         )
         file.close()
-        (await disk.open_append("log", 13)).close()
-        assert disk.read("log") == b"beginone!two!"
         disk.close()
 
     asyncio.run(body())

@@ -136,6 +136,8 @@ def phase_cell(found: dict[str, Any]) -> Cell:
 
 
 def trouble(found: dict[str, Any]) -> str:
+    if found.get("undecided"):
+        return "not stored yet, and may still take effect; see gd2 health"
     if found["problems"]:
         return str(found["problems"][0]["error"])
     if found["left-undone"]:

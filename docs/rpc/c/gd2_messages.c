@@ -1077,24 +1077,62 @@ size_t gd2_write_notice(uint8_t *out, size_t room, struct gd2_notice *message)
 }
 
 /* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
+static bool complete_undecided(struct gd2_undecided *m, bool strict)
+{
+	if (gd2_characters(&m->transaction) > 255)
+		return false;
+	if (gd2_characters(&m->command) > 255)
+		return false;
+	(void)strict;
+	m->unknown_count = 0;
+	return true;
+}
+
+bool gd2_read_undecided(const uint8_t *data, size_t bytes, struct gd2_undecided *message)
+{
+	size_t taken = 0;
+
+	return gd2_sound(data, bytes, GD2_DEPTH_MAX) && !cbor_decode_gd2_undecided(data, bytes, message, &taken) && taken == bytes &&
+	       complete_undecided(message, true);
+}
+
+size_t gd2_write_undecided(uint8_t *out, size_t room, struct gd2_undecided *message)
+{
+	size_t made = 0;
+
+	if (!complete_undecided(message, false) || cbor_encode_gd2_undecided(out, room, message, &made))
+		return 0;
+	return made;
+}
+
+/* Check text limits and set omitted fields to their defaults. With `strict`, no field may follow an omitted one. */
 static bool complete_peer_state(struct gd2_peer_state *m, bool strict)
 {
 	if (gd2_characters(&m->role) > 255)
 		return false;
 	if (!m->disk_full_present) {
-		if (strict && (m->notices_present || m->unknown_count))
+		if (strict && (m->notices_present || m->undecided_present || m->unknown_count))
 			return false;
 		m->disk_full = false;
 		m->disk_full_present = true;
 	}
 	if (!m->notices_present) {
-		if (strict && (m->unknown_count))
+		if (strict && (m->undecided_present || m->unknown_count))
 			return false;
 		m->notices.items_count = 0;
 		m->notices_present = true;
 	}
+	if (!m->undecided_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->undecided.items_count = 0;
+		m->undecided_present = true;
+	}
 	for (size_t i = 0; i < m->notices.items_count; i++)
 		if (!complete_notice(&m->notices.items[i], strict))
+			return false;
+	for (size_t i = 0; i < m->undecided.items_count; i++)
+		if (!complete_undecided(&m->undecided.items[i], strict))
 			return false;
 	(void)strict;
 	m->unknown_count = 0;
@@ -1881,6 +1919,16 @@ static size_t write_notice(uint8_t *out, size_t room, void *message)
 	return gd2_write_notice(out, room, message);
 }
 
+static bool read_undecided(const uint8_t *data, size_t bytes, void *message)
+{
+	return gd2_read_undecided(data, bytes, message);
+}
+
+static size_t write_undecided(uint8_t *out, size_t room, void *message)
+{
+	return gd2_write_undecided(out, room, message);
+}
+
 static bool read_peer_state(const uint8_t *data, size_t bytes, void *message)
 {
 	return gd2_read_peer_state(data, bytes, message);
@@ -2070,6 +2118,7 @@ const struct gd2_message gd2_messages[GD2_MESSAGES] = {
 	{"ask-reply", sizeof(struct gd2_ask_reply), read_ask_reply, write_ask_reply},
 	{"revocation", sizeof(struct gd2_revocation), read_revocation, write_revocation},
 	{"notice", sizeof(struct gd2_notice), read_notice, write_notice},
+	{"undecided", sizeof(struct gd2_undecided), read_undecided, write_undecided},
 	{"peer-state", sizeof(struct gd2_peer_state), read_peer_state, write_peer_state},
 	{"recovered", sizeof(struct gd2_recovered), read_recovered, write_recovered},
 	{"moved", sizeof(struct gd2_moved), read_moved, write_moved},

@@ -71,6 +71,8 @@ bool gd2_read_revocation(const uint8_t *data, size_t bytes, struct gd2_revocatio
 size_t gd2_write_revocation(uint8_t *out, size_t room, struct gd2_revocation *message);
 bool gd2_read_notice(const uint8_t *data, size_t bytes, struct gd2_notice *message);
 size_t gd2_write_notice(uint8_t *out, size_t room, struct gd2_notice *message);
+bool gd2_read_undecided(const uint8_t *data, size_t bytes, struct gd2_undecided *message);
+size_t gd2_write_undecided(uint8_t *out, size_t room, struct gd2_undecided *message);
 bool gd2_read_peer_state(const uint8_t *data, size_t bytes, struct gd2_peer_state *message);
 size_t gd2_write_peer_state(uint8_t *out, size_t room, struct gd2_peer_state *message);
 bool gd2_read_recovered(const uint8_t *data, size_t bytes, struct gd2_recovered *message);
@@ -144,6 +146,7 @@ enum gd2_message_number {
 	GD2_N_ASK_REPLY,
 	GD2_N_REVOCATION,
 	GD2_N_NOTICE,
+	GD2_N_UNDECIDED,
 	GD2_N_PEER_STATE,
 	GD2_N_RECOVERED,
 	GD2_N_MOVED,
@@ -162,7 +165,7 @@ enum gd2_message_number {
 	GD2_N_HISTORY_CHOICE,
 };
 
-#define GD2_MESSAGES 44
+#define GD2_MESSAGES 45
 extern const struct gd2_message gd2_messages[GD2_MESSAGES];
 
 /* A union that can hold any message. */
@@ -195,6 +198,7 @@ union gd2_any_message {
 	struct gd2_ask_reply ask_reply_message;
 	struct gd2_revocation revocation_message;
 	struct gd2_notice notice_message;
+	struct gd2_undecided undecided_message;
 	struct gd2_peer_state peer_state_message;
 	struct gd2_recovered recovered_message;
 	struct gd2_moved moved_message;

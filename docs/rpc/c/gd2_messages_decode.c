@@ -98,6 +98,7 @@ static bool decode_gd2_step_message_frames(zcbor_state_t *state, struct gd2_step
 static bool decode_gd2_command_message_expect(zcbor_state_t *state, struct gd2_command_message_expect *result);
 static bool decode_gd2_command_message_resolved(zcbor_state_t *state, struct gd2_command_message_resolved *result);
 static bool decode_gd2_peer_state_notices(zcbor_state_t *state, struct gd2_peer_state_notices *result);
+static bool decode_gd2_peer_state_undecided(zcbor_state_t *state, struct gd2_peer_state_undecided *result);
 static bool decode_gd2_reach_query_checks(zcbor_state_t *state, struct gd2_reach_query_checks *result);
 static bool decode_gd2_history_choice(zcbor_state_t *state, struct gd2_history_choice *result);
 static bool decode_gd2_history_answer(zcbor_state_t *state, struct gd2_history_answer *result);
@@ -115,6 +116,7 @@ static bool decode_gd2_token_shown(zcbor_state_t *state, struct gd2_token_shown 
 static bool decode_gd2_moved(zcbor_state_t *state, struct gd2_moved *result);
 static bool decode_gd2_recovered(zcbor_state_t *state, struct gd2_recovered *result);
 static bool decode_gd2_peer_state(zcbor_state_t *state, struct gd2_peer_state *result);
+static bool decode_gd2_undecided(zcbor_state_t *state, struct gd2_undecided *result);
 static bool decode_gd2_notice(zcbor_state_t *state, struct gd2_notice *result);
 static bool decode_gd2_revocation(zcbor_state_t *state, struct gd2_revocation *result);
 static bool decode_gd2_ask_reply(zcbor_state_t *state, struct gd2_ask_reply *result);
@@ -1191,6 +1193,24 @@ static bool decode_gd2_peer_state_notices(
 	return res;
 }
 
+static bool decode_gd2_peer_state_undecided(
+		zcbor_state_t *state, struct gd2_peer_state_undecided *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 64, &(*result).items_count, (zcbor_decoder_t *)decode_gd2_undecided, state, (*&(*result).items), sizeof(struct gd2_undecided))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_gd2_undecided(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_gd2_reach_query_checks(
 		zcbor_state_t *state, struct gd2_reach_query_checks *result)
 {
@@ -1589,6 +1609,31 @@ static bool decode_gd2_peer_state(
 	&& ((((*result).revision <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
 	&& ((*result).disk_full_present = ((zcbor_bool_decode(state, (&(*result).disk_full)))), 1)
 	&& ((*result).notices_present = ((decode_gd2_peer_state_notices(state, (&(*result).notices)))), 1)
+	&& ((*result).undecided_present = ((decode_gd2_peer_state_undecided(state, (&(*result).undecided)))), 1)
+	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		zcbor_any_skip(state, NULL);
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_undecided(
+		zcbor_state_t *state, struct gd2_undecided *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((((zcbor_tstr_decode(state, (&(*result).transaction)))
+	&& ((((*result).transaction.len >= 0)
+	&& ((*result).transaction.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((zcbor_tstr_decode(state, (&(*result).command)))
+	&& ((((*result).command.len >= 0)
+	&& ((*result).command.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -2685,6 +2730,18 @@ int cbor_decode_gd2_notice(
 
 	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
 		(zcbor_decoder_t *)decode_gd2_notice, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_decode_gd2_undecided(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_undecided *result,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
+		(zcbor_decoder_t *)decode_gd2_undecided, sizeof(states) / sizeof(zcbor_state_t), 1);
 }
 
 

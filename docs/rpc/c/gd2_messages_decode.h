@@ -190,6 +190,12 @@ int cbor_decode_gd2_notice(
 		size_t *payload_len_out);
 
 
+int cbor_decode_gd2_undecided(
+		const uint8_t *payload, size_t payload_len,
+		struct gd2_undecided *result,
+		size_t *payload_len_out);
+
+
 int cbor_decode_gd2_peer_state(
 		const uint8_t *payload, size_t payload_len,
 		struct gd2_peer_state *result,

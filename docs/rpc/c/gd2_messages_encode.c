@@ -98,6 +98,7 @@ static bool encode_gd2_step_message_frames(zcbor_state_t *state, const struct gd
 static bool encode_gd2_command_message_expect(zcbor_state_t *state, const struct gd2_command_message_expect *input);
 static bool encode_gd2_command_message_resolved(zcbor_state_t *state, const struct gd2_command_message_resolved *input);
 static bool encode_gd2_peer_state_notices(zcbor_state_t *state, const struct gd2_peer_state_notices *input);
+static bool encode_gd2_peer_state_undecided(zcbor_state_t *state, const struct gd2_peer_state_undecided *input);
 static bool encode_gd2_reach_query_checks(zcbor_state_t *state, const struct gd2_reach_query_checks *input);
 static bool encode_gd2_history_choice(zcbor_state_t *state, const struct gd2_history_choice *input);
 static bool encode_gd2_history_answer(zcbor_state_t *state, const struct gd2_history_answer *input);
@@ -115,6 +116,7 @@ static bool encode_gd2_token_shown(zcbor_state_t *state, const struct gd2_token_
 static bool encode_gd2_moved(zcbor_state_t *state, const struct gd2_moved *input);
 static bool encode_gd2_recovered(zcbor_state_t *state, const struct gd2_recovered *input);
 static bool encode_gd2_peer_state(zcbor_state_t *state, const struct gd2_peer_state *input);
+static bool encode_gd2_undecided(zcbor_state_t *state, const struct gd2_undecided *input);
 static bool encode_gd2_notice(zcbor_state_t *state, const struct gd2_notice *input);
 static bool encode_gd2_revocation(zcbor_state_t *state, const struct gd2_revocation *input);
 static bool encode_gd2_ask_reply(zcbor_state_t *state, const struct gd2_ask_reply *input);
@@ -1037,6 +1039,17 @@ static bool encode_gd2_peer_state_notices(
 	return res;
 }
 
+static bool encode_gd2_peer_state_undecided(
+		zcbor_state_t *state, const struct gd2_peer_state_undecided *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 64) && ((zcbor_multi_encode_minmax(0, 64, &(*input).items_count, (zcbor_encoder_t *)encode_gd2_undecided, state, (*&(*input).items), sizeof(struct gd2_undecided))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 64))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_gd2_reach_query_checks(
 		zcbor_state_t *state, const struct gd2_reach_query_checks *input)
 {
@@ -1303,7 +1316,7 @@ static bool encode_gd2_peer_state(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 70) && (((((((*input).role.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 71) && (((((((*input).role.len >= 0)
 	&& ((*input).role.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).role))))
 	&& (((((*input).index <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
@@ -1314,7 +1327,25 @@ static bool encode_gd2_peer_state(
 	&& (zcbor_uint64_encode(state, (&(*input).revision))))
 	&& (!(*input).disk_full_present || zcbor_bool_encode(state, (&(*input).disk_full)))
 	&& (!(*input).notices_present || encode_gd2_peer_state_notices(state, (&(*input).notices)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 70))));
+	&& (!(*input).undecided_present || encode_gd2_peer_state_undecided(state, (&(*input).undecided)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 71))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_undecided(
+		zcbor_state_t *state, const struct gd2_undecided *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 66) && (((((((*input).transaction.len >= 0)
+	&& ((*input).transaction.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).transaction))))
+	&& (((((*input).command.len >= 0)
+	&& ((*input).command.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input).command))))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 66))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -2182,6 +2213,18 @@ int cbor_encode_gd2_notice(
 
 	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
 		(zcbor_decoder_t *)encode_gd2_notice, sizeof(states) / sizeof(zcbor_state_t), 1);
+}
+
+
+int cbor_encode_gd2_undecided(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_undecided *input,
+		size_t *payload_len_out)
+{
+	zcbor_state_t states[3];
+
+	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
+		(zcbor_decoder_t *)encode_gd2_undecided, sizeof(states) / sizeof(zcbor_state_t), 1);
 }
 
 

@@ -190,6 +190,12 @@ int cbor_encode_gd2_notice(
 		size_t *payload_len_out);
 
 
+int cbor_encode_gd2_undecided(
+		uint8_t *payload, size_t payload_len,
+		const struct gd2_undecided *input,
+		size_t *payload_len_out);
+
+
 int cbor_encode_gd2_peer_state(
 		uint8_t *payload, size_t payload_len,
 		const struct gd2_peer_state *input,

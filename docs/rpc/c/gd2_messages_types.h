@@ -168,6 +168,12 @@ struct gd2_revocation {
 	size_t unknown_count;
 };
 
+struct gd2_undecided {
+	struct zcbor_string transaction;
+	struct zcbor_string command;
+	size_t unknown_count;
+};
+
 struct gd2_recovered {
 	struct zcbor_string former;
 	struct zcbor_string pool_id;
@@ -523,6 +529,11 @@ struct gd2_peer_state_notices {
 	size_t items_count;
 };
 
+struct gd2_peer_state_undecided {
+	struct gd2_undecided items[64];
+	size_t items_count;
+};
+
 struct gd2_peer_state {
 	struct zcbor_string role;
 	uint64_t index;
@@ -532,6 +543,8 @@ struct gd2_peer_state {
 	bool disk_full_present;
 	struct gd2_peer_state_notices notices;
 	bool notices_present;
+	struct gd2_peer_state_undecided undecided;
+	bool undecided_present;
 	size_t unknown_count;
 };
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Protocol
 
 from gd2raft.core.pool import feature_levels
@@ -18,7 +18,6 @@ from gd2raft.log_shipping.follower import Follower
 from gd2raft.membership import Membership
 from gd2raft.peers.history.elapsed import Moment
 from gd2raft.peers.history.exit_check import refuses_connections
-from gd2raft.process.disk_calls import DISKS
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
@@ -49,7 +48,7 @@ class SecondCopy(Worker):
     task_name = "second copy"
 
     def __init__(
-        self, member: Member, store: RaftStore, sync_commit_index: Callable[[], None]
+        self, member: Member, store: RaftStore, sync_commit_index: Callable[[], Awaitable[None]]
     ) -> None:
         self._member = member
         self._store = store
@@ -131,12 +130,12 @@ class SecondCopy(Worker):
         if self.voter_exited:
             self._end_promise()
         with contextlib.suppress(RpcError, TimeoutError, StoreError, StorageError):
-            async with asyncio.timeout(CONFIRM_S):
-                index = await self._store.make_durable()
-                if index != self._synced:
-                    # Otherwise this peer would not count the entries as committed after a power cut.
-                    await DISKS.run("commit index", self._sync_commit_index)
-                    self._synced = index
+            # The voter limits its own wait for a slow disk here, and the promise expires meanwhile.
+            index = await self._store.make_durable()
+            if index != self._synced:
+                # Otherwise this peer would not count the entries as committed after a power cut.
+                await self._sync_commit_index()
+                self._synced = index
             sent_at, stored = self._recent_moment(), methods.Stored(index)
             reply = await connection.call(methods.FOLLOW_STORED, stored, timeout_s=CONFIRM_S)
             if reply.complete:

@@ -35,6 +35,7 @@ from gd2raft.peers.history.continuity import Continuity
 from gd2raft.peers.history.second_copy import SecondCopy
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.joining.probe import Prober
+from gd2raft.peers.membership import slow_disk
 from gd2raft.peers.membership.autopilot import Autopilot
 from gd2raft.peers.membership.health_notices import HealthNotices
 from gd2raft.peers.membership.leader_commands import LeaderCommands
@@ -61,6 +62,7 @@ from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import StepCall
 from gd2raft.transaction.resume import Resumer
 from gd2raft.transaction.step_runner import StepRunner
+from gd2raft.transaction.undecided import commands_in
 
 CURRENT_RETRY_S = 0.5
 
@@ -422,7 +424,13 @@ class Member:
     def notices(self) -> list[methods.Notice]:
         """Return the health notices about the log and, on the leader, those about other peers."""
         found = [notice for guard in self._log_guards() for notice in guard.notices()]
+        if isinstance(self.log, RaftStore):
+            found += slow_disk.notices(self.log.pace, self.peer_id, self.view())
         return found + (self.health_notices.notices() if self.leads() else [])
+
+    def undecided(self) -> dict[str, str]:
+        """Map the ids of the commands that wait in this peer's log to their names."""
+        return commands_in(self.log.unapplied_puts())
 
     def wished(self) -> VotersWished:
         """Return the pool's configured voter settings."""

@@ -278,7 +278,7 @@ async def look(
         quorum=status["quorum"],
         leader=status["leader"],
         voters=len(status["voters"]),
-        online=online | reports.full_disks,  # Peers with a full disk have just replied.
+        online=online | reports.answered,  # Without a leader, no other source knows them.
         asked=online if len(online) <= findings.ASKED_MAX else {api.peer_id},
         quorum_lost_at=quorum_lost_at,
         disks_full=reports.full_disks,

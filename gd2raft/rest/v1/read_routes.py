@@ -215,7 +215,9 @@ async def get_voters(call: Call) -> Reply:
 )
 async def list_transactions(call: Call) -> Reply:
     """List the transactions that are unfinished or that a peer still has to undo."""
-    page, headers = paged(call, transactions.all_transactions(call.view()), lambda t: t.id)
+    undecided = await call.api.undecided_commands()
+    found = transactions.all_transactions(call.view(), undecided)
+    page, headers = paged(call, found, lambda t: t.id)
     return Reply(body=page, headers=headers)
 
 
@@ -227,7 +229,12 @@ async def list_transactions(call: Call) -> Reply:
 )
 async def get_transaction(call: Call) -> Reply:
     """Get a transaction, including its outcome if it has finished."""
-    return Reply(body=transactions.one_transaction(call.view(), call.fields["transaction"]))
+    identity = call.fields["transaction"]
+    undecided = await call.api.undecided_commands()
+    for found in transactions.only_in_the_log(call.view(), undecided):
+        if found.id == identity:
+            return Reply(body=found)
+    return Reply(body=transactions.one_transaction(call.view(), identity))
 
 
 def wanted(call: Call, metadata: dict[str, str]) -> bool:

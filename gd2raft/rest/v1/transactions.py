@@ -7,6 +7,7 @@ written, including secrets.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any, Literal
 
 from gd2raft.core import model
@@ -53,6 +54,9 @@ class TransactionInfo(Shape, frozen=True, kw_only=True):
     `error` explains why the command failed or is being undone. `giving-up` is true if an
     administrator has aborted it. `left-undone` lists the steps that peers still have to undo.
     `walks` lists the walks over bricks for which a `preparing` command waits.
+
+    `undecided` is true for a `preparing` command that waits for the voters' disks to store it. It
+    either takes effect or disappears without having changed anything.
     """
 
     id: str
@@ -68,19 +72,34 @@ class TransactionInfo(Shape, frozen=True, kw_only=True):
     giving_up: bool = False
     left_undone: list[LeftUndone] = []
     walks: list[WalkInfo] = []
+    undecided: bool = False
 
 
-def all_transactions(view: model.View) -> list[TransactionInfo]:
+def all_transactions(view: model.View, undecided: Mapping[str, str]) -> list[TransactionInfo]:
     """Return the transactions that are unfinished or left steps to undo, sorted by id."""
     left = leftovers(view)
     open_ones = [
         _unfinished(view, model.load(key, item.value, Transaction))
         for key, item in view.reader.list(model.TRANSACTIONS)
     ]
+    open_ones += only_in_the_log(view, undecided)
     known = {t.id for t in open_ones}
     return sorted(
         [*open_ones, *(_ended(view, i, left) for i in left if i not in known)], key=lambda t: t.id
     )
+
+
+def only_in_the_log(view: model.View, undecided: Mapping[str, str]) -> list[TransactionInfo]:
+    """Return those of the undecided commands of which the state has no trace yet."""
+    found = []
+    for identity, command in undecided.items():
+        has_begun = view.reader.get(model.TRANSACTIONS + identity) is not None
+        has_ended = view.reader.get(model.RESULTS + identity) is not None
+        if not has_begun and not has_ended:
+            found.append(
+                TransactionInfo(id=identity, command=command, phase="preparing", undecided=True)
+            )
+    return found
 
 
 def one_transaction(view: model.View, identity: str) -> TransactionInfo:

@@ -23,12 +23,13 @@ import msgspec
 
 from gd2raft.core.kv import Commit, Result, TooLarge, check_limits
 from gd2raft.store.etcd.errors import EtcdError, Lost, NotSent, Rejected
-from gd2raft.store.etcd.gateway import TXN, Gateway
+from gd2raft.store.etcd.gateway import RANGE, TXN, Gateway
 from gd2raft.store.etcd.layout import FORMAT, Layout, number
 from gd2raft.store.etcd.lease import Lease
 from gd2raft.store.etcd.messages import (
     KeyValue,
     OneAnswer,
+    RangeAnswer,
     TxnAnswer,
     compare,
     delete,
@@ -241,6 +242,15 @@ class Commits:
     async def send(self, request: dict[str, Any], timeout_s: float) -> TxnAnswer:
         return await self._gateway.call(TXN, request, TxnAnswer, timeout_s=timeout_s)
 
+    async def applied_at(self, session: Session, sequence: int) -> int:
+        """Return the revision at which the commit was applied, or 0. Raises EtcdError.
+
+        This is a plain read, because a full etcd refuses every transaction.
+        """
+        body = {"key": self._layout.answer(session.id, sequence)}
+        found = await self._gateway.call(RANGE, body, RangeAnswer, timeout_s=ATTEMPT_S)
+        return found.kvs[0].create_revision if found.kvs else 0
+
 
 class _Attempts:
     """Retries one commit with the same sequence number until its outcome is known."""
@@ -294,7 +304,13 @@ class _Attempts:
         request = commits.request(
             self._session, self._sequence, self._commit, self._acknowledged, self._term
         )
-        result = self._outcome(await self._deliver(request))
+        try:
+            result = self._outcome(await self._deliver(request))
+        except StoreFull:
+            # etcd applies a transaction that exceeds its quota, and still answers with the error.
+            if revision := await self._applied_at():
+                return Result("done", revision)
+            raise
         if result is not None and result.outcome == "conflict" and self._unknown:
             # A copy that is still in flight must not be applied later, when the state happens to
             # match the expectations again.
@@ -308,6 +324,15 @@ class _Attempts:
             if found is not None and found.value != SEALED:
                 return Result("done", found.create_revision)
         return result
+
+    async def _applied_at(self) -> int:
+        try:
+            return await self._commits.applied_at(self._session, self._sequence)
+        except EtcdError as error:
+            raise OutcomeUnknown(
+                f"etcd's database is full, and etcd did not say whether it had applied the change "
+                f"({error})"
+            ) from error
 
     async def _deliver(self, request: dict[str, Any]) -> TxnAnswer:
         """Send the request until it is answered.

@@ -20,7 +20,9 @@ class Lost(EtcdError):
 
 
 class Rejected(EtcdError):
-    """etcd refused the call. Nothing has changed, and the same call would be refused again.
+    """etcd refused the call. The same call would be refused again.
+
+    Nothing has changed, except that the write which fills etcd's database can still be applied.
 
     `code` is the gRPC status (3 invalid, 5 not found, 8 exhausted, 11 out of range, ...). `text` is
     etcd's message.
@@ -36,11 +38,11 @@ NOT_BEGUN = (
     "etcdserver: no leader",
     "etcdserver: not leader",
     "etcdserver: too many requests",
-    "etcdserver: server stopped",
 )
 """etcd's messages (rpctypes/error.go) which mean that the request was not proposed.
 
-Other messages with the same gRPC code leave the outcome unknown.
+Other messages with the same gRPC code leave the outcome unknown. That includes "server stopped",
+with which a member also answers the requests that it had already proposed.
 """
 
 OPEN_CODES = frozenset({1, 2, 4, 10, 13, 14, 15})

@@ -3,6 +3,9 @@
 Reads, volfiles and bricks keep working from the copy. The file is replaced every few seconds if the
 state has changed. It is never newer than etcd and may be slightly stale, like any state that is
 read without a quorum. A file that is missing, damaged or from another pool is ignored.
+
+At startup, the copy also reveals that etcd was restored from a backup. An administrator accepts
+the older state by removing the file.
 """
 
 from __future__ import annotations
@@ -37,9 +40,9 @@ class CopyFile:
         self._disk = disk
         self.revision = 0  # The revision of the copy on disk.
 
-    def load(self, pool: str) -> Copy | None:
+    async def load(self, pool: str) -> Copy | None:
         try:
-            data = self._disk.read(NAME) or b""
+            data = await self._disk.read_later(NAME) or b""
             if zlib.crc32(data[CRC_BYTES:]).to_bytes(CRC_BYTES, "big") != data[:CRC_BYTES]:
                 return None
             copy = msgspec.msgpack.decode(data[CRC_BYTES:], type=Copy)
@@ -59,7 +62,8 @@ class CopyFile:
                 why=str(error),
             )
 
-    def close(self) -> None:
+    async def close(self) -> None:
+        await self._disk.drain()
         self._disk.close()
 
 

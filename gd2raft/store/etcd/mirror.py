@@ -31,6 +31,8 @@ from gd2raft.store.interface import StoreError
 from gd2raft.store.watch import History, bytes_of
 from gd2raft.tasks import Worker
 
+OUT_OF_RANGE = 11
+"""The gRPC code that etcd returns for a compacted revision."""
 PAGE_KEYS = 256
 LOAD_TIMEOUT_S = 10.0
 WATCH_SILENCE_S = 3600.0
@@ -58,7 +60,7 @@ class Mirror(Worker):
     """Loads the pool's keys and follows their changes.
 
     `on_lost` is called if the pool in etcd can no longer be followed (see Replaced). `on_leader` is
-    called when the leader changes.
+    called when the leader changes. `copy_path` names the local copy in advice to the administrator.
     """
 
     task_name = "etcd mirror"
@@ -70,28 +72,47 @@ class Mirror(Worker):
         *,
         on_leader: Callable[[], None],
         on_lost: Callable[[Replaced], None],
+        copy_path: str,
     ) -> None:
         self._gateway = gateway
         self._layout = layout
         self._on_leader = on_leader
         self._on_lost = on_lost
+        self._copy_path = copy_path
         self.items = Items()
         self.revision = 0
         self.leader = Leader()
         self.history = History(0)
         self.head = 0  # The head's mod_revision.
         self._seen = 0  # The etcd revision up to which this copy is complete.
+        self._leader_read_at = 0  # The etcd revision of the last direct read of the leader key.
         self._silent = False  # The end of the watch has already been logged.
         self._held: list[EtcdEvent] = []  # The events of a part that is not complete yet.
         self._watching: asyncio.Task[None] | None = None
 
-    async def load(self) -> bool:
+    async def load(self, known: Copy | None = None) -> bool:
         """Load the current state, or return False if this etcd does not have the pool.
 
-        Raises EtcdError or Replaced.
+        `known` is an earlier state, from which the current one must descend. Raises EtcdError or
+        Replaced.
         """
+        found, revision = await self._read_state(0)
+        head = self._key_in(found, self._layout.head)
+        if head is None:
+            return False
+        self._check_head(head)
+        items = self._items_in(found)
+        if known is not None:
+            await self._check_descends(known, head.mod_revision, items)
+        newest = max([head.mod_revision, *(item.modified for item in items.values())])
+        leader = Leader(self._key_in(found, self._layout.leader))
+        self._replace(items, newest, revision, head.mod_revision, leader)
+        return True
+
+    async def _read_state(self, revision: int) -> tuple[list[KeyValue], int]:
+        """Return the pool's keys at a revision, or at the latest one if it is 0, and that revision."""
         found: list[KeyValue] = []
-        revision, start = 0, self._layout.state
+        start = self._layout.state
         while True:
             body = {
                 "key": start,
@@ -105,23 +126,45 @@ class Mirror(Worker):
             if not page.more or not page.kvs:
                 break
             start = page.kvs[-1].key + b"\0"
-        return self._loaded(found, revision)
+        return found, revision
 
-    def _loaded(self, found: Iterable[KeyValue], revision: int) -> bool:
-        items, leader, head = {}, Leader(), None
+    @staticmethod
+    def _key_in(found: Iterable[KeyValue], key: bytes) -> KeyValue | None:
+        return next((kv for kv in found if kv.key == key), None)
+
+    def _items_in(self, found: Iterable[KeyValue]) -> dict[str, Versioned]:
+        items = {}
         for kv in found:
-            if kv.key == self._layout.head:
-                head = kv
-            elif kv.key == self._layout.leader:
-                leader = Leader(kv)
-            elif (key := self._layout.key_of(kv.key)) is not None:
+            if (key := self._layout.key_of(kv.key)) is not None:
                 items[key] = Versioned(kv.value, kv.create_revision, kv.mod_revision)
-        if head is None:
-            return False
-        self._check_head(head)
-        newest = max([head.mod_revision, *(item.modified for item in items.values())])
-        self._replace(items, newest, revision, head.mod_revision, leader)
-        return True
+        return items
+
+    async def _check_descends(self, known: Copy, head: int, items: dict[str, Versioned]) -> None:
+        """Raise Replaced unless etcd once held the known state.
+
+        A higher revision proves nothing, because a restored etcd uses its revisions again.
+        """
+        if head < known.head:
+            raise self._went_back(f"went back from revision {known.head} to {head}")
+        try:
+            found, _ = await self._read_state(known.revision)
+            descends = self._items_in(found) == known.items
+        except Rejected as error:
+            if error.code != OUT_OF_RANGE:
+                raise
+            # etcd has compacted that revision. Only the keys that are older can still be compared.
+            older = {key: item for key, item in items.items() if item.modified <= known.revision}
+            descends = older.items() <= known.items.items()
+        if not descends:
+            raise self._went_back(f"differs from what this peer saw at revision {known.revision}")
+
+    def _went_back(self, how: str) -> Replaced:
+        return Replaced(
+            f"the pool in etcd {how}: etcd was probably emptied or restored from an older backup. "
+            "This peer's bricks keep running. If that was not intended, restore the right backup. "
+            "To accept etcd's state, which stops the bricks that it does not list, remove "
+            f"{self._copy_path}. Then start this daemon again"
+        )
 
     def _replace(
         self, items: dict[str, Versioned], revision: int, seen: int, head: int, leader: Leader
@@ -153,11 +196,19 @@ class Mirror(Worker):
     def check_not_before(self, head: int) -> None:
         """Raise Replaced if etcd's head is older than the one that this peer has seen."""
         if head < self.head:
-            raise Replaced(
-                f"the pool in etcd went back from revision {self.head} to {head}: etcd was "
-                "probably emptied or restored from an older backup. If that was not intended, "
-                "restore the right backup. Then start this daemon again"
-            )
+            raise self._went_back(f"went back from revision {self.head} to {head}")
+
+    def note_leader(self, kv: KeyValue | None, revision: int) -> None:
+        """Take the leader key as it was read at a revision, unless the watch knows a newer one.
+
+        The watch reports only changes, and it may have begun after the key was created.
+        """
+        if revision < max(self._seen, self._leader_read_at):
+            return
+        self._leader_read_at = revision
+        if (leader := Leader(kv)).term != self.leader.term:
+            self.leader = leader
+            self._on_leader()
 
     # Following changes
 
@@ -223,7 +274,7 @@ class Mirror(Worker):
             seen=self._seen,
             compacted=compacted,
         )
-        if not await self.load():
+        if not await self.load(self.copy("")):
             raise Replaced(
                 f"the pool is gone from etcd ({self._layout.pool.decode()}): restore etcd's "
                 "backup, then start this daemon again. Its bricks keep running."
@@ -256,7 +307,8 @@ class Mirror(Worker):
                 self._commit(at, batch)
                 at, batch = kv.mod_revision, []
             if kv.key == self._layout.leader:
-                self.leader = Leader(kv if event.type == "PUT" else None)
+                if kv.mod_revision > self._leader_read_at:
+                    self.leader = Leader(kv if event.type == "PUT" else None)
             elif kv.key == self._layout.head:
                 self._note_head(event)
             elif (key := self._layout.key_of(kv.key)) is not None:

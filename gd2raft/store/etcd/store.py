@@ -18,7 +18,7 @@ from gd2raft.store.etcd.election import Election
 from gd2raft.store.etcd.errors import EtcdError, Rejected
 from gd2raft.store.etcd.gateway import ALARMS, MEMBERS, RANGE, TXN, Endpoint, Gateway
 from gd2raft.store.etcd.layout import FORMAT, PREFIX, Layout
-from gd2raft.store.etcd.local_copy import CopyFile
+from gd2raft.store.etcd.local_copy import NAME, Copy, CopyFile
 from gd2raft.store.etcd.messages import (
     AlarmsAnswer,
     MembersAnswer,
@@ -29,14 +29,12 @@ from gd2raft.store.etcd.messages import (
     prefix_end,
     put,
 )
-from gd2raft.store.etcd.mirror import Mirror, Replaced
+from gd2raft.store.etcd.mirror import OUT_OF_RANGE, Mirror, Replaced
 from gd2raft.store.interface import NoLeader, NoQuorum, StoreError, StoreStatus
 from gd2raft.store.raft.disk import Disk
 from gd2raft.store.watch import HistoryWatch
 from gd2raft.tasks import cancel_tasks, loop_time
 
-OUT_OF_RANGE = 11
-"""The gRPC code that etcd returns for a compacted revision."""
 HISTORY_REVISIONS_MAX = 250_000
 """A longer history suggests that nothing compacts etcd. Its default quota holds several times this."""
 
@@ -84,7 +82,11 @@ class EtcdStore:
         self._gateway = Gateway((*settings.endpoints[turn:], *settings.endpoints[:turn]), tls)
         self._layout = layout = Layout(pool, settings.prefix)
         self._mirror = Mirror(
-            self._gateway, layout, on_leader=self._leader_changed, on_lost=self._lost
+            self._gateway,
+            layout,
+            on_leader=self._leader_changed,
+            on_lost=self._lost,
+            copy_path=disk.path(NAME) if disk is not None else "the local copy",
         )
         self._election = Election(
             self._gateway,
@@ -128,17 +130,19 @@ class EtcdStore:
         copy of the state there and starts from it when etcd is unreachable.
         """
         store = cls(peer, pool, settings, links or Links(), tls, disk)
+        copy = await store._copy.load(pool) if store._copy is not None else None
         try:
             async with asyncio.timeout(settings.open_timeout_s):
-                await store._load(create)
+                await store._load(create, copy)
         except TimeoutError:
-            if not store._begin_with_copy():
+            if copy is None:
                 await store._abandon()
                 raise StoreError(
                     f"etcd ({store._gateway}) gave no usable answer within "
                     f"{settings.open_timeout_s:.0f} s ({store._why}). "
                     "Check that etcd is running and that etcdendpoints is correct."
                 ) from None
+            store._begin_with(copy)
         except BaseException:
             await store._abandon()
             raise
@@ -152,11 +156,11 @@ class EtcdStore:
             task.add_done_callback(store._ended)
         return store
 
-    async def _load(self, create: bool) -> None:
+    async def _load(self, create: bool, copy: Copy | None) -> None:
         """Load the pool, retrying until etcd answers."""
         while True:
             try:
-                await self._load_once(create)
+                await self._load_once(create, copy)
                 return
             except Rejected as error:
                 if error.code == OUT_OF_RANGE:  # The revision was compacted during the load.
@@ -169,14 +173,14 @@ class EtcdStore:
                 self._why = str(error)
                 await asyncio.sleep(0.2)
 
-    async def _load_once(self, create: bool) -> None:
+    async def _load_once(self, create: bool, copy: Copy | None) -> None:
         if create:
             head = self._layout.head
             body = {"compare": [compare(head, "CREATE", 0)], "success": [put(head, FORMAT)]}
             await self._gateway.call(
                 TXN, body, TxnAnswer, timeout_s=self._settings.health_timeout_s
             )
-        if not await self._mirror.load():
+        if not await self._mirror.load(copy):
             raise StoreError(
                 f"etcd ({self._gateway}) holds no pool {self.pool} under "
                 f"{self._layout.pool.decode()}. Either this is a different etcd, or it was "
@@ -235,13 +239,10 @@ class EtcdStore:
 
     async def _abandon(self) -> None:
         if self._copy is not None:
-            self._copy.close()
+            await self._copy.close()
         await self._gateway.close()
 
-    def _begin_with_copy(self) -> bool:
-        copy = self._copy.load(self.pool) if self._copy is not None else None
-        if copy is None:
-            return False
+    def _begin_with(self, copy: Copy) -> None:
         log.warning(
             "etcd can't be used; starting from this peer's local copy of the state. "
             "Configuration changes are refused until etcd is back, so check etcd and "
@@ -251,7 +252,6 @@ class EtcdStore:
         )
         self._mirror.restore(copy)
         self._answers = False
-        return True
 
     async def _keep_copy(self) -> None:
         while self._copy is not None:
@@ -259,7 +259,8 @@ class EtcdStore:
             await self._save_copy()
 
     async def _save_copy(self) -> None:
-        if self._copy is not None and self._failed is None and self._copy.revision != self.revision:
+        # After etcd was replaced, the next start needs this peer's last state to notice that too.
+        if self._copy is not None and self._copy.revision != self.revision:
             await self._copy.save(self._mirror.copy(self.pool))
 
     async def close(self) -> None:
@@ -432,7 +433,7 @@ class EtcdStore:
         while self._failed is None:
             try:
                 seen = self._mirror.head
-                head = await self._head(self._settings.health_timeout_s)
+                head = await self._read_head_and_leader()
                 if head < seen:
                     self._mirror.check_not_before(head)
                 if not self._members:
@@ -454,6 +455,20 @@ class EtcdStore:
             except EtcdError as error:
                 self._set_answers(await self._really_answers(error))
             await asyncio.sleep(self._settings.health_every_s * random.uniform(0.8, 1.2))
+
+    async def _read_head_and_leader(self) -> int:
+        """Return the head's revision, and correct the mirror's view of the leader."""
+        layout = self._layout
+        body = {"key": layout.head, "range_end": layout.leader + b"\0"}
+        answer = await self._gateway.call(
+            RANGE, body, RangeAnswer, timeout_s=self._settings.health_timeout_s
+        )
+        found = {kv.key: kv for kv in answer.kvs}
+        head = found[layout.head].mod_revision if layout.head in found else 0
+        # A peer must have its predecessor's commits before it learns that it leads.
+        if head == self._mirror.head:
+            self._mirror.note_leader(found.get(layout.leader), answer.header.revision)
+        return head
 
     async def _really_answers(self, error: EtcdError) -> bool:
         """Retry at another endpoint, because one failed member does not mean a lost quorum."""

@@ -48,7 +48,7 @@ the work to b.
 
         rule                                    implemented by
     State
-    S1  term, vote and log are on the disk      Outbox.send_when_durable, send_when_term_is_durable;
+    S1  term, vote and log are on the disk      Outbox.send_when_durable, RaftCore._reply_append;
         before an answer relies on them         Voter._let_out holds the answer back
     S2  commit index and applied index are in   RaftCore.commit_index; state_machine.py
         memory
@@ -136,6 +136,8 @@ From a client to the log:
 On disk:
 
     storage.py            writes the log and log snapshots in order
+    writer.py             the thread that keeps writes off the loop
+    pace.py               notices a disk that is slow or hangs
     wal.py                the log's file format (docs/design/wal.md)
     snapshot.py           log snapshots, which replace old entries      Raft 7; thesis 5
     commit_index_file.py  saves the commit index for the next start

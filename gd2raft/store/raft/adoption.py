@@ -33,10 +33,10 @@ async def stage(disk: Disk, data: bytes, founder: str, rng: random.Random) -> No
 
 async def finish(disk: Disk, peer: str, rng: random.Random) -> None:
     """Replace the log if a log snapshot was staged. The peer keeps its term and its vote."""
-    if (data := disk.read(ADOPTED)) is None:
+    if (data := await disk.read_later(ADOPTED)) is None:
         return
     meta, _ = snapshot.decode(disk.path(ADOPTED), data)
-    old, header, _, _ = wal.recover(disk.path(WAL), disk.read(WAL) or b"", peer)
+    old, header, _, _ = wal.recover(disk.path(WAL), await disk.read_later(WAL) or b"", peer)
     hard = old.hard if old.hard.term >= meta.term else HardState(meta.term, "")
     identity = wal.Identity(header.pool, peer, header.format)
     log = Log(meta.index, meta.term, meta.config, hard)

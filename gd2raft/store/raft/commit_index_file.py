@@ -1,8 +1,9 @@
 """Saves the commit index, so that a peer can restore its state at startup without other peers.
 
-The file is only a hint. It is overwritten in place and rarely fsynced. It survives kill -9, and a
-power failure at worst leaves an older value. A voter does sync it when the pool's peers change,
-because voters that start with a state from before they knew each other can never elect a leader.
+The file is only a hint. It is overwritten in place and rarely fsynced. A crash at worst leaves an
+older value. A voter does sync it when the pool's peers change, because voters that start with a
+state from before they knew each other can never elect a leader. The log's own thread writes the
+hint, so no later entry is acknowledged before that sync has finished.
 
 The hint identifies both the entry and the pool, and the store trusts it only if its log holds that
 exact entry. The hint therefore cannot be too high, even if the log has lost its tail or now belongs
@@ -11,11 +12,22 @@ to another pool. This module does not interpret entries.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import struct
 import zlib
+from collections import deque
+from functools import partial
 from pathlib import Path
+
+from gd2raft.store.raft.writer import Writer
+
+HINT = "committed"
+
+BUSY_WRITES, BUSY_S = 8, 0.4
+DELAY_S = 0.05
+"""After BUSY_WRITES hints within BUSY_S, only the latest one is written, at this interval."""
 
 _HINT = struct.Struct("<QQI")
 _ENTRY = struct.Struct("<QQ")
@@ -27,17 +39,19 @@ class CommitHint:
     A file that is missing, damaged or from another pool reads as (0, 0).
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, writer: Writer) -> None:
         self._path = path
-        self._descriptor = -1
-        self._peers_written = self._peers_synced = 0
+        self._writer = writer
+        self._descriptor = -1  # Only the writer's thread uses it.
+        self._latest: tuple[str, int, int] | None = None  # The hint that is not queued yet.
+        self._queued_at: deque[float] = deque(maxlen=BUSY_WRITES)
+        self._timer: asyncio.TimerHandle | None = None
+        self._peers_written = 0
+        self._peers_synced = 0
         self.closed = False
 
-    def _open(self) -> int:
-        return os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-
     def read(self, pool: str) -> tuple[int, int]:
-        """Return the index and term of a committed entry in the pool's log."""
+        """Return the index and term of a committed entry in the pool's log. This blocks."""
         try:
             data = self._path.read_bytes()[: _HINT.size]
         except FileNotFoundError:
@@ -54,32 +68,65 @@ class CommitHint:
         """
         if self.closed:
             return
-        data = _ENTRY.pack(index, term)
-        try:
-            if self._descriptor < 0:
-                self._descriptor = self._open()
-            os.pwrite(self._descriptor, data + struct.pack("<I", _crc(data, pool)), 0)
-        except OSError:
-            return
+        self._latest = (pool, index, term)
         self._peers_written = peers_revision
+        if self._timer is not None:
+            return
+        loop = asyncio.get_running_loop()
+        self._queued_at.append(loop.time())
+        is_busy = len(self._queued_at) == BUSY_WRITES and loop.time() - self._queued_at[0] < BUSY_S
+        if is_busy:
+            self._timer = loop.call_later(DELAY_S, self._queue_latest)
+        else:
+            self._queue_latest()
 
     def sync_new_peers(self) -> None:
-        """Make the hint durable if a peer's record has changed since the last call."""
-        if self._peers_synced != self._peers_written:
+        """Make the hint durable before the next append, if a peer's record has changed."""
+        if self._peers_synced != self._peers_written and not self.closed:
             self._peers_synced = self._peers_written
-            self.sync()
+            self._queue_latest()
+            self._writer.queue(self._sync)
 
-    def sync(self) -> None:
+    async def sync(self) -> None:
         """Make the hint durable, as far as the disk allows."""
-        if (descriptor := self._descriptor) >= 0:
-            with contextlib.suppress(OSError):
-                os.fdatasync(descriptor)
+        if not self.closed:
+            self._queue_latest()
+            self._writer.queue(self._sync)
+            await self._writer.drain()
 
     def close(self) -> None:
-        self.closed = True
+        if not self.closed:
+            self.closed = True
+            self._queue_latest()
+            self._writer.queue(self._close)
+
+    def _queue_latest(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        if self._latest is not None:
+            self._writer.queue(partial(self._write, *self._latest))
+            self._latest = None
+
+    # In the writer's thread
+
+    def _write(self, pool: str, index: int, term: int) -> None:
+        data = _HINT.pack(index, term, _crc(_ENTRY.pack(index, term), pool))
+        with contextlib.suppress(OSError):
+            if self._descriptor < 0:
+                flags = os.O_RDWR | os.O_CREAT | os.O_CLOEXEC
+                self._descriptor = os.open(self._path, flags, 0o600)
+            os.pwrite(self._descriptor, data, 0)
+
+    def _sync(self) -> None:
         if self._descriptor >= 0:
-            os.close(self._descriptor)
-        self._descriptor = -1
+            with contextlib.suppress(OSError):
+                os.fdatasync(self._descriptor)
+
+    def _close(self) -> None:
+        if self._descriptor >= 0:
+            with contextlib.suppress(OSError):
+                os.close(self._descriptor)
 
 
 def _crc(data: bytes, pool: str) -> int:

@@ -3,9 +3,8 @@
 This module does not interpret the files. `Disk` is an interface so that the simulator can
 substitute a disk that loses data, tears writes and fills up.
 
-While the disk is fast, `RealDisk` appends directly on the event loop, because two thread switches
-cost more than the fsync. While the disk is slow, it appends in a dedicated thread so that the event
-loop does not block. All other operations run in a second thread.
+`RealDisk` never touches the disk from the event loop once it is open. Appends and the commit hint
+are written by one thread (writer.py), and all other operations run in a second thread.
 """
 
 from __future__ import annotations
@@ -17,32 +16,24 @@ import fcntl
 import functools
 import logging
 import os
-import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from queue import SimpleQueue
 from typing import Protocol, TypeVar
 
 from gd2raft.durable_files import sync_directory
+from gd2raft.store.raft.commit_index_file import HINT, CommitHint
 from gd2raft.store.raft.errors import StorageError
+from gd2raft.store.raft.writer import BRIEF_S, Writer
 
 T = TypeVar("T")
 FULL = (errno.ENOSPC, errno.EDQUOT)
 NO_WRITES = (*FULL, errno.EROFS)
 """A read-only disk is treated like a full one. Writes wait, while reads and mounts keep working."""
 
-FAST_S = 0.004
-COUNTED_S_MAX = 0.02
-REMEMBERED = 16
-"""Appends run on the event loop while the last REMEMBERED or so average less than FAST_S.
-
-A single stall counts as at most COUNTED_S_MAX, so it takes several stalls to change the mode.
-"""
-
 STALLED_S = 0.5
-"""A flush that takes this long is logged. It is half of the silence that starts an election."""
+"""A flush that takes this long is logged."""
 
 logger = logging.getLogger(__name__)
 
@@ -82,7 +73,7 @@ class Disk(Protocol):
     def read(self, name: str) -> bytes | None:
         """Return the file's contents, or None if it is missing.
 
-        This blocks, so call it only at startup or from `compute`.
+        This blocks, so call it only without a daemon or from `compute`.
         """
         ...
 
@@ -93,7 +84,7 @@ class Disk(Protocol):
         ...
 
     async def open_append(self, name: str, size: int) -> AppendFile:
-        """Durably truncate the file to `size` bytes and open it for appending."""
+        """Open a file of `size` bytes that `replace` has just written. Raises DiskFull."""
         ...
 
     async def archive(self, names: Iterable[str], directory: str) -> None:
@@ -106,6 +97,10 @@ class Disk(Protocol):
 
     async def compute(self, work: Callable[[], T]) -> T:
         """Run long `work` outside the event loop. It must not touch the loop's objects."""
+        ...
+
+    async def drain(self) -> None:
+        """Wait for all operations that have begun, so that `close` does not block."""
         ...
 
     def close(self) -> None: ...
@@ -132,6 +127,7 @@ class RealDisk:
             with contextlib.suppress(OSError):
                 file.chmod(0o600)  # The files hold keys, and earlier releases relied on the umask.
         self._writer = Writer("store-disk")
+        self.commit_hint = CommitHint(directory / HINT, self._writer)
         self._slow_thread = ThreadPoolExecutor(1, thread_name_prefix="store-snapshot")
 
     def path(self, name: str) -> str:
@@ -168,15 +164,15 @@ class RealDisk:
         sync_directory(self._directory)
 
     async def open_append(self, name: str, size: int) -> AppendFile:
-        def opened() -> AppendFile:
-            return RealAppendFile(_open_cut(self._directory / name, size), size, self._writer)
-
         try:
-            return await self.compute(opened)
+            descriptor = await self.compute(
+                lambda: os.open(self._directory / name, os.O_RDWR | os.O_CLOEXEC)
+            )
         except OSError as error:
-            if error.errno != errno.EROFS:
-                raise
-            return ReadOnlyFile(opened)
+            if error.errno in NO_WRITES:
+                raise DiskFull(str(error)) from error
+            raise
+        return RealAppendFile(descriptor, size, self._writer)
 
     async def archive(self, names: Iterable[str], directory: str) -> None:
         await self.compute(lambda: self._archive(list(names), self._directory / directory))
@@ -201,48 +197,16 @@ class RealDisk:
     async def compute(self, work: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._slow_thread, work)
 
+    async def drain(self) -> None:
+        self.commit_hint.close()
+        await self._writer.drain()
+        await self.compute(lambda: None)
+
     def close(self) -> None:
+        self.commit_hint.close()
         self._writer.close()
         self._slow_thread.shutdown(wait=True)
         os.close(self._lock)
-
-
-class Writer:
-    """A thread that runs jobs in order, with as little overhead per job as possible."""
-
-    def __init__(self, name: str) -> None:
-        self._wishes: SimpleQueue[
-            tuple[Callable[[], int], Callable[[int | Exception], object]] | None
-        ] = SimpleQueue()
-        self._thread = threading.Thread(target=self._run, name=name, daemon=True)
-        self._thread.start()
-
-    def do(self, work: Callable[[], int], done: Appended) -> None:
-        """Queue `work`, then call `done` on the event loop with its result or exception."""
-        loop = asyncio.get_running_loop()
-
-        def tell(outcome: int | Exception) -> None:
-            with contextlib.suppress(RuntimeError):  # The loop is closed, so nobody is waiting.
-                loop.call_soon_threadsafe(done, outcome)
-
-        self._wishes.put((work, tell))
-
-    def _run(self) -> None:
-        while (wish := self._wishes.get()) is not None:
-            work, tell = wish
-            tell(_outcome(work))
-
-    def close(self) -> None:
-        """Wait for all queued jobs to finish."""
-        self._wishes.put(None)
-        self._thread.join()
-
-
-def _outcome(work: Callable[[], int]) -> int | Exception:
-    try:
-        return work()
-    except Exception as error:
-        return error
 
 
 PIECES_MAX = 1024
@@ -257,23 +221,6 @@ rare, because the zeros would only double the amount written.
 """
 
 
-class Pace:
-    """Tracks whether the disk is fast enough to be written from the event loop.
-
-    Each append reports its duration. Reports come from any thread, but only one at a time.
-    """
-
-    def __init__(self) -> None:
-        self._mean_s = 0.0
-
-    @property
-    def fast(self) -> bool:
-        return self._mean_s < FAST_S
-
-    def note(self, took_s: float) -> None:
-        self._mean_s += (min(took_s, COUNTED_S_MAX) - self._mean_s) / REMEMBERED
-
-
 class RealAppendFile:
     """Implements `AppendFile`."""
 
@@ -282,17 +229,14 @@ class RealAppendFile:
         self._size = size
         self._writer = writer
         self._allocated = size
-        self._paces = {True: Pace(), False: Pace()}  # For appends with and without fsync.
+        self._was_brief = True  # Whether the previous append took less than BRIEF_S.
         self._synced_before = False  # Whether the previous append was fsynced.
 
     def append(
         self, data: Sequence[bytes], after_sync: bytes, *, sync: bool, done: Appended
     ) -> None:
         work = functools.partial(self._append_timed, data, after_sync, sync)
-        if self._paces[sync].fast:
-            done(_outcome(work))
-        else:
-            self._writer.do(work, done)
+        self._writer.do(work, done, brief=self._was_brief)
 
     def _append_timed(self, data: Sequence[bytes], after_sync: bytes, sync: bool) -> int:
         began = time.perf_counter()
@@ -300,11 +244,11 @@ class RealAppendFile:
             return self._append(data, after_sync, sync)
         finally:
             took_s = time.perf_counter() - began
-            self._paces[sync].note(took_s)
+            self._was_brief = took_s < BRIEF_S
             if sync and took_s > STALLED_S:
                 logger.warning(
-                    "flushing the Raft log was slow, which delays commands and can cause an "
-                    "election; check the load on the state disk",
+                    "flushing the Raft log was slow, which delays commands; check the load on the "
+                    "state disk",
                     extra={"ms": round(1000 * took_s)},
                 )
 
@@ -358,29 +302,12 @@ class RealAppendFile:
         self._allocated = self._size
 
     def close(self) -> None:
-        os.close(self._descriptor)
+        """Close the file after a running append, which must not meet a reused descriptor."""
+        self._writer.queue(self._close)
 
-
-class ReadOnlyFile:
-    """An `AppendFile` on a disk that was read-only at startup. Each append tries to open it."""
-
-    def __init__(self, opened: Callable[[], AppendFile]) -> None:
-        self._opened = opened
-        self._file: AppendFile | None = None
-
-    def append(
-        self, data: Sequence[bytes], after_sync: bytes, *, sync: bool, done: Appended
-    ) -> None:
-        try:
-            self._file = self._file or self._opened()
-        except OSError as error:
-            done(DiskFull(str(error)) if error.errno == errno.EROFS else error)
-        else:
-            self._file.append(data, after_sync, sync=sync, done=done)
-
-    def close(self) -> None:
-        if self._file is not None:
-            self._file.close()
+    def _close(self) -> None:
+        with contextlib.suppress(OSError):  # Everything that was promised has been synced.
+            os.close(self._descriptor)
 
 
 def open_lock(directory: Path) -> int:
@@ -400,12 +327,3 @@ def _write_all(descriptor: int, pieces: Sequence[bytes], offset: int) -> None:
         while written < size:  # Short writes are rare, so copying is acceptable.
             written += os.pwrite(descriptor, b"".join(some)[written:], offset + written)
         offset += size
-
-
-def _open_cut(path: Path, size: int) -> int:
-    descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
-    if os.fstat(descriptor).st_size != size:
-        os.ftruncate(descriptor, size)
-    # A daemon that was killed may have left its last records only in the page cache.
-    os.fsync(descriptor)
-    return descriptor

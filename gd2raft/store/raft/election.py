@@ -13,6 +13,9 @@ network and enforces these rules:
   because a voter that forgot its vote could elect two leaders in one term.
 * A leader that loses contact with the majority steps down (check-quorum, thesis 6.2), so that its
   clients learn quickly that nothing can be committed.
+* Waiting for a disk is not silence. A voter that is still writing its term or vote, or whose disk
+  is overdue, neither requests nor grants pre-votes. A candidate that is writing its own vote tells
+  the others to wait. An election thus takes as long as its flushes, without any longer timeout.
 
 See also Raft 5.2 and thesis 3.4 and 6.4.
 """
@@ -75,6 +78,20 @@ class Election:
         self._pre_votes: set[str] | None = None
         self._searching_since: float | None = None  # The first pre-vote since the last leader.
         self._votes: set[str] = set()
+        self.disk_overdue = False  # The shell sets this. See Settings.flush_max_s.
+        self._timeout_held = False  # The timeout restarts when the disk has caught up.
+
+    @property
+    def waits_for_disk(self) -> bool:
+        return self.disk_overdue or not self._log.is_hard_durable
+
+    @property
+    def is_being_removed(self) -> bool:
+        """Whether the latest configuration in the log is the one that removes this voter."""
+        config = self._log.config
+        if self._peer in config.voters or config.index <= self._log.base_index:
+            return False
+        return self._peer in self._log.config_at(config.index - 1).voters
 
     # Detecting a leader and a majority
 
@@ -115,6 +132,7 @@ class Election:
         self._leader_lost = False
         self.removed = False
         self._pre_votes = self._searching_since = None
+        self._timeout_held = False
         self.postpone(now)
 
     def lost_connection(self, peer: str, now: float) -> None:
@@ -180,34 +198,65 @@ class Election:
                 low + (high - low) * self._rng.random()
             )
 
+    def _hold_timeout(self, now: float) -> None:
+        self._timeout_held = True
+        self.due = now + self._settings.heartbeat_s
+
+    def note_flush(self, now: float) -> None:
+        """Restart a timeout that was held, because the other voters can only now begin to answer."""
+        if self._timeout_held and not self.waits_for_disk:
+            self._timeout_held = False
+            self.postpone(now)
+
     # Pre-votes
 
     def ask_for_pre_votes(self, now: float) -> None:
-        self._pre_votes = {self._peer}
-        self._searching_since = now if self._searching_since is None else self._searching_since
+        if self._searching_since is None:
+            self._searching_since = now
         log = self._log
-        for peer in log.config.voters:
-            if peer != self._peer:
-                message = m.PreVote(self._kernel.term + 1, log.last_index, log.last_term)
-                self._outbox.send(peer, message)
+        if self.waits_for_disk:
+            self._keep_in_touch(now)
+            return
+        self._pre_votes = {self._peer} & set(log.config.voters)
+        self._send_to_voters(m.PreVote(self._kernel.term + 1, log.last_index, log.last_term))
         self._count_pre_votes(now)
+
+    def _keep_in_touch(self, now: float) -> None:
+        """Send a pre-vote that starts no campaign, so that the voters still hear each other."""
+        self._pre_votes = None
+        self._hold_timeout(now)
+        log = self._log
+        if self._kernel.state == CANDIDATE and not self.disk_overdue:
+            term = self._kernel.term
+            self._send_to_voters(m.PreVote(term, log.last_index, log.last_term, campaigning=True))
+        else:
+            self._send_to_voters(m.PreVote(0, 0, 0))  # Every release denies an old term.
+
+    def _send_to_voters(self, message: m.Message) -> None:
+        for peer in self._log.config.voters:
+            if peer != self._peer:
+                self._outbox.send(peer, message)
 
     def on_pre_vote(self, peer: str, message: m.PreVote, commit_index: int, now: float) -> None:
         """Answer a pre-vote by the same conditions as a vote, but without promising anything."""
         log, term = self._log, self._kernel.term
-        if message.term < term:
+        if message.term < max(term, 1):
             self._outbox.send(peer, m.PreVoteReply(term, False, False))
             return
         newer = log.is_up_to_date(message.last_term, message.last_index)
         fresh = message.term > term or log.hard.vote in ("", peer)
         non_member = self._is_non_member(peer, message.last_term, message.last_index)
-        granted = newer and fresh and not self._leader_lives(now) and not non_member
+        eligible = newer and fresh and not non_member
+        granted = eligible and not self._leader_lives(now) and not self.waits_for_disk
         # The peer was removed if a committed configuration excludes it and its log is not newer
         # than ours, because it then cannot know of a later configuration.
         removed = log.config.index <= commit_index and non_member
         reply = m.PreVoteReply(message.term if granted else term, granted, removed)
         self._outbox.send(peer, reply)
-        if granted:
+        if granted and message.campaigning:
+            self._pre_votes = None
+            self.postpone(now)
+        elif granted:
             self._give_way(peer, now)
 
     def _give_way(self, peer: str, now: float) -> None:
@@ -246,7 +295,7 @@ class Election:
         """
         self._pre_votes = None
         self._votes = {self._peer}
-        self.postpone(now)
+        self._hold_timeout(now)
         for peer, request in self._kernel.campaign(now):
             vote = m.Vote(
                 request["term"], request["last_log_index"], request["last_log_term"], transfer
@@ -276,7 +325,8 @@ class Election:
         for to, answer in self._kernel.receive(peer, request, now):
             term = self._kernel.term
             assert (to, answer["type"], answer["term"]) == (peer, "response_vote", term), answer
-            self.postpone(now)
+            self._pre_votes = None
+            self._hold_timeout(now)
             self._outbox.send_when_durable(peer, m.VoteReply(term))
 
     def on_vote_reply(self, peer: str, message: m.VoteReply, now: float) -> None:

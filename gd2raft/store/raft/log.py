@@ -149,6 +149,7 @@ class Log:
         self.changes_bytes = 0  # The size of the entries in `changes`.
         self.change_number = 0
         self.hard_number = 0  # The number of the last change to the hard state.
+        self.synced_number = 0  # The number of the last change that is on disk.
         self.durable_index = base_index
         # (change number, index) of the entries that are not durable yet.
         self._marks: deque[tuple[int, int]] = deque()
@@ -162,6 +163,11 @@ class Log:
     @property
     def last_term(self) -> int:
         return self.entries[-1].term
+
+    @property
+    def is_hard_durable(self) -> bool:
+        """Whether the current term and vote are on disk."""
+        return self.hard_number <= self.synced_number
 
     def config_at(self, index: int) -> Config:
         """Return the configuration that applies at `index`, which must be at least base_index."""
@@ -337,11 +343,15 @@ class Log:
         self._set_configs([config])
         if base_term > self.hard.term:
             self.hard = HardState(base_term, "")
+        self.mark_unsynced()
+
+    def mark_unsynced(self) -> None:
+        """Count nothing as durable until the caller has rewritten the WAL."""
         self.take_changes()
         self.change_number += 1
         self.hard_number = self.change_number
         self.durable_index = 0
-        self._marks = deque([(self.change_number, base_index)])
+        self._marks = deque([(self.change_number, self.last_index)])
 
     def inherit(self, earlier: Sequence[Timeline], index: int) -> None:
         """Take the timelines up to `index` from a log snapshot. An older daemon stored none."""
@@ -350,6 +360,7 @@ class Log:
 
     def synced(self, number: int) -> None:
         """Record that the changes up to `number` are on disk."""
+        self.synced_number = number
         while self._marks and self._marks[0][0] <= number:
             self.durable_index = self._marks.popleft()[1]
 

@@ -36,10 +36,15 @@ class Message(msgspec.Struct, frozen=True, array_like=True):
 
 
 class PreVote(Message, frozen=True, array_like=True):
-    """Asks whether the receiver would vote for the sender in `term` (thesis 9.6)."""
+    """Asks whether the receiver would vote for the sender in `term` (thesis 9.6).
+
+    `campaigning` means that the sender is a candidate already, and sends its Vote when its own vote
+    is on disk. Older daemons ignore the field.
+    """
 
     last_index: Number
     last_term: Number
+    campaigning: bool = False
 
 
 class PreVoteReply(Message, frozen=True, array_like=True):

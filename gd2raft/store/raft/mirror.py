@@ -71,9 +71,12 @@ class Mirror:
         """
         if self._must_reach is not None:
             self._must_reach = None if index >= self._must_reach else applied
-        self._promised_until = self._now() + PROMISE_S
+        self.renew_promise()
         self._release(index)
         return index == applied and self.is_waiting
+
+    def renew_promise(self) -> None:
+        self._promised_until = self._now() + PROMISE_S
 
     def partner_exited(self) -> None:
         self._promised_until = -math.inf

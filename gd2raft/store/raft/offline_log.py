@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 from gd2raft.core.kv import Frozen, KeyValueState, Operation
 from gd2raft.store.raft import history, snapshot, wal
-from gd2raft.store.raft.commit_index_file import CommitHint
 from gd2raft.store.raft.disk import RealDisk
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.log import Config, HardState, Log
@@ -21,9 +20,9 @@ from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.state_machine import StateMachine
 from gd2raft.store.raft.storage import SNAPSHOT, WAL, load
 
-CREATED, HINT, UNFINISHED = "created", "committed", "unfinished"
-"""Files next to the log. They record that a log was created, its last known commit index, and that
-plant() created it for a peer that has not switched to it yet.
+CREATED, UNFINISHED = "created", "unfinished"
+"""Files next to the log. They record that a log was created, and that plant() created it for a
+peer that has not switched to it yet.
 """
 
 REVISION_LEAP = 1_000_000
@@ -59,15 +58,14 @@ def read_folder(directory: Path, peer: str) -> Salvaged:
     try:
         loaded = load(disk, peer)
         assert loaded is not None
+        hinted, _ = disk.commit_hint.read(loaded.identity.pool)
     finally:
         disk.close()
     meta, log = loaded.meta, loaded.log
     applied, last_change = ((meta.index, meta.term), meta.last_change) if meta else ((0, 0), 0)
     replica = StateMachine(Settings(), loaded.frozen, applied, last_change)
     replica.apply(log.between(replica.applied[0], log.last_index), None)
-    hint = CommitHint(directory / HINT)
-    committed = max(hint.read(loaded.identity.pool)[0], meta.index if meta else 0)
-    hint.close()
+    committed = max(hinted, meta.index if meta else 0)
     index, term = replica.applied
     return Salvaged(
         loaded.identity.pool,

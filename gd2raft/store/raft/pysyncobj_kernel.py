@@ -16,7 +16,7 @@ pickles.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
@@ -39,6 +39,13 @@ FOLLOWER, CANDIDATE, LEADER = 0, 1, 2
 
 NEVER = 1e15
 """A timeout in seconds that never expires. The Raft core handles pre-vote and check-quorum."""
+
+_COUNTERWEIGHT = "\0"
+"""A voter that never answers. The kernel always counts its own vote and its own copy of an entry.
+
+On a peer that is not a voter, this cancels them out: 1 + k of n + 2 is a majority exactly if k of n
+is one.
+"""
 
 _MINE = "_SyncObj__"
 """Prefix of the private names below, which are used because 0.3.17 offers no alternative:
@@ -320,9 +327,11 @@ class Kernel:
         # Unless this is the only voter, there is nothing to count until another one has the entry.
         self.stirred = self.stirred or not self._others
 
-    def set_voters(self, others: Iterable[str], now: float) -> None:
-        """Set the voters other than this peer."""
-        nodes = [_Peer(peer) for peer in sorted(others)]
+    def set_voters(self, voters: Sequence[str], now: float) -> None:
+        """Set the voters, which need not include this peer."""
+        nodes = [_Peer(peer) for peer in sorted(voters) if peer != self.peer]
+        if self.peer not in voters:
+            nodes.append(_Peer(_COUNTERWEIGHT))
         self._others = len(nodes)
         match, heard = self._get("raftMatchIndex"), self._get("lastResponseTime")
         following = self._get("raftNextIndex")
@@ -360,4 +369,5 @@ class Kernel:
             return []
         sent, self._transport.sent = self._transport.sent, []
         # The kernel iterates over a set, so sort to make the order deterministic.
-        return sorted(sent, key=lambda item: item[0])
+        real = [item for item in sent if item[0] != _COUNTERWEIGHT]
+        return sorted(real, key=lambda item: item[0])

@@ -94,6 +94,9 @@ class RaftCore:
         self._heartbeat_at = now
         self._spare: list[str] = []  # The voters whose entries are held back.
         self._spare_until = math.inf
+        self._others_ahead_since = (
+            math.inf
+        )  # Since when a majority has entries that our disk lacks.
         self._round = 0  # The number of the current heartbeat round.
         self._own_term_index = 0  # The index of this leader's first entry.
         self._transfer: tuple[str, float] | None = None  # (next leader, deadline)
@@ -134,13 +137,24 @@ class RaftCore:
         """Return whether this peer is a voter in the current configuration."""
         return self.peer in self.log.config.voters
 
+    @property
+    def may_campaign(self) -> bool:
+        """Return whether this peer votes, or its removal is not known to be committed.
+
+        A removed voter may be the only one with the entry that removes it. It then denies every
+        vote, so it must be able to lead until that entry is committed (thesis 4.2.2).
+        """
+        if self.votes:
+            return True
+        return self.log.config.index > self.commit_index and self.election.is_being_removed
+
     def has_quorum(self, now: float) -> bool:
         """Return whether a majority of the voters appears to be online."""
         return self.election.has_quorum(now)
 
     @property
     def can_propose(self) -> bool:
-        return self.kernel.leads and self._transfer is None and self.may_lead
+        return self.kernel.leads and self._transfer is None and self.may_lead and self.votes
 
     @property
     def leads_surely(self) -> bool:
@@ -236,7 +250,7 @@ class RaftCore:
             self._tick_leader(now)
         elif now >= self.election.due:
             self.election.postpone_or_seek(now)
-            if self.votes and self.may_lead and self._installing is None:
+            if self.may_campaign and self.may_lead and self._installing is None:
                 self.election.ask_for_pre_votes(now)
         self._settle(now)
 
@@ -250,6 +264,7 @@ class RaftCore:
 
     def flush(self, now: float) -> None:
         """Continue after propose(), or after more of the log has become durable."""
+        self.election.note_flush(now)
         self._settle(now)
 
     def step_down(self, now: float) -> None:
@@ -347,9 +362,11 @@ class RaftCore:
         return self._agreed[:3] == (peer, self.term, round_) and match <= self._agreed[3]
 
     def _reply_append(self, peer: str, round_: int, match: int, following: int) -> None:
+        """Answer at once, so that the leader does not take a slow disk for a dead peer."""
+        if not self.log.is_hard_durable:
+            match = 0  # After a crash, an older leader could still replace the entries.
         self._agreed = (peer, self.term, round_, match) if not following else NEVER_AGREED
-        reply = m.AppendReply(self.term, round_, match, following)
-        self.outbox.send_when_term_is_durable(peer, reply)
+        self.outbox.send(peer, m.AppendReply(self.term, round_, match, following))
 
     # A leader receives acknowledgements
 
@@ -400,6 +417,9 @@ class RaftCore:
             self.kernel.step_down()  # D14: without a majority, clients must fail immediately.
             self.election.lost_majority(now)
             return
+        if not self.may_campaign or self._holds_up_commits(now):
+            self._hand_over(now)
+            return
         if self._transfer is not None and now > self._transfer[1]:
             self._transfer = None
         self._drop_left(now)
@@ -412,6 +432,34 @@ class RaftCore:
                 if not (progress.has_answered() and busy)
             ],
         )
+
+    def _holds_up_commits(self, now: float) -> bool:
+        """Return whether this peer's disk is overdue while the other voters could commit without it.
+
+        They must have been ahead for a while, because disks that stall together resume one by one.
+        """
+        log = self.log
+        # The others receive nothing from a configuration on until it is on the disk here.
+        withheld = log.config.index > log.durable_index
+        ahead = 0
+        for peer in self._others():
+            progress = self.progress[peer]
+            answers = now - progress.heard < self.settings.election_min_s
+            if answers and (withheld or progress.match > log.durable_index):
+                ahead += 1
+        if 2 * ahead <= len(log.config.voters):
+            self._others_ahead_since = math.inf
+            return False
+        self._others_ahead_since = min(self._others_ahead_since, now)
+        ahead_s = now - self._others_ahead_since
+        return self.election.disk_overdue and ahead_s >= self.settings.election_min_s
+
+    def _hand_over(self, now: float) -> None:
+        """Stop leading, and ask the voter with the longest log to campaign without a timeout."""
+        successor = max(self._others(), key=lambda peer: self.progress[peer].match)
+        self.outbox.send(successor, m.TimeoutNow(self.term))
+        self.kernel.step_down()
+        self.election.postpone(now)
 
     def _is_busy(self, now: float) -> bool:
         times = self._committed_at
@@ -475,6 +523,7 @@ class RaftCore:
         self.election.won()
         self._sender.term, self._sender.commit = self.term, self.commit_index
         self._round = 0
+        self._others_ahead_since = math.inf
         self._heartbeat_at = now + self.settings.heartbeat_s
         for peer in self._others():
             self.election.heard[peer] = now
@@ -616,7 +665,7 @@ class RaftCore:
         self._config = config
         if config == old:
             return
-        self.kernel.set_voters(self._others(), now)
+        self.kernel.set_voters(config.voters, now)
         if not self.is_leader:
             return
         for peer in self._others():
@@ -668,6 +717,7 @@ class RaftCore:
             and peer == self.kernel.leader
             and self.votes
             and self.may_lead
+            and not self.election.disk_overdue
         ):
             self.election.campaign(now, transfer=True)
 

@@ -17,9 +17,9 @@ import random
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
-from gd2raft.core.kv import Commit, Event, Result, Versioned
+from gd2raft.core.kv import Commit, Event, Put, Result, Versioned
 from gd2raft.store.interface import NoLeader, StoreError, StoreStatus
-from gd2raft.store.raft import adoption, forwarding, messages, wal
+from gd2raft.store.raft import adoption, batch, forwarding, messages, wal
 from gd2raft.store.raft import read_index as reads
 from gd2raft.store.raft.callbacks import Links
 from gd2raft.store.raft.client import Client, ProposalAnswer
@@ -28,8 +28,17 @@ from gd2raft.store.raft.disk import Disk
 from gd2raft.store.raft.errors import BadMessage, StorageError, WalCorrupt
 from gd2raft.store.raft.forward_batches import ForwardBatches
 from gd2raft.store.raft.local_log import Diverged, LocalLog
-from gd2raft.store.raft.log import Config, Entry, HardState, Log, config_command, first_command
+from gd2raft.store.raft.log import (
+    OPERATIONS,
+    Config,
+    Entry,
+    HardState,
+    Log,
+    config_command,
+    first_command,
+)
 from gd2raft.store.raft.mirror import Mirror
+from gd2raft.store.raft.pace import Pace
 from gd2raft.store.raft.proposer import Proposer, Waiting
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.state_machine import StateMachine
@@ -44,6 +53,14 @@ __all__ = ["Diverged", "Links", "RaftStore"]
 
 ON_ITS_WAY_S = 0.01
 """How long awaited entries may take to arrive unrequested. A message often just precedes them."""
+
+COMMIT_FLUSHES_MAX = 6
+"""A commit can wait for a running flush, the commit hint and its own entry, and so can the opening
+of its session.
+"""
+
+UNAPPLIED_BYTES_MAX = 4 * 1024 * 1024
+"""Limits the decoding for a report. A leader sends no more than this without an acknowledgement."""
 
 logger = logging.getLogger(__name__)
 
@@ -138,9 +155,10 @@ class RaftStore:
         )
         store._mode.is_suspended = suspended
         await adoption.finish(disk, peer, store._rng)
-        loaded = load(disk, peer)
+        loaded = await disk.compute(lambda: load(disk, peer))
         if loaded is not None:
-            await store._start(loaded, known_committed(loaded.identity.pool))
+            pool = loaded.identity.pool
+            await store._start(loaded, await disk.compute(lambda: known_committed(pool)))
         elif expect:
             raise WalCorrupt(
                 disk.path(WAL),
@@ -148,6 +166,8 @@ class RaftStore:
                 "it is missing, although this peer is a member of a pool (was its disk replaced?)",
                 "missing",
             )
+        # On a slow disk, the promise of a start has expired before this peer accepts connections.
+        store.mirror.renew_promise()
         return store
 
     async def _start(self, loaded: Loaded, known_committed: tuple[int, int]) -> None:
@@ -169,10 +189,7 @@ class RaftStore:
                 (loaded.meta.index, loaded.meta.term),
                 loaded.meta.last_change,
             )
-        if loaded.reset:
-            await storage.create()
-        else:
-            await storage.open(loaded.nonce, loaded.size)
+        await storage.write_again(loaded.image)
         index, term = known_committed
         # If that exact entry is in the log, so is every earlier one (log matching).
         if loaded.log.term_at(index) == term:
@@ -248,6 +265,19 @@ class RaftStore:
     def last_applied(self) -> tuple[int, int]:
         return self._local.state_machine.applied
 
+    def unapplied_puts(self) -> Sequence[Put]:
+        """Return the writes in this peer's log that may still take effect."""
+        log, puts = self._local.log, list[Put]()
+        if log is None:
+            return puts
+        for entry in log.after(max(self.last_applied[0], log.base_index), UNAPPLIED_BYTES_MAX):
+            if entry.kind != OPERATIONS:
+                continue
+            for operation in batch.decode(entry.payload):
+                if operation.commit is not None:
+                    puts += operation.commit.put
+        return puts
+
     @property
     def was_recovered(self) -> bool:
         """Whether become_sole_voter() was ever used in this history."""
@@ -265,36 +295,32 @@ class RaftStore:
     def status(self) -> StoreStatus:
         log, applied = self._local.log, self._local.state_machine.applied[0]
         voters, last = (log.config.voters, log.last_index) if log else ((), 0)
+        storage = self._local.storage
         if self._voter is None:
-            return StoreStatus(
-                "learner",
-                self._mode.hint[0],
-                self._mode.hint[1],
-                self._mode.hint[2],
-                voters,
-                last,
-                applied,
-                applied,
-                self.revision,
-            )
-        core = self._voter.core
-        role, full = (
-            core.role if core.votes else "learner",
-            self._local.storage is not None and self._local.storage.full,
-        )
-        quorum = core.has_quorum(self.now())
+            role, commit_index = "learner", applied
+            leader, term, quorum = self._mode.hint
+        else:
+            core = self._voter.core
+            role, commit_index = core.role if core.votes else "learner", core.commit_index
+            leader, term, quorum = core.leader, core.term, core.has_quorum(self.now())
         return StoreStatus(
             role,
-            core.leader,
-            core.term,
+            leader,
+            term,
             quorum,
             voters,
             last,
-            core.commit_index,
+            commit_index,
             applied,
             self.revision,
-            full,
+            disk_full=storage is not None and storage.full,
+            disk_hangs=storage is not None and storage.pace.waiting_s > self.settings.flush_max_s,
         )
+
+    @property
+    def pace(self) -> Pace | None:
+        """The speed of this peer's state disk, or None while there is no log."""
+        return self._local.storage.pace if self._local.storage else None
 
     @property
     def _voter(self) -> Voter | None:
@@ -313,7 +339,12 @@ class RaftStore:
 
     async def commit(self, commit: Commit, *, timeout_s: float) -> Result:
         self.require_running()
-        return await self._client.commit(commit, timeout_s)
+        return await self._client.commit(commit, self.commit_timeout_s(timeout_s))
+
+    def commit_timeout_s(self, timeout_s: float) -> float:
+        """Extend a caller's timeout, which assumes a fast disk, while this peer's disk is slow."""
+        flush_s = self.pace.last_slow_flush_s if self.pace else 0.0
+        return timeout_s + COMMIT_FLUSHES_MAX * min(flush_s, self.settings.flush_max_s)
 
     async def linearizable(self, *, timeout_s: float) -> int:
         self.require_running()
@@ -557,6 +588,7 @@ class RaftStore:
         await self._stop_parts()
         self._local.state_machine.history.close()
         self.wake()
+        await self._disk.drain()
         self._disk.close()
 
     def leads_with(self, voter: Voter) -> bool:

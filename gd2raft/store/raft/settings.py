@@ -11,6 +11,8 @@ class Settings(msgspec.Struct, frozen=True):
     heartbeat_s             Interval between the leader's heartbeats, the only traffic when idle.
     election_min_s, _max_s  A follower starts a pre-vote after a random silence in this range.
     leader_wait_s           How long a commit waits for a leader while a quorum is online.
+    flush_max_s             A write to the log that takes longer is overdue. Its peer then takes no
+                            part in elections, and hands over its leadership if others can commit.
     batch_*                 Limits for one log entry.
     window_*                Limits for the unacknowledged messages to one voter.
     compact_*               The log is compacted at one to two times either limit, and each peer
@@ -34,6 +36,7 @@ class Settings(msgspec.Struct, frozen=True):
     election_min_s: float = 1.0
     election_max_s: float = 2.0
     leader_wait_s: float = 3.0
+    flush_max_s: float = 6.0
     batch_operations_max: int = 512
     batch_bytes_max: int = 256 * 1024
     message_bytes_max: int = 256 * 1024
@@ -61,4 +64,5 @@ class Settings(msgspec.Struct, frozen=True):
             election_min_s=self.election_min_s * multiplier,
             election_max_s=self.election_max_s * multiplier,
             leader_wait_s=self.leader_wait_s * multiplier,
+            flush_max_s=self.flush_max_s * multiplier,
         )

@@ -4,7 +4,9 @@ Call `kick()` after every change to the log. `on_synced(number)` reports how far
 Changes that are made during an fsync are written together as the next group.
 
 A failure that leaves the disk's contents uncertain is reported once to `on_fatal`, and nothing is
-written afterwards. After a failed fsync, the kernel may have dropped the unwritten pages.
+written afterwards. After a failed fsync, Linux can keep the unwritten pages in its cache and mark
+them as clean. The next daemon then reads records that are not on the disk, and no fsync writes them.
+Nothing that was read at startup therefore counts as durable until it has been written to a new file.
 
 This module does not depend on voting, messages or clients.
 """
@@ -22,6 +24,7 @@ from gd2raft.store.raft import snapshot, wal
 from gd2raft.store.raft.disk import AppendFile, Disk, DiskFull
 from gd2raft.store.raft.errors import SnapshotCorrupt, StorageError, WalCorrupt
 from gd2raft.store.raft.log import Log
+from gd2raft.store.raft.pace import Pace
 
 WAL, SNAPSHOT = "raft.wal", "raft.snapshot"
 FULL_RETRY_S = 1.0
@@ -47,13 +50,11 @@ class Loaded(NamedTuple):
     """The contents of a log directory: identity, log and snapshot (None if there is none)."""
 
     identity: wal.Identity
-    nonce: bytes
     log: Log
     size: int
     meta: snapshot.Meta | None
     frozen: Frozen | None
-    # True if a snapshot was installed but the log was not yet replaced, so it ended too early.
-    reset: bool
+    image: bytes | None  # The contents of the snapshot's file.
     torn: int  # The number of bytes after the log's last valid record.
 
 
@@ -71,16 +72,16 @@ def load(disk: Disk, peer: str) -> Loaded | None:
         snapshot.decode(disk.path(SNAPSHOT), image) if image is not None else (None, None)
     )
     identity = wal.Identity(header.pool, header.peer, header.format)
-    reset = _fit(disk, identity, log, meta)
+    _fit(disk, identity, log, meta)
     if meta is not None and meta.pool != identity.pool:
-        meta = frozen = None
+        meta = frozen = image = None
     if meta is not None:
         log.inherit(meta.timelines, meta.index)
-    return Loaded(identity, header.nonce, log, size, meta, frozen, reset, torn)
+    return Loaded(identity, log, size, meta, frozen, image, torn)
 
 
-def _fit(disk: Disk, identity: wal.Identity, log: Log, meta: snapshot.Meta | None) -> bool:
-    """Check that the log fits the snapshot. Reset it and return True if it lacks that entry."""
+def _fit(disk: Disk, identity: wal.Identity, log: Log, meta: snapshot.Meta | None) -> None:
+    """Check that the log fits the snapshot, and reset the log if it lacks the snapshot's entry."""
     if meta is None:
         if log.base_index:
             raise SnapshotCorrupt(
@@ -89,10 +90,10 @@ def _fit(disk: Disk, identity: wal.Identity, log: Log, meta: snapshot.Meta | Non
                 f"it is missing, and the log begins after entry {log.base_index}",
                 "missing",
             )
-        return False
+        return
     if meta.pool != identity.pool and log.base_index == 0:
         # The snapshot belongs to this peer's previous pool. The reset stopped before removing it.
-        return False
+        return
     if meta.pool != identity.pool:
         raise SnapshotCorrupt(
             disk.path(SNAPSHOT),
@@ -105,10 +106,9 @@ def _fit(disk: Disk, identity: wal.Identity, log: Log, meta: snapshot.Meta | Non
             0,
             f"it ends at entry {meta.index}, but the log begins after entry {log.base_index}",
         )
-    if log.has(meta.index, meta.term, meta.mark):
-        return False
-    log.reset(meta.index, meta.term, meta.config)
-    return True
+    if not log.has(meta.index, meta.term, meta.mark):
+        # The peer stopped after it had installed the snapshot, and before it replaced the log.
+        log.reset(meta.index, meta.term, meta.config)
 
 
 class Group(NamedTuple):
@@ -136,6 +136,10 @@ class Storage:
         self._file: AppendFile | None = None
         self._size = self._group_start = 0
         self._rewrite = False
+        self._read_snapshot: bytes | None = None  # Read at startup, and not written again yet.
+        self._saving_snapshot = asyncio.Lock()
+        self._tried = asyncio.Event()  # A rewrite has finished, failed, or found the disk full.
+        self.pace = Pace(asyncio.get_running_loop().time)
         # The next rewritten file begins after this entry, if the log still has it.
         self._begin_after = 0
         self._busy = False  # A write is running. The next one starts when it finishes.
@@ -164,12 +168,19 @@ class Storage:
         self.on_full: Callable[[bool], None] = lambda _full: None
         self.on_fatal: Callable[[StorageError], None] = lambda _error: None
 
-    async def open(self, nonce: bytes, size: int) -> None:
-        """Open the recovered file for appending after its first `size` bytes."""
-        self._nonce = nonce
-        self._file = await self.disk.open_append(WAL, size)
-        self._size = size
-        self._group_start = size
+    async def write_again(self, read_snapshot: bytes | None) -> None:
+        """Write the log and the snapshot that were read at startup to new files.
+
+        On a full or read-only disk, this returns and keeps trying in the background. No part of the
+        log counts as durable meanwhile, so the peer promises nothing. Raises StorageError.
+        """
+        self.log.mark_unsynced()
+        self.written_index = 0
+        self._read_snapshot = read_snapshot
+        self.rewrite()
+        await self._tried.wait()
+        if self.failed is not None:
+            raise self.failed
 
     async def create(self) -> None:
         """Write the log as a new file."""
@@ -260,6 +271,7 @@ class Storage:
             self._fail(error)
         finally:
             self._task = None
+            self._tried.set()
             self._free()
 
     def _begin_group(self, *, sync: bool) -> None:
@@ -273,6 +285,7 @@ class Storage:
     def _append(self, group: Group) -> None:
         assert self._file is not None
         self._retry = None
+        self.pace.begin()
         self._file.append(
             group.data,
             group.seal,
@@ -281,6 +294,7 @@ class Storage:
         )
 
     def _appended(self, group: Group, outcome: int | Exception) -> None:
+        self.pace.end(flushes=1 if group.sync else 0)
         if isinstance(outcome, DiskFull):
             self._set_full(True)  # Nothing signals free space, so poll for it.
             self._retry = asyncio.get_running_loop().call_later(FULL_RETRY_S, self._append, group)
@@ -339,21 +353,38 @@ class Storage:
         )
         while True:
             try:
-                await self.disk.replace(WAL, [content])
+                file = await self._replace_files(content)
                 break
             except DiskFull:
                 self._set_full(True)
+                self._tried.set()
                 await asyncio.sleep(FULL_RETRY_S)
         self._set_full(False)
-        old, self._file = self._file, None  # Close it only once, even if this is interrupted.
-        if old is not None:
-            # Closing the last descriptor frees all of the file's blocks, so do it off the loop.
-            await self.disk.compute(old.close)
-        self._file = await self.disk.open_append(WAL, len(content))
+        if self._file is not None:
+            self._file.close()
+        self._file = file
         self._size = len(content)
         self._group_start = seal_at
         self._note_written(number, index)
         self._done(number)
+
+    async def _replace_files(self, content: bytes) -> AppendFile:
+        if self._read_snapshot is not None:
+            # The log may begin after the snapshot's entry, so the snapshot must be durable first.
+            # The lock keeps this copy from overwriting a newer snapshot.
+            async with self._saving_snapshot:
+                if self._read_snapshot is not None:
+                    await self._replace_timed(SNAPSHOT, self._read_snapshot)
+                    self._read_snapshot = None
+        await self._replace_timed(WAL, content)
+        return await self.disk.open_append(WAL, len(content))
+
+    async def _replace_timed(self, name: str, content: bytes) -> None:
+        self.pace.begin()
+        try:
+            await self.disk.replace(name, [content])
+        finally:
+            self.pace.end(flushes=2)  # The file and its directory.
 
     def _note_written(self, number: int, index: int) -> None:
         self._written = number
@@ -388,10 +419,15 @@ class Storage:
         pieces: Iterable[bytes] = snapshot.encode(meta, frozen)
         if len(frozen.items) + len(frozen.sessions) <= ENCODED_AT_ONCE_MAX:
             pieces = list(pieces)
-        await self.disk.replace(SNAPSHOT, pieces)
+        await self._replace_snapshot(pieces)
 
     async def save_snapshot_bytes(self, data: bytes) -> None:
-        await self.disk.replace(SNAPSHOT, [data])
+        await self._replace_snapshot([data])
+
+    async def _replace_snapshot(self, pieces: Iterable[bytes]) -> None:
+        async with self._saving_snapshot:
+            await self.disk.replace(SNAPSHOT, pieces)
+            self._read_snapshot = None
 
     async def close(self) -> None:
         """Write the remaining changes if possible, and close the files."""

@@ -85,7 +85,7 @@ class Voter:
         self._timer_at = math.inf
         self._reads: dict[int, asyncio.Future[int]] = {}
         self._tasks = Tasks()
-        self._synced = storage.log.change_number
+        self._synced = storage.log.synced_number
         self._stalls = Stalls(core, self.now())
         self._pumping = self._pump_again = False
         self.stopped = False
@@ -139,6 +139,8 @@ class Voter:
         try:
             now = self.now()
             self._stalls.running(now, self._timer_at)
+            overdue = self._storage.pace.waiting_s > self.core.settings.flush_max_s
+            self.core.election.disk_overdue = overdue
             event(*arguments, now)
             self._pump()
         except AssertionError as error:

@@ -80,7 +80,7 @@ class VotingMode:
         if self.is_suspended:
             return
         if self.voter is None and self._owner.peer in log.config.voters:
-            if log.durable_index == log.last_index:
+            if log.durable_index == log.last_index and log.is_hard_durable:
                 self._start_voter()
             else:
                 self.tasks.spawn(self._become_voter())
@@ -141,7 +141,7 @@ class VotingMode:
             self._clock.now() - max(core.election.leader_heard, self._passive_since)
             > MISSED_HEARTBEATS_MAX * self._settings.heartbeat_s
         )
-        if not core.is_leader and (removed or silent):
+        if not core.is_leader and not core.may_campaign and (removed or silent):
             self._become_learner()
 
     async def _become_voter(self) -> None:
@@ -217,7 +217,12 @@ class VotingMode:
     def _follow_role(self, core: RaftCore) -> None:
         if self._was_leader and not core.is_leader:
             self._owner.fail_proposals("this peer is no longer the leader")
-            if not core.election.hears_majority(self._clock.now(), self._settings.election_min_s):
+            if core.election.disk_overdue:
+                logger.warning(
+                    "this peer is no longer the leader, because a write to its state disk "
+                    "(localstatedir) does not finish; check that disk"
+                )
+            elif not core.election.hears_majority(self._clock.now(), self._settings.election_min_s):
                 logger.warning(
                     "this peer is no longer the leader, because most voters did not answer in "
                     "time; check their daemons, their state disks and the network"

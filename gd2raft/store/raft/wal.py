@@ -252,7 +252,7 @@ def recover(path: str, data: bytes, peer: str) -> Recovered:
         offset += size
     log.take_changes()
     log.synced(log.change_number)
-    log.change_number = log.hard_number = 0
+    log.change_number = log.hard_number = log.synced_number = 0
     zeros_only = data.count(0, offset) == len(data) - offset  # The zeros were preallocated.
     return Recovered(log, header, offset, 0 if zeros_only else len(data) - offset)
 

@@ -51,12 +51,26 @@ DISK_FULL = Code(
     "The disk that holds the pool's state is full or read-only on a peer. That peer cannot "
     "lead or acknowledge changes, and its bricks do not follow changes. It does not serve "
     "volfiles of volumes that have changed since, so running mounts switch to another peer "
-    "and new mounts must name another peer. The check covers the queried peer and the voters, "
-    "and waits at most one second for them.",
+    "and new mounts must name another peer. The check covers the queried peer, the voters "
+    "and, in a small pool, the learners. It waits at most one second for them.",
     "Free space on the disk of that peer's state directory (localstatedir), or remount it "
     "read-write. The peer then resumes automatically. If the disk needs repair, stop the "
     "daemon first.",
     "ssh {peer} df -h",
+    on_request=True,
+)
+STATE_DISK_SLOW = Code(
+    "STATE_DISK_SLOW",
+    Severity.WARNING,
+    "The disk that holds the pool's state needs about a second or more for each flush on a peer, "
+    "or a write to it does not finish. Commands and elections wait for it, and a command that "
+    "timed out may still take effect. A leader whose disk hangs is replaced if the other voters "
+    "form a majority. The disk is measured only when the configuration changes. The finding "
+    "clears after a fast flush, or after ten minutes without a change.",
+    "Check the load on the disk of that peer's state directory (localstatedir), and the kernel's "
+    "log for errors. If the disk is always slow, move that directory to a faster one. "
+    "`gd2 transaction list` shows the commands that are waiting.",
+    "ssh {peer} dmesg --level=err,warn",
     on_request=True,
 )
 ETCD_FULL = Code(
@@ -76,6 +90,7 @@ NO_LEADER = Code(
     "Wait a few seconds. If there is still no leader, check `gd2 cluster status` and the "
     "daemons' logs.",
     "gd2 cluster status",
+    caused_by=("STATE_DISK_SLOW",),
 )
 PEER_OFFLINE = Code(
     "PEER_OFFLINE",
@@ -127,7 +142,7 @@ SINGLE_COPY = Code(
     "gd2 cluster status",
     on_request=True,
     expected=Expected.IN_MAINTENANCE,
-    caused_by=("PEER_OFFLINE", "DISK_FULL"),
+    caused_by=("PEER_OFFLINE", "DISK_FULL", "STATE_DISK_SLOW"),
 )
 ETCD_NOT_COMPACTED = Code(
     "ETCD_NOT_COMPACTED",
@@ -177,11 +192,16 @@ def _of_leadership(seen: PoolObservation) -> Iterator[Finding]:
 
 
 def _of_peers(view: model.View, seen: PoolObservation) -> Iterator[Finding]:
-    perhaps = (
-        " is offline"
-        if seen.quorum
-        else " is not visible; it may still be running, but that cannot be checked without a quorum"
-    )
+    # Only a leader knows who is offline, and giving up a running peer loses its bricks.
+    is_known = seen.quorum and bool(seen.leader)
+    if is_known:
+        perhaps = " is offline"
+    else:
+        missing = "leader" if seen.quorum else "quorum"
+        perhaps = (
+            " is not visible; it may still be running, but that cannot be checked without a "
+            + missing
+        )
     going = takeover.of(view.reader) or takeover.Takeover()
     offline = [peer for peer in view.peers() if peer.id not in seen.online]
     for peer in offline:
@@ -202,7 +222,7 @@ def _of_peers(view: model.View, seen: PoolObservation) -> Iterator[Finding]:
             found = Finding(
                 PEER_OFFLINE.name, what, About.PEER, peer.name, peer.id, volumes=volumes
             )
-            if seen.quorum and (len(offline) <= ADVISED_MAX or peer is offline[0]):
+            if is_known and (len(offline) <= ADVISED_MAX or peer is offline[0]):
                 restart = f"{PEER_OFFLINE.do.removesuffix('.')} with the command below."
                 do = f"{restart} {recovery_advice.advise_on_lost_peer(view, peer.id, seen.online)}"
                 found = found._replace(do=do, run=found.command)
