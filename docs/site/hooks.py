@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import html
 import json
 import posixpath
 import re
 import runpy
+import textwrap
+import urllib.parse
 from pathlib import Path
 
 from mkdocs.config.defaults import MkDocsConfig
@@ -15,9 +18,11 @@ from mkdocs.structure.pages import Page
 ROOT = Path(__file__).resolve().parents[2]
 INDEX = "docs/README.md"
 WORKER = "assets/search-worker.js"
+CONSOLE_BLOCK = re.compile(r"^(?P<indent> *)```console\n(?P<text>.*?)^(?P=indent)```$", re.S | re.M)
 TASK_BOOST = 3
 """The search ranks the pages of docs/operate this much higher than the others."""
 SEARCH_WORDS = {
+    "docs/planning.md": ["requirements", "sizing"],
     "docs/operate/replace.md": ["dead", "drive", "hardware"],
     "docs/operate/upgrade.md": ["upgrade", "update"],
 }
@@ -54,6 +59,7 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
     if page.file.src_uri.startswith("docs/operate/"):
         page.meta["search"] = {"boost": TASK_BOOST}
     page.meta["tags"] = SEARCH_WORDS.get(page.file.src_uri, [])
+    markdown = CONSOLE_BLOCK.sub(_with_commands_to_copy, markdown)
     # The body of a numbered item needs four spaces, and a blank line after it.
     markdown = re.sub(
         r"(?m)^\d+\. .*\n(?:\n*   .*\n)+",
@@ -62,6 +68,28 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
     )
     # Within code in a table, a pipe needs no backslash.
     return re.sub(r"(?m)^\|.*", lambda row: _unescape_pipes(row[0]), markdown)
+
+
+def _with_commands_to_copy(block: re.Match[str]) -> str:
+    """Record a console block's commands, without prompts and output, for its copy button."""
+    commands: list[str] = []
+    is_in_command = False
+    for line in textwrap.dedent(block["text"]).splitlines():
+        continues = is_in_command and line.startswith("> ")
+        is_in_command = continues or line.startswith(("$ ", "# "))
+        if is_in_command:
+            commands.append(line[2:])
+    encoded = urllib.parse.quote("\n".join(commands), safe="")
+    return block[0].replace("```console", f'```{{ .console data-commands="{encoded}" }}', 1)
+
+
+def on_page_content(content: str, **_: object) -> str:
+    """Give each console block the attribute from which the theme's button copies."""
+
+    def decode(attribute: re.Match[str]) -> str:
+        return f'data-copy="{html.escape(urllib.parse.unquote(attribute[1]))}"'
+
+    return re.sub(r'data-commands="([^"]*)"', decode, content)
 
 
 def _unescape_pipes(row: str) -> str:

@@ -12,16 +12,23 @@ validation:
 theme:
   name: material
   font: false  # The theme would load its fonts from the internet.
-  features: [navigation.prune]
-  palette:
-    - {media: "(prefers-color-scheme: light)", scheme: default}
-    - {media: "(prefers-color-scheme: dark)", scheme: slate}
+  features: [navigation.prune, content.code.copy]
+  palette:  # The switch cycles through these. The first follows the system's setting.
+    - media: "(prefers-color-scheme)"
+      toggle: {icon: material/brightness-auto, name: Switch to light colours}
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: {icon: material/brightness-7, name: Switch to dark colours}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: {icon: material/brightness-4, name: Follow the system's colours}
 plugins:
   - offline
   - search:
       separator: '[\s\-,:;!?=\[\]()"/]+|\.(?!\d)'
       pipeline: [stopWordFilter]
 markdown_extensions:
+  - attr_list
   - sane_lists
   - pymdownx.highlight
   - pymdownx.superfences
