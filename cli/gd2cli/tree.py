@@ -94,6 +94,12 @@ TREE = {
                 "repair_commands:reset-brick",
                 "Take a brick out of service, or bring it back.",
             ),
+            "adopt-brick": Leaf(
+                "repair_commands:adopt-brick", "Serve a brick from where its disk has moved."
+            ),
+            "restore-bricks": Leaf(
+                "repair_commands:restore-bricks", "Find a volume's bricks after an old export."
+            ),
             "isolate-brick": Leaf(
                 "repair_commands:isolate-brick", "Make clients continue without a hung brick."
             ),
@@ -137,6 +143,8 @@ TREE = {
         # The abbreviations were unambiguous in earlier releases.
         {
             "expand": "add-brick",
+            "a": "add-brick",
+            "ad": "add-brick",
             "d": "delete",
             "g": "get",
             "i": "info",
@@ -169,8 +177,10 @@ TREE = {
             "remove": Leaf("device_commands:remove", "Remove a device without bricks."),
             "set": Leaf("device_commands:set", "Set a device to online, offline or failed."),
             "resync": Leaf("device_commands:resync", "Measure the size of a device again."),
+            "adopt": Leaf("device_adopt_command:adopt", "Use a device where its disk has moved."),
             "tags": Leaf("device_commands:tags", "Change the tags of a device."),
         },
+        {"a": "add", "ad": "add"},  # The abbreviations were unambiguous in earlier releases.
     ),
     "job": Branch(
         "Monitor rebalance and remove-brick jobs.",

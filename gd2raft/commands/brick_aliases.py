@@ -36,5 +36,19 @@ def for_replacement(
     )
 
 
+def for_exchange(view: model.View, brick: model.Brick) -> model.Brick:
+    """Give a brick that takes the place of another one a name that the other did not have.
+
+    A client with the former graph would otherwise connect to it as the other brick, and would mix
+    up their files or fragments.
+    """
+    index = view.brick_index(brick.peer_id)
+    previous = view.brick_claims(brick.peer_id)[brick.path].alias or brick.path
+    name = brick.path
+    while name == previous or name in index.aliases:
+        name += "/."
+    return _named(brick, name)
+
+
 def _named(brick: model.Brick, name: str) -> model.Brick:
     return replace(brick, alias="" if name == brick.path else name)

@@ -69,7 +69,8 @@ def check_redundant(volume: model.Volume, what: str) -> None:
         raise Refused(
             f"{what} is not possible on a distribute volume, because no other brick has a copy of "
             "the files",
-            hint=f"add a new brick with `gd2 volume add-brick {volume.name} ...`, then run "
+            hint="if the brick's disk has only moved, use `gd2 volume adopt-brick`; otherwise "
+            f"add a new brick with `gd2 volume add-brick {volume.name} ...`, then run "
             "remove-brick start and commit for the old one; if the old disk is lost, run "
             "remove-brick with force",
             code="not-redundant",

@@ -15,7 +15,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import former_peers, secret_rotation
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.requests import ADDED
-from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes import misplaced, suspect_copies
 from gd2raft.core.wording import counted, some
 
 
@@ -52,6 +52,7 @@ def forgotten(view: View, peer: model.Peer) -> tuple[plan.Change, ...]:
         *devices.gone_with(view, peer.id),
         plan.delete(conditions.key_of(peer.id)),
         plan.delete(suspect_copies.key_of(peer.id)),
+        plan.delete(misplaced.key_of(peer.id)),
         *former_peers.recorded(view, peer),
     )
 

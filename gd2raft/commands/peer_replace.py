@@ -34,11 +34,13 @@ from gd2raft.commands.step_kinds import (
     BRICK_RECOVERABLE,
     CHECK_BRICK,
     FILL_REPLICA,
+    INHERIT_BRICK,
     MARK_REPLACED,
     MARK_REPLICA,
     PREPARE_BRICK,
     BrickRecoverable,
     CheckBrick,
+    InheritBrick,
     InvitePeer,
     MarkReplaced,
     MarkReplica,
@@ -48,6 +50,7 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.addresses import canonical, hosts_of, ip_address
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.security import invitations
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.heketi import STORAGE
@@ -99,7 +102,8 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
     admit = ADMIT_PEER.at(view.initiator, InvitePeer(address=found.address, peer_id=new.id))
     admission = () if member else (admit,)
     disks = inheritance.inherited_devices(view, old, new)
-    first = (admission, inheritance.searches(view, disks, new, request.force), checks)
+    searches = inheritance.searches(view, disks, new, request.force)
+    first = (admission, searches, _stamp_checks(view, volumes, old, new), checks)
     made = {
         s.arguments["path"]: i
         for i, s in enumerate(looks, sum(map(len, first)))
@@ -162,7 +166,8 @@ def _check_member(view: View, member: model.Peer) -> None:
         raise Refused(
             f"peer {member.hostname} has bricks of its own, so it cannot replace another peer",
             hint="name a peer without bricks, or move the lost peer's bricks one by one with "
-            "`gd2 volume replace-brick`",
+            "`gd2 volume adopt-brick` if this peer has their disks, or else with `gd2 volume "
+            "replace-brick`",
             code="already-member",
             http=409,
         )
@@ -187,6 +192,19 @@ def _directories(view: View, volume: model.Volume, old: model.Peer) -> list[bric
         for position in brick_change.positions(volume, old)
         if not position.brick.reset and not disk_copies.is_mounted_by_daemon(view, position.brick)
     ]
+
+
+def _stamp_checks(
+    view: View, volumes: list[model.Volume], old: model.Peer, new: model.Peer
+) -> plan.Barrier:
+    """Return the steps that refuse the wrong disks, before any brick is recreated."""
+    if not enabled(view, "adopted-bricks"):
+        return ()
+    return tuple(
+        INHERIT_BRICK.at(new.id, InheritBrick(volume=volume.name, brick=position.brick.id))
+        for volume in volumes
+        for position in _directories(view, volume, old)
+    )
 
 
 def check_lost(view: View, old: model.Peer) -> None:

@@ -23,7 +23,7 @@ from gd2raft.core.plan import Change, Command, Ids, Plan, Refused, Request, Rout
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.requests import ADDED
-from gd2raft.core.volumes import careful_migration, jobs
+from gd2raft.core.volumes import careful_migration, jobs, misplaced
 from gd2raft.core.wording import counted
 
 
@@ -48,6 +48,9 @@ def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
     job = jobs.of_volume(view, volume)
     if request.force:
         check_forced(view, volume, leaving)
+        if not request.accept_loss and not shrink.reduces(volume, request.replica):
+            # No command takes a removed brick back together with its files.
+            misplaced.check_not_found(view.glance, volume, leaving)
     else:
         if shrink.reduces(volume, request.replica):
             raise Refused(

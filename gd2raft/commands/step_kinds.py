@@ -63,6 +63,22 @@ class HoldBrick(Arguments, frozen=True, kw_only=True):
     path: str
 
 
+class InheritBrick(Arguments, frozen=True, kw_only=True):
+    """Check that a new machine has no other directory in place of the brick with this id."""
+
+    volume: str
+    brick: str
+
+
+class AdoptBrick(Arguments, frozen=True, kw_only=True):
+    """Check that `path` is the directory of the brick with this id, and has its latest writes."""
+
+    volume: str
+    brick: str
+    path: str
+    accept_loss: bool = False
+
+
 class SetAside(Arguments, frozen=True, kw_only=True):
     """Move the files of a stopped brick to the directory `name` in .glusterfs/stale."""
 
@@ -374,6 +390,9 @@ SET_ASIDE = StepKind(
     left="the files of brick {path} may still be in its directory .glusterfs/stale/{name}",
 )
 BRICK_CURRENT = StepKind("brick.current", HoldBrick, undoable=True, timeout_s=40, traceless=True)
+INHERIT_BRICK = StepKind("brick.inherit", InheritBrick, undoable=True, timeout_s=40, traceless=True)
+ADOPT_BRICK = StepKind("brick.adopt", AdoptBrick, undoable=True, timeout_s=40, traceless=True)
+BRICK_VACATED = StepKind("brick.vacated", HoldBrick, undoable=True, timeout_s=20, traceless=True)
 MARK_PENDING_HEAL = StepKind(
     # This is the wire name. In AFR, a copy with a pending mark "blames" another copy.
     "brick.blame",

@@ -13,9 +13,11 @@ from msgspec.structs import replace
 from gd2raft.commands import brick_change, lookup, refusals, shrink, volume_reset_brick_commit
 from gd2raft.commands.new_bricks import claims_with_facts
 from gd2raft.commands.step_kinds import (
+    BRICK_ONLINE,
     HOLD_BRICK,
     RESUME_BRICK,
     SET_ASIDE,
+    BrickOnline,
     HoldBrick,
     SetAside,
 )
@@ -26,7 +28,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import ADDED
-from gd2raft.core.volumes import generations
+from gd2raft.core.volumes import generations, misplaced
 
 
 class VolumeResetBrickRefill(Request, frozen=True, kw_only=True):
@@ -53,6 +55,7 @@ def plan_refill(view: View, request: VolumeResetBrickRefill, ids: Ids) -> Plan:
     brick = position.brick
     refusals.check_online(view, brick.peer_id, f"the peer of brick {brick.path}")
     shrink.check_not_migrating(view, volume, brick)
+    misplaced.check_in_place(view.glance, volume, [brick])
     brick_change.check_sources(view, volume, position)
     back = replace(generations.emptied(brick), reset=False)
     changed = brick_change.with_brick(volume, brick, back)
@@ -60,6 +63,10 @@ def plan_refill(view: View, request: VolumeResetBrickRefill, ids: Ids) -> Plan:
     if not request.accept_loss:
         checks += brick_change.nothing_lost(view, volume, [brick])
         checks += brick_change.nothing_interrupted(view, volume, position, can_wait=False)
+    if owner := misplaced.brick_with_id(volume, misplaced.stamp_at(view.glance, brick)):
+        # The directory is a mere copy only if the brick that it names runs from another one.
+        running = BrickOnline(volume=volume.name, path=owner.path)
+        checks = ((BRICK_ONLINE.at(owner.peer_id, running),), *checks)
     hold = HoldBrick(volume=volume.name, path=brick.path)
     aside = SetAside(volume=volume.name, path=brick.path, name=str(back.epoch))
     commit = VolumeResetBrickCommit(volume=volume.name, peerid="", path=brick.path, force=True)

@@ -13,7 +13,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security.inputs import VolumeText
-from gd2raft.core.volumes import generations, suspect_copies
+from gd2raft.core.volumes import generations, misplaced, suspect_copies
 from gd2raft.core.volumes.suspect_copies import Suspect
 
 
@@ -33,6 +33,7 @@ def plan_trust(view: View, request: VolumeResetBrickTrust, ids: Ids) -> Plan:
     position = brick_change.find(view, volume, request.peerid, request.path)
     brick = position.brick
     suspect = _suspect(view, volume, brick)
+    _check_directories(view, volume, position)
     refusals.check_online(view, brick.peer_id, f"the peer of brick {brick.path}")
     new = {brick.id: generations.rewritten(brick)}
     if suspect_copies.is_held(view, volume, suspect):
@@ -73,6 +74,25 @@ def _suspect(view: View, volume: model.Volume, brick: model.Brick) -> Suspect:
             code="not-stale",
         )
     return suspect
+
+
+def _check_directories(view: View, volume: model.Volume, position: brick_change.Position) -> None:
+    """Refuse to give up writes that are merely on a disk in the wrong place."""
+    brick = position.brick
+    concerned = [brick] if volume.kind == "distribute" else position.subvol.bricks
+    misplaced.check_in_place(view.glance, volume, concerned)
+    misplaced.check_not_found(view.glance, volume, concerned)
+    # The rolled-back bricks of a disperse set are trusted together.
+    for each in concerned if volume.kind == "disperse" else [brick]:
+        stamp = misplaced.stamp_at(view.glance, each)
+        # A fragment does not record its position, so that of a former brick could garble files.
+        if stamp and (volume.kind == "disperse" or misplaced.brick_with_id(volume, stamp)):
+            whose = suspect_copies.describe_owner(view, volume, stamp)
+            raise Refused(
+                f"brick {brick_name(view, each)} {whose}, so clients would read wrong data",
+                hint=misplaced.advice_for(view.glance, volume, each).do,
+                code="misplaced",
+            )
 
 
 def _check_has_data(view: View, volume: model.Volume, brick: model.Brick, suspect: Suspect) -> None:

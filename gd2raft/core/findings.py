@@ -18,7 +18,8 @@ from gd2raft.core import model, retired
 ASKED_MAX = 50
 """If more peers than this are online, only the voters are queried for their notices."""
 _MODULES = (
-    *("checks.pool", "reachability", "checks.machine", "checks.bricks", "redundancy"),
+    *("checks.pool", "reachability", "checks.machine", "checks.disk_places", "checks.bricks"),
+    "redundancy",
     *("checks.volumes", "checks.storage", "checks.operations", "clock_skew", "checks.security"),
     "two_servers",
 )

@@ -63,6 +63,8 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     replaced after it has been offline for `replace_after_s`. `upgrade` controls `feature_level`
     (core/pool/feature_levels.py). The level rises automatically after a delay ("auto"), stays as it
     is ("hold"), or rises as soon as all peers support the next one ("finish").
+
+    `restored_at` is the revision of the export or the log from which this pool was made, or 0.
     """
 
     id: str
@@ -71,6 +73,7 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     replace_after_s: int = 60
     feature_level: int = FIRST_FEATURE_LEVEL
     upgrade: Literal["auto", "hold", "finish"] = "auto"
+    restored_at: int = 0
 
 
 class Maintenance(Record, frozen=True, kw_only=True, omit_defaults=True):

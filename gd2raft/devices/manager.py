@@ -193,8 +193,8 @@ class Storage:
             if known is None or known.path != device.path:
                 self._wake.set()
             self._mine[identity] = device
-        else:
-            self._mine.pop(identity, None)
+        elif self._mine.pop(identity, None) is not None:
+            self._wake.set()  # The mounts of a device that another peer has adopted are given up.
 
     async def _run(self) -> None:
         pause: float | None = None

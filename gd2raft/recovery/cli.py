@@ -234,7 +234,9 @@ def went_on(state: Path, invitation: recover.PoolInvitation, since: str = "") ->
             else []
         ),
         f"This peer now forms a single-peer pool ({invitation.pool_id}). Start its daemon. "
-        "Volumes and bricks are unchanged.",
+        "No file on a brick is changed.",
+        "A volume whose bricks have changed since this state was stored stays offline. "
+        "`gd2 health` then shows the command that gives it its real bricks.",
         *(["The other peers rejoin on their own when they return."] if invitation.former else []),
         f"On {'a peer that cannot rejoin' if invitation.former else 'every other peer'}: copy "
         f"{file} there (keep it secret), stop the daemon, {following}, and start the daemon.",

@@ -450,7 +450,7 @@ def _renamed(state: KeyValueState, pool_id: str, old: Salvaged | None) -> Operat
             "the recovered state contains no pool record; use another peer or another export file"
         )
     cluster = msgspec.structs.replace(
-        model.load(model.CLUSTER, item.value, model.Cluster), id=pool_id
+        model.load(model.CLUSTER, item.value, model.Cluster), id=pool_id, restored_at=state.revision
     )
     renamed = Put(model.CLUSTER, model.dump(cluster, item.value))
     peers = [(key, found.value) for key, found in state.list(model.PEERS)]

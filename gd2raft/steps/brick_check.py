@@ -12,7 +12,7 @@ from gd2raft.core.volumes import options
 from gd2raft.gluster import tls_files, user_xlators
 from gd2raft.process import disk_errors
 from gd2raft.process.disk_calls import DISKS
-from gd2raft.steps import brick_paths
+from gd2raft.steps import brick_identity, brick_paths
 from gd2raft.steps.brick_prepare import INDICES
 from gd2raft.steps.step import (
     Facts,
@@ -56,6 +56,8 @@ async def do(context: StepContext, arguments: CheckBrick) -> Facts:
             b.device for b in volume.bricks() if b.path == arguments.path
         ):
             advice = f"{ON_DEVICE} {advice}"
+        if volume is not None and not replacing:
+            await brick_identity.check_not_another_brick(context, volume, arguments.path)
         await in_thread(_check, arguments, advice)
         # With pool certificates, the daemon creates the files.
         if volume is not None and not volume.tls:

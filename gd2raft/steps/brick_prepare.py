@@ -19,7 +19,7 @@ from gd2raft.core import model
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.peer_bricks import BrickIndex
 from gd2raft.devices.snapshots import btrfs
-from gd2raft.steps import brick_contents, brick_paths, brick_use, notes
+from gd2raft.steps import brick_contents, brick_identity, brick_paths, brick_use, notes
 from gd2raft.steps.brick_paths import VOLUME_ID, explained
 from gd2raft.steps.step import Facts, StepCode, StepContext
 from gd2raft.steps.threads import in_thread
@@ -83,6 +83,11 @@ async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
         heals=volume is None or volume.kind != "distribute",
         devices=[device.path for device in devices.of_peer(view, context.peer_id)],
     )
+    # peer replace and adopt-brick give a brick a new place, and have checked its stamp there.
+    is_in_place = (context.peer_id, arguments.path) in in_use
+    is_checked = arguments.keep and not (is_in_place and arguments.empty)
+    if volume is not None and not (untouched or is_checked):
+        await brick_identity.check_not_another_brick(context, volume, arguments.path)
     facts = await in_thread(_prepare, context, arguments, known)
     if arguments.empty and known.joining and _heals_copies(volume):
         await in_thread(_mark_new_copy, arguments.path)

@@ -31,7 +31,7 @@ from gd2raft.features.georep import takeover as georep
 from gd2raft.features.quota import takeover as limits
 from gd2raft.features.quota.quotad import QUOTAD
 from gd2raft.gluster import glusterd_directory as glusterd
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.generations import brick_list_file, stamp_file
 from gd2raft.peers import identity as identities
 from gd2raft.peers.identity import Identity, IdentityError, raft_folder
 from gd2raft.peers.joining import takeover_arrival
@@ -263,6 +263,7 @@ def _forget_generations(state: Path, known: glusterd.GlusterdDirectory) -> None:
         for brick in volume.bricks.values():
             if brick["uuid"] == known.own["UUID"]:
                 stamp_file.remove(brick["path"])
+                brick_list_file.remove(brick["path"])
 
 
 def _found_pool(state: Path, journal: Journal, found: dict[str, model.Record]) -> None:

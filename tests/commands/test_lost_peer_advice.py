@@ -37,6 +37,8 @@ def test_replacing_comes_before_giving_up(
         started(**shape).view(), LOST, set(map(peer_id, online))
     )
     wanted = ["peer replace node1 NEWHOST", f"volume {command}", "peer detach node1 force"]
+    if not shape:
+        wanted.insert(1, "volume adopt-brick v node1:/b PEER:/PATH")
     assert commands_in(text) == wanted
     assert ("gives up the only copy" in text) == (not shape)
 

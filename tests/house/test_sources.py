@@ -47,6 +47,7 @@ ONLY_LOOK = {
     ("mark_pending_heal.py", "_connected"),
     ("brick_check.py", "_check_mark"),
     ("brick_emptied.py", "pieces.__next__"),
+    ("brick_identity.py", "search.marked"),
     ("brick_paths.py", "_overlapped"),
     ("brick_leave.py", "_listed"),
     ("replica_mark.py", "_begun"),

@@ -21,8 +21,8 @@ from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import Plan, Refused
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, plan_fields
-from gd2raft.core.volumes import jobs, suspect_copies
-from gd2raft.core.volumes.generations import Generation, Rollback
+from gd2raft.core.volumes import brick_lists, jobs, suspect_copies
+from gd2raft.core.volumes.generations import Generation, Rollback, left_behind
 from gd2raft.core.volumes.suspect_copies import Suspect
 from gd2raft.daemon.registry import abilities
 from gd2raft.rest.backend import Answered
@@ -136,12 +136,39 @@ class Events:
             progress = jobs.Progress(status=jobs.Status[status], **counts)
             self.api.put(jobs.result_key(job.id, peer), progress)
 
-    def rolled_back(self, host: str) -> None:
-        """Record that the peer's brick of volume v is kept offline."""
+    def rolled_back(self, host: str, owner: str = "") -> None:
+        """Record that the peer's brick of volume v is kept offline.
+
+        `owner` is the peer whose directory it has, or `former` for that of a former brick.
+        """
         peer_id, volume = self.id_of(host), self.api.view().volume("v")
-        suspect = Suspect(volume="v", rollback=Rollback(lacks=Generation(), held=True))
+        ids = {self.api.view().host(brick.peer_id): brick.id for brick in volume.bricks()}
+        rollback = Rollback(lacks=Generation(), held=True, owner=ids.get(owner, owner))
+        suspect = Suspect(volume="v", rollback=rollback)
         bricks = {brick.id: suspect for brick in volume.bricks() if brick.peer_id == peer_id}
         self.api.put(suspect_copies.key_of(peer_id), suspect_copies.Suspects(bricks=bricks))
+
+    def left_behind(self, host: str) -> None:
+        """Restore the other bricks of volume v without the peer's."""
+        peer_id, volume = self.id_of(host), self.api.view().volume("v")
+        changed = volume.with_bricks(lambda b: left_behind(b) if b.peer_id == peer_id else b)
+        self.api.put(model.volume_key("v"), changed)
+
+    def replaced_after_export(self, host: str, path: str, device: str = "") -> None:
+        """Restore the pool now, and find that volume v later got this brick for its last one."""
+        view = self.api.view()
+        volume = view.volume("v")
+        last = list(volume.bricks())[-1]
+        new = replace(last, id="later", peer_id="later-peer", path=path, device=device)
+        changed = volume.with_bricks(lambda brick: new if brick == last else brick)
+        found = replace(brick_lists.of_volume(view, changed, 1.0), hosts={"later-peer": host})
+        self.pool(restored_at=self.api.state.revision)
+        self.api.put(brick_lists.key_of(volume), brick_lists.Discovery(name="v", found=found))
+
+    def copies_deleted(self) -> None:
+        """Drop the records of all disk copies, as their peers do when they have deleted them."""
+        for key, _ in self.api.state.list(model.COPIES):
+            self.delete(key)
 
     def damaged(self, host: str) -> None:
         """Store a check that has found a wrong copy on the peer's brick of volume v."""

@@ -22,8 +22,8 @@ from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.security import volume_authority
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo
-from gd2raft.core.volumes import suspect_copies
-from gd2raft.core.volumes.generations import Generation, Rollback
+from gd2raft.core.volumes import brick_lists, suspect_copies
+from gd2raft.core.volumes.generations import Generation, Rollback, emptied
 from gd2raft.daemon.registry import commands
 from gd2volgen.tables import option_table
 
@@ -125,6 +125,14 @@ def rolled_back(state: KeyValueState) -> None:
     suspect = suspect_copies.Suspect(volume="v1", rollback=Rollback(lacks=Generation(), held=True))
     record = model.dump(suspect_copies.Suspects(bricks={brick.id: suspect}))
     apply(state, Commit(put=(Put(suspect_copies.key_of(brick.peer_id), record),)))
+
+
+def later_brick_list(state: KeyValueState) -> None:
+    """Record that the bricks of v1 were refilled after the pool's export."""
+    volume = View(state).volume("v1")
+    found = brick_lists.of_volume(View(state), volume.with_bricks(emptied), 0.0)
+    record = model.dump(brick_lists.Discovery(name="v1", found=found))
+    apply(state, Commit(put=(Put(brick_lists.key_of(volume), record),)))
 
 
 def with_authority(state: KeyValueState) -> None:
@@ -233,6 +241,12 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     ),
     "cluster-set": (Example({"options": {"cluster.server-quorum-ratio": "51%"}}),),
     "device-add": (Example({"peer": "node2", "device": "/disk", "provisioner": "loop"}),),
+    "device-adopt": (
+        Example(
+            {**DEVICE, "dst-peerid": "node3", "dst-path": "/moved", "force": True},
+            (all_features, devices_everywhere, SIZED),
+        ),
+    ),
     "device-edit": (Example({**DEVICE, "state": "failed"}, (devices_everywhere,)),),
     "device-remove": (Example(DEVICE, (devices_everywhere,)),),
     "device-resync": (Example(DEVICE, (devices_everywhere,)),),
@@ -393,6 +407,10 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
         Example(
             {**BRICK_2, "force": True}, (CREATED, STARTED, ("volume-reset-brick-start", BRICK_2))
         ),
+    ),
+    "volume-adopt-brick": (Example(REPLACED, (all_features, CREATED, STARTED)),),
+    "volume-restore-bricks": (
+        Example({"volume": "v1"}, (all_features, CREATED, STARTED, later_brick_list)),
     ),
     "volume-isolate-brick": (Example(BRICK_2, (all_features, CREATED, STARTED)),),
     "volume-reset-brick-refill": (Example(BRICK_2, (all_features, CREATED, STARTED)),),

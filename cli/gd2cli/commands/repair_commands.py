@@ -1,4 +1,4 @@
-"""gd2 volume replace-brick, reset-brick and isolate-brick, for a brick with a faulty disk."""
+"""The commands of `gd2 volume` for a brick whose disk is faulty or has moved."""
 
 from __future__ import annotations
 
@@ -67,6 +67,41 @@ def replace_brick(session: Session, words: Parsed) -> None:
         answer,
         lambda _: (
             f"volume replace-brick: {name}: success\n{_filling(session, name, words.name(2))}"
+        ),
+    )
+
+
+def adopt_brick(session: Session, words: Parsed) -> None:
+    name = words.name(0)
+    source_peer, source = brick_of(words.name(1))
+    peer, path = brick_of(words.name(2))
+    body = {
+        "src-peerid": source_peer,
+        "src-brickpath": source,
+        "dst-peerid": peer,
+        "dst-brickpath": path,
+        **words.given("force"),
+        **words.given("accept-loss"),
+    }
+    session.show(
+        session.write("POST", "volumes", name, "adoptbrick", body=body),
+        lambda _: (
+            f"volume adopt-brick: {name}: success\nThe brick is now {words.name(2)}. Make sure "
+            "that /etc/fstab mounts its disk there."
+        ),
+    )
+
+
+def restore_bricks(session: Session, words: Parsed) -> None:
+    name = words.name(0)
+    if words.flag("accept-loss"):
+        session.confirm(f"Serve volume {name} from bricks that may be outdated or lack files?")
+    body = {**words.given("force"), **words.given("accept-loss")}
+    session.show(
+        session.write("POST", "volumes", name, "restorebricks", body=body),
+        lambda _: (
+            f"volume restore-bricks: {name}: success\nOptions, quota limits and snapshots are "
+            "still those of the export."
         ),
     )
 
@@ -150,6 +185,40 @@ def isolate_brick(session: Session, words: Parsed) -> None:
 
 
 COMMANDS = {
+    "adopt-brick": Spec(
+        Grammar(
+            "VOLUME BRICK DIRECTORY [force] [accept-loss]",
+            names=("VOLUME", "BRICK", "DIRECTORY"),
+            words=(
+                Word("force", help="Allow two bricks of a set on one peer."),
+                Word(
+                    "accept-loss",
+                    help="In a distribute volume, accept a directory that lacks the latest writes.",
+                ),
+            ),
+        ),
+        "Serve a brick from the peer and the path to which its directory has moved.\n\n"
+        "The brick keeps its files, so this also works without redundancy. The directory's stamp "
+        "must name the brick. If DIRECTORY is the place of another brick of the volume, as after "
+        "two disks were swapped, the two bricks exchange their places.",
+        adopt_brick,
+        examples=("gd2 volume adopt-brick data node3:/bricks/data node1:/mnt/disk3/data",),
+    ),
+    "restore-bricks": Spec(
+        Grammar(
+            "VOLUME [force] [accept-loss]",
+            names=("VOLUME",),
+            words=(
+                Word("force", help="Leave a brick offline if its peer or device is unknown."),
+                Word("accept-loss", help="Keep the bricks of the export instead."),
+            ),
+        ),
+        "Give a volume of a restored pool the bricks that it got after the export.\n\n"
+        "Each brick keeps a list of its volume's bricks. If that list is later than the export, "
+        "the volume stays offline until you run this command. No file is changed.",
+        restore_bricks,
+        examples=("gd2 volume restore-bricks data",),
+    ),
     "isolate-brick": Spec(
         Grammar(
             "VOLUME BRICK [force]",

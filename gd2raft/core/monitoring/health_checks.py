@@ -11,6 +11,7 @@ from gd2raft.core.findings import ASKED_MAX, Finding, Severity, catalog
 from gd2raft.core.monitoring import conditions, feature_checks, two_servers
 from gd2raft.core.monitoring.checks import (
     bricks,
+    disk_places,
     machine,
     operations,
     pool,
@@ -25,7 +26,7 @@ from gd2raft.core.monitoring.observations import Notice as Notice
 from gd2raft.core.monitoring.observations import PoolObservation as PoolObservation
 from gd2raft.core.monitoring.observations import StoredConditions, facts_of
 
-_CHECKS = (pool, machine, bricks, volumes, storage, operations, security)
+_CHECKS = (pool, machine, disk_places, bricks, volumes, storage, operations, security)
 NOTICED_S = 10.0
 """Time within which a peer stores HEAL_PENDING after a brick was marked for healing."""
 RETURNED_S = 30.0

@@ -111,7 +111,7 @@ def facts_of(view: model.View, seen: PoolObservation) -> Facts:
     down = {c.brick: "its disk has failed" for c in stored.values() if c.code == "DISK_FAILED"}
     down |= seen.bricks_down
     down |= {c.brick: c.why for c in stored.values() if c.code == "BRICK_OFFLINE"}
-    down |= dict.fromkeys(suspect_copies.held_bricks(view), "it holds a stale copy")
+    down |= suspect_copies.held_bricks(view)
     started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
     return Facts(seen, stored, down, started)
 

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.storage import device_choice, devices, evacuation, placement, zones
+from gd2raft.core.storage import device_choice, devices, disk_copies, evacuation, placement, zones
 from gd2raft.core.volumes import jobs
 
 VOLUMES_MAX = 3
@@ -106,7 +106,9 @@ class _Emptying:
         view = self._view
         lost = [brick for brick in volume.bricks() if brick.peer_id == self._peer_id]
         if volume.kind == "distribute":
-            return advise_giving_up(view, volume, lost)
+            give_up = advise_giving_up(view, volume, lost)
+            adopt = advise_adoption(view, volume, lost[0])
+            return f"{adopt}. If the disk is lost too, {give_up}" if adopt else give_up
         brick = lost[0]
         device = devices.find(view, brick.device) if brick.device else None
         if device and device_choice.has_room_for(view, volume, brick, self._online):
@@ -213,6 +215,14 @@ def _advise_fewer_replicas(view: model.View, volume: model.Volume, peer_id: str)
 
 def _is_arbiter(brick: model.Brick) -> bool:
     return brick.type is not model.BrickType.BRICK
+
+
+def advise_adoption(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
+    """Say how a brick continues on another peer, or return "" if it cannot move by itself."""
+    if disk_copies.is_mounted_by_daemon(view, brick):
+        return ""
+    adopt = _quoted("volume", "adopt-brick", volume.name, brick_name(view, brick), "PEER:/PATH")
+    return f"mount its disk on another peer and run {adopt}"
 
 
 def advise_giving_up(view: model.View, volume: model.Volume, lost: Sequence[model.Brick]) -> str:

@@ -21,7 +21,7 @@ from gd2raft.core.findings import (
 from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import availability, generations, rating, suspect_copies
+from gd2raft.core.volumes import availability, generations, misplaced, rating, suspect_copies
 from gd2raft.core.volumes.availability import Copies, Copy, Level
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.rating import NO_EVIDENCE, Evidence, Fault
@@ -56,6 +56,7 @@ VOLUME_DEGRADED = Code(
     state=Serving.DEGRADED,
     caused_by=(
         "HEAL_STOPPED",
+        "BRICK_MISPLACED",
         "BRICK_STALE",
         "BRICK_OFFLINE",
         "PEER_OFFLINE",
@@ -131,7 +132,12 @@ def degraded(
     """
     lasting = {b: f.why for b, f in (faults or {}).items() if f.serving and not f.passing}
     lasting |= {b: f.why for b, f in (faults or {}).items() if f == rating.HANGS}
-    suspects = {b.id: "holds a stale copy" for b, _ in suspect_copies.of_volume(view, volume)}
+    suspects = {
+        brick.id: "has a wrong directory"
+        if misplaced.stamp_at(view, brick)
+        else "holds a stale copy"
+        for brick, _ in suspect_copies.of_volume(view, volume)
+    }
     copies, suspects = {**dict.fromkeys(suspects, Copy.STALE), **copies}, lasting | suspects
     lacking = availability.incomplete(volume, copies)
     lost = {b.id for b in lacking if availability.copy_of(b, copies) is not Copy.STALE}
@@ -174,7 +180,8 @@ def _advice_while_healing(volume: model.Volume) -> Advice:
 def stale_bricks(view: model.View, volume: model.Volume) -> Iterator[Finding]:
     """Report the bricks that have lost writes without the knowledge of self-heal."""
     for brick in volume.bricks():
-        if (suspect := suspect_copies.find(view, brick)) is not None:
+        suspect = suspect_copies.find(view, brick)
+        if suspect is not None and not misplaced.stamp_at(view, brick):
             name, why = brick_name(view, brick), suspect_copies.describe(view, volume, suspect)
             what, place = (
                 f"volume {volume.name}: brick {name} {why}",
@@ -191,6 +198,8 @@ def repair(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
 
 def advice_for_stale(view: model.View, volume: model.Volume, brick: model.Brick) -> Advice:
     """Return the advice for a stale brick. It has a command only if there is nothing to choose."""
+    if (elsewhere := misplaced.advice_for(view, volume, brick)).do:
+        return elsewhere
     refill, trust = (suspect_copies.command(view, volume, brick, a) for a in ("refill", "trust"))
     if (suspect := suspect_copies.find(view, brick)) is None:
         left = generations.is_left_behind(brick)

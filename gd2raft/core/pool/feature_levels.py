@@ -107,6 +107,7 @@ Feature = Literal[
     "handed-over-shrinks",
     "sharded-subdirectories",
     "former-bricks",
+    "adopted-bricks",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -226,6 +227,8 @@ FEATURES: Mapping[Feature, int] = {
     "sharded-subdirectories": 9,
     # An older daemon would neither watch for a replaced server nor report its bricks' clients.
     "former-bricks": 10,
+    # An older daemon would start a brick from the directory of another one, and lacks the steps.
+    "adopted-bricks": 10,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

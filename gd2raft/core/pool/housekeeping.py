@@ -9,7 +9,7 @@ from __future__ import annotations
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions, webhooks
 from gd2raft.core.transactions import walks
-from gd2raft.core.volumes import jobs, refills, suspect_copies
+from gd2raft.core.volumes import brick_lists, jobs, misplaced, refills, suspect_copies
 
 HOUSEKEEPING = (
     model.EVENTS,
@@ -20,6 +20,8 @@ HOUSEKEEPING = (
     walks.WALKS,
     conditions.FOUND,
     suspect_copies.SUSPECTS,
+    misplaced.STRAYS,
+    brick_lists.BRICK_LISTS,
     webhooks.REACHED,
     jobs.RESULTS,
     refills.PROGRESS,

@@ -10,6 +10,8 @@ counted past the remembered number since is then still recognized, because it la
 
 Commands that replace a brick's contents on purpose raise its epoch (`Brick.epoch`), which
 supersedes everything that is remembered of earlier epochs.
+
+The stamp also says whose directory it is, so a disk in the wrong place never starts (misplaced.py).
 """
 
 from __future__ import annotations
@@ -129,6 +131,7 @@ class Rollback(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     held: The brick must stay offline, because another copy is newer or may be.
     source: The brick may have data that the other copies lack.
     empty: The brick has no files at all.
+    owner: The directory is not this brick's, and its stamp has this brick id.
     """
 
     lacks: Generation
@@ -137,6 +140,7 @@ class Rollback(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     held: bool = False
     source: bool = False
     empty: bool = False
+    owner: str = ""
 
 
 def valid_stamp(brick: model.Brick, found: Stamp | None, *, empty: bool) -> Stamp:
@@ -170,6 +174,19 @@ def rollback_of(stamp: Stamp, memory: Memory, *, redundant: bool, heard: bool) -
                 source=lacks.source or (ran_again and stamp.own.source),
             )
     return None
+
+
+def with_owner(volume: model.Volume, owner: str, found: Rollback | None) -> Rollback | None:
+    """Return the verdict on a directory whose stamp names the brick `owner` instead of its own.
+
+    A clone, a restored snapshot and a reused brick begin with the stamp of a brick that the volume
+    does not have. Such a stamp is wrong only if the brick has had its own, which `found` proves.
+    """
+    if any(brick.id == owner for brick in volume.bricks()):
+        return Rollback(lacks=Generation(), held=True, owner=owner)
+    if found is None or found.empty:
+        return found
+    return replace(found, held=True, owner=owner)
 
 
 def witnesses(volume: model.Volume, brick: model.Brick) -> list[model.Brick]:

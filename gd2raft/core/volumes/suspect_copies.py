@@ -80,12 +80,26 @@ def volumes(view: model.View) -> list[model.Volume]:
     return list(filter(None, map(view.volume, sorted(names))))
 
 
-def held_bricks(view: model.View) -> Iterator[str]:
-    """Yield the ids of all bricks that are kept offline."""
+def with_stamp_of(view: model.View, owner: model.Brick) -> Iterator[str]:
+    """Yield the ids of the bricks at whose place a peer has recorded the stamp of `owner`."""
+    for record in model.read_all(view.reader, SUSPECTS, Suspects):
+        for brick_id, suspect in record.bricks.items():
+            if suspect.rollback is not None and suspect.rollback.owner == owner.id:
+                yield brick_id
+
+
+def held_bricks(view: model.View) -> dict[str, str]:
+    """Return by brick id why each brick that is kept offline is so."""
+    held = {}
     for volume in volumes(view):
-        yield from (
-            b.id for b, suspect in of_volume(view, volume) if is_held(view, volume, suspect)
-        )
+        for brick in volume.bricks():
+            suspect = find(view, brick)
+            if suspect is None or not is_held(view, volume, suspect):
+                continue
+            owner = suspect.rollback.owner if suspect.rollback else ""
+            why = describe_owner(view, volume, owner) if owner else "holds a stale copy"
+            held[brick.id] = f"it {why}"
+    return held
 
 
 def is_held(view: model.View, volume: model.Volume, suspect: Suspect) -> bool:
@@ -107,6 +121,8 @@ def describe(view: model.View, volume: model.Volume, suspect: Suspect) -> str:
     """Return the words that follow the brick's name in a sentence."""
     other = next((brick for brick in volume.bricks() if brick.id == suspect.other), None)
     if (rollback := suspect.rollback) is not None:
+        if rollback.owner:
+            return describe_owner(view, volume, rollback.owner)
         return _describe_rollback(rollback, brick_name(view, other) if other else "")
     if other is None:
         return "was not compared with the other copies after a crash or a restore"
@@ -114,6 +130,14 @@ def describe(view: model.View, volume: model.Volume, suspect: Suspect) -> str:
     if find(view, other):
         return f"or brick {name} holds a stale copy ({path!r} differs, and either may be older)"
     return f"holds a stale copy ({path!r} differs from brick {name})"
+
+
+def describe_owner(view: model.View, volume: model.Volume, owner: str) -> str:
+    """Return those words for a brick whose directory has the stamp of the brick `owner`."""
+    for brick in volume.bricks():
+        if brick.id == owner:
+            return f"has the directory of brick {brick_name(view, brick)}"
+    return "has the directory of a former brick"
 
 
 def _describe_rollback(rollback: Rollback, newer: str) -> str:

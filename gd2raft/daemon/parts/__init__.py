@@ -32,9 +32,11 @@ from gd2raft.daemon.controllers import (
     brick_walks,
     fragments,
     key_rotation,
+    later_brick_lists,
     rolled_back_bricks,
     self_heal,
     stale_volfiles,
+    stray_bricks,
 )
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.controllers.runner import ControllerRunner
@@ -300,6 +302,8 @@ class Parts:
         own: tuple[AnyController, ...] = (
             Evacuation().controller(),
             rolled_back_bricks.CONTROLLER,
+            stray_bricks.CONTROLLER,
+            later_brick_lists.CONTROLLER,
             fragments.CONTROLLER,
             *brick_walks.controllers(self._steps),
             self_heal.controller(self.local.context, self.observer.local),

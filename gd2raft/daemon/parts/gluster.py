@@ -11,7 +11,7 @@ from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.config import Config
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.daemon.admission.graph_switch import GraphCheck
-from gd2raft.daemon.controllers import fragments, rolled_back_bricks
+from gd2raft.daemon.controllers import fragments, later_brick_lists, rolled_back_bricks
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.parts.peers import PeerParts
 from gd2raft.daemon.registry import Registry
@@ -119,10 +119,14 @@ class GlusterParts:
         """Create the parts that keep a rolled-back brick offline."""
         gate = self.context.instance(Gate)
         gate.exchange = Exchange(gate.bricks, self.queries.ask_for_clients)
-        gate.bricks.on_verdict = lambda: self.context.wake(rolled_back_bricks.NAME)
+        gate.bricks.on_verdict = self._publish_verdicts
         self.generations = Counter(self.context, gate.bricks, gate.exchange)
         self.queries.add(gate.exchange.query)
         self.processes.admit_with(self._admit)
+
+    def _publish_verdicts(self) -> None:
+        self.context.wake(rolled_back_bricks.NAME)
+        self.context.wake(later_brick_lists.NAME)
 
     async def _admit(self, brick_path: str) -> int:
         port = await self.context.instance(Gate).admit(brick_path)

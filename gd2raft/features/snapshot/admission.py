@@ -10,6 +10,7 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
+from gd2raft.commands.volume_adopt_brick import VolumeAdoptBrick
 from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
@@ -194,7 +195,7 @@ ENTRIES = (
     Admission(requests=(SnapshotActivate, SnapshotClone), cautions=_may_be_corrupt),
     Admission(requests=(SnapshotSchedule,), warnings=_after_schedule),
     Admission(
-        requests=(VolumeExpand, RemoveBrickCommit, VolumeReplaceBrick),
+        requests=(VolumeExpand, RemoveBrickCommit, VolumeReplaceBrick, VolumeAdoptBrick),
         warnings=_after_change_of_bricks,
     ),
 )

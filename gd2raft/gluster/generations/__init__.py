@@ -3,9 +3,11 @@
 The rules are in core/volumes/generations.py. In this package:
 
     stamp_file.py   stores a brick's stamp on the brick, and its peer's memory in the state directory
+    brick_list_file.py  stores the list of the volume's bricks on each of them
     local_brick.py  holds what the daemon knows about one of its bricks
     exchange.py     compares stamps with those of the witnesses
     gate.py         decides whether a brick may start
+    search.py       reads whose brick a directory is, and searches the disks for missing bricks
     usage.py        tells a brick that changes from one that is only read
     counter.py      raises the generations of the bricks that change
 

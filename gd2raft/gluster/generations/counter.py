@@ -115,7 +115,8 @@ class Counter(Worker):
                 self._read.add(brick.id)
             overdue = brick.id in self._read and now - self._advanced.get(brick.id, 0.0) >= READ_S
             is_reported = self._usage.is_reported(local.volume, brick.path)
-            if overdue or use or local.seen or local.stamp is None or local.held:
+            needs_look = local.stamp is None or local.held or local.lacks_brick_list
+            if overdue or use or local.seen or needs_look:
                 pause_min_s = len(running) * PAUSE_PER_BRICK_S
                 changed = use is Use.CHANGED
                 self._tasks.spawn(self._store(local, changed, overdue, pause_min_s))
@@ -135,6 +136,7 @@ class Counter(Worker):
                     await DISKS.run(path, self._usage.watch, path, budget=BRIEF)
                 advance = changed or overdue
                 if await self._may_continue(local):
+                    await local.store_brick_list()
                     if not (advance or local.has_news):
                         await self._probe(local.brick)
                         return

@@ -50,12 +50,8 @@ class Exchange:
     ) -> list[Report] | None:
         """Exchange stamps with a peer. Return its reports, or None if it did not answer."""
         sent = Reports([_report(local, stamp) for local, stamp in own], from_disk)
-        answer = await self.ask_peer(
-            peer_id, "", self.query.name, msgspec.to_builtins(sent), QUERY_S
-        )
-        if (reply := self.query.decode({peer_id: answer}).values.get(peer_id)) is None:
+        if (reports := await self.ask(peer_id, sent)) is None:
             return None
-        reports = reply.reports
         by_brick = {report.stamp.brick: report for report in reports}
         for local, stamp in own:
             for witness in local.witnesses:
@@ -65,6 +61,14 @@ class Exchange:
                         # The witness may already know a generation that followed the one sent.
                         _compare(local, local.stamp or stamp, report)
         return reports
+
+    async def ask(self, peer_id: str, sent: Reports) -> list[Report] | None:
+        """Return the reports of a peer's witnesses of these bricks, or None if it is silent."""
+        answer = await self.ask_peer(
+            peer_id, "", self.query.name, msgspec.to_builtins(sent), QUERY_S
+        )
+        reply = self.query.decode({peer_id: answer}).values.get(peer_id)
+        return None if reply is None else reply.reports
 
     async def _answer(self, context: FeatureContext, received: Reports) -> Reports:
         answers = {}

@@ -16,12 +16,15 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring.conditions import Reason
 from gd2raft.core.pool.feature_levels import enabled
-from gd2raft.core.volumes import availability, generations
+from gd2raft.core.volumes import availability, generations, misplaced, suspect_copies
 from gd2raft.core.volumes.generations import Stamp
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.generations.exchange import Exchange, Report
+from gd2raft.gluster.generations import search
+from gd2raft.gluster.generations.exchange import Exchange, Report, Reports
 from gd2raft.gluster.generations.local_brick import LocalBrick, LocalBricks
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.specs import Refusal
 from gd2raft.tasks import loop_time
 
@@ -31,6 +34,7 @@ STOP_S = 15.0
 """How long a brick waits for a stale witness to stop, before its start counts as failed."""
 AGAIN_S, CONNECT_S = 0.3, 1.0
 STALE = "it holds a stale copy"
+OUTDATED = "the volume's bricks have changed since the pool's export"
 
 
 class Hearing(NamedTuple):
@@ -66,6 +70,7 @@ class Gate:
             known, local.stamp = local.stamp, None
             # A brick that only crashed while this daemon watched need not wait for anyone.
             if (stamp := await self._examine(local, patient=known is None)) is None:
+                await self._check_volume(local)
                 return 0  # The process reports what is wrong with the directory.
             await local.note_interrupted_writes()
             local.begin(stamp)
@@ -87,11 +92,47 @@ class Gate:
                 await self._judge(local, peers & self._context.online())
         return local.held
 
+    async def is_outdated(self, volume: model.Volume, brick: model.Brick, stamp: Stamp) -> bool:
+        """Return whether a brick has had later contents than the directory with this stamp."""
+        if stamp.own.epoch < brick.epoch:
+            return True
+        peers = {witness.peer_id for witness in generations.witnesses(volume, brick)}
+        own = Reports([Report(volume.name, stamp, running=False)], from_disk=True)
+        answers = await asyncio.gather(*(self.exchange.ask(peer, own) for peer in peers))
+        remembered = [r.stamp.seen.get(brick.id) for answer in answers for r in answer or ()]
+        suspect = suspect_copies.find(self._context.view(), brick)
+        if suspect is not None and suspect.rollback is not None and not suspect.rollback.owner:
+            remembered.append(suspect.rollback.lacks)  # Its peer's memory is of the older copy.
+        elif (local := self.bricks.known.get(brick.id)) is not None:
+            remembered.append(local.memory.last)
+        return not all(map(stamp.includes, remembered))
+
+    async def _check_volume(self, local: LocalBrick) -> None:
+        """Raise Refusal if the directory is a brick of another volume of the pool."""
+        path, view = local.brick.path, self._context.view()
+        found = await DISKS.run(path, search.marked, path, timeout_s=search.DISK_S)
+        if found is None or found.volume_id == local.volume.id:
+            return
+        for volume in view.volumes():
+            owner = misplaced.brick_with_id(volume, found.stamp.brick)
+            if owner is not None and volume.id == found.volume_id:
+                raise Refusal(
+                    f"its directory belongs to brick {brick_name(view, owner)} of volume "
+                    f"{volume.name}",
+                    "mount each disk where it belongs, and the bricks start automatically",
+                    Reason.NO_DISK,
+                )
+
     async def _examine(self, local: LocalBrick, *, patient: bool) -> Stamp | None:
         patient &= local.redundant and enabled(self._context.view(), "brick-generations")
         deadline = loop_time() + STOP_S
         while hearing := await self._judge(local, {b.peer_id for b in local.witnesses}):
-            stamp = hearing.stamp
+            stamp, view = hearing.stamp, self._context.view()
+            if local.has_outdated_volume:
+                raise Refusal(OUTDATED, "run `gd2 health` for the command that restores them")
+            if local.rollback is not None and local.rollback.owner:
+                whose = suspect_copies.describe_owner(view, local.volume, local.rollback.owner)
+                raise Refusal(f"it {whose}", "run `gd2 health` for advice", Reason.NO_DISK)
             if local.held:
                 raise Refusal(STALE, "run `gd2 health` for the command that refills it")
             if stale := self._stale_and_running(local, hearing):
@@ -117,6 +158,7 @@ class Gate:
         while True:
             epoch = local.brick.epoch
             if (stamp := await local.read()) is None:
+                local.note_missing()
                 return None
             hearing = await self._hear(local, stamp, peers)
             self.bricks.at(local.brick.path)  # This updates the brick's record.
@@ -151,7 +193,7 @@ class Gate:
         """
         view = self._context.view()
         ports = {b: stamp.seen[b.id].port for b in silent if b.id in stamp.seen}
-        found = await asyncio.gather(*(_listens(view.host(b.peer_id), ports[b]) for b in ports))
+        found = await asyncio.gather(*(listens(view.host(b.peer_id), ports[b]) for b in ports))
         serving = [brick for brick, listens in zip(ports, found, strict=True) if listens]
         if _can_serve(local, serving):
             raise Refusal(
@@ -168,7 +210,7 @@ def _can_serve(local: LocalBrick, bricks: list[model.Brick]) -> bool:
     return availability.usable(own_set, {b.id for b in own_set.bricks() if b not in bricks})
 
 
-async def _listens(host: str, port: int) -> bool:
+async def listens(host: str, port: int) -> bool:
     try:
         async with asyncio.timeout(CONNECT_S):
             _, writer = await asyncio.open_connection(host, port)

@@ -14,11 +14,12 @@ from msgspec.structs import replace
 
 from gd2raft.brick import interrupted_writes
 from gd2raft.core import model
-from gd2raft.core.volumes import generations, suspect_copies
+from gd2raft.core.volumes import brick_lists, generations, misplaced, suspect_copies
+from gd2raft.core.volumes.brick_lists import BrickList
 from gd2raft.core.volumes.generations import Generation, Memory, Rollback, Stamp
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import crash_note
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.generations import brick_list_file, stamp_file
 from gd2raft.process.disk_calls import BRIEF, DISKS
 
 T = TypeVar("T")
@@ -34,6 +35,10 @@ class LocalBrick:
         self._bricks, self._context = bricks, bricks.context
         self.volume, self.brick = volume, brick
         self.witnesses = generations.witnesses(volume, brick)
+        self.places = hash(brick_lists.places(volume.subvols))
+        self.brick_list: BrickList | None = None
+        """The list that a brick of a restored pool had before its start."""
+        self._listed_places: int | None = None  # The value of `places` that is on the disk.
         self.lock = asyncio.Lock()
         self.stamp: Stamp | None = None
         """The stamp of a brick that was allowed to start or was found running."""
@@ -44,6 +49,7 @@ class LocalBrick:
         self.rollback: Rollback | None = None
         self.examined = False
         self.empty = False
+        self._owner = ""  # The brick that the stamp on the disk names, if that is another one.
         self._memory: Memory | None = None
         self._has_run = False  # The stamp has a run for the current process.
 
@@ -60,6 +66,8 @@ class LocalBrick:
     @property
     def held(self) -> bool:
         """Whether the brick must not run."""
+        if self.has_outdated_volume:
+            return True
         if self.rollback is not None:
             return self.rollback.held
         view = self._context.view()
@@ -67,6 +75,19 @@ class LocalBrick:
         if suspect is None or (self.examined and suspect.rollback is not None):
             return False
         return suspect_copies.is_held(view, self.volume, suspect)
+
+    @property
+    def has_outdated_volume(self) -> bool:
+        """Whether this or another brick knows of later bricks than the restored pool does."""
+        view = self._context.view()
+        if not brick_lists.restored_at(view):
+            return False
+        is_known = brick_lists.unsettled(view, self.volume) is not None
+        return is_known or brick_lists.is_news(view, self.volume, self.brick_list)
+
+    @property
+    def lacks_brick_list(self) -> bool:
+        return self._listed_places != self.places and not self.volume.joining
 
     @property
     def has_news(self) -> bool:
@@ -87,8 +108,23 @@ class LocalBrick:
         found = await self._on_disk(lambda: stamp_file.read(self.volume, self.brick))
         if found is None:
             return None
+        if self.stamp is None and brick_lists.restored_at(self._context.view()):
+            self.brick_list = await self._on_disk(lambda: brick_list_file.read(self.brick.path))
+            if self.has_outdated_volume:
+                self._bricks.on_verdict()
         self.empty = found.empty
+        is_foreign = found.stamp is not None and found.stamp.brick != self.brick.id
+        self._owner = found.stamp.brick if found.stamp and is_foreign else ""
         return generations.valid_stamp(self.brick, found.stamp, empty=found.empty)
+
+    async def store_brick_list(self) -> None:
+        """Note the volume's bricks on this brick. A failure is not retried until they change."""
+        if not self.lacks_brick_list:
+            return
+        current = brick_lists.of_volume(self._context.view(), self.volume, time.time())
+        self._listed_places, self.brick_list = self.places, None
+        path = self.brick.path
+        await DISKS.run(path, brick_list_file.update, path, current, budget=BRIEF)
 
     async def note_interrupted_writes(self) -> None:
         """Set apart what the brick's previous process left unfinished. Raises OSError."""
@@ -115,9 +151,27 @@ class LocalBrick:
             memory = replace(memory, lost=known.lacks)
         found = generations.rollback_of(stamp, memory, redundant=self.redundant, heard=heard)
         found = found and replace(found, empty=self.empty and not stamp.runs)
+        if self._owner and not stamp.runs:
+            found = generations.with_owner(self.volume, self._owner, found)
+        self._conclude(found)
+
+    def forget_directory(self) -> None:
+        """Drop the memory of the brick's former path. adopt-brick has checked the new one."""
+        self._remember(Memory())
+
+    def note_missing(self) -> None:
+        """Withdraw the verdict on another brick's directory, which has been taken away."""
+        has_owner = self.rollback is not None and bool(self.rollback.owner)
+        if has_owner or misplaced.stamp_at(self._context.view(), self.brick):
+            self._conclude(None)
+
+    def _conclude(self, found: Rollback | None) -> None:
+        suspect = suspect_copies.find(self._context.view(), self.brick)
         if found is not None and found != self.rollback:
             log.warning(
-                "a brick was rolled back to an earlier state; run `gd2 health` for advice",
+                "a brick's directory belongs to another brick; run `gd2 health` for advice"
+                if found.owner
+                else "a brick was rolled back to an earlier state; run `gd2 health` for advice",
                 volume=self.volume.name,
                 brick=self.brick.path,
                 kept_offline=found.held,
@@ -136,6 +190,7 @@ class LocalBrick:
         elif self.volume.kind == "disperse":
             stamp = stamp.returning(crash_note.boot_id(), time.time())
         self.stamp, self.seen, self.reported, self._has_run = stamp, {}, {}, False
+        self._listed_places = None
 
     async def note_examined(self, *, verified: bool) -> None:
         """Record that the fragments need no further examination. Raises OSError."""
@@ -213,10 +268,14 @@ class LocalBricks:
         """Return a brick, updated with its current record. `volume` includes joining bricks."""
         if (local := self.known.get(brick.id)) is None:
             local = self.known[brick.id] = LocalBrick(self, volume, brick)
+        if local.brick.path != brick.path:
+            local = self.known[brick.id] = LocalBrick(self, volume, brick)
+            local.forget_directory()
         if local.brick.epoch != brick.epoch:
             local.rollback, local.examined = None, False
         if local.volume is not volume:
             local.witnesses = generations.witnesses(volume, brick)
+            local.places = hash(brick_lists.places(volume.subvols))
         local.volume, local.brick = volume, brick
         return local
 

@@ -56,7 +56,7 @@ def read(volume: model.Volume, brick: model.Brick) -> OnDisk | None:
     if stamp is not None and stamp.brick == brick.id:
         return OnDisk(stamp, empty=False)
     with os.scandir(brick.path) as entries:
-        return OnDisk(None, empty=all(is_internal(entry.name) for entry in entries))
+        return OnDisk(stamp, empty=all(is_internal(entry.name) for entry in entries))
 
 
 def write(brick_path: str, stamp: Stamp) -> None:

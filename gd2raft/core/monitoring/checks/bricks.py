@@ -53,7 +53,13 @@ BRICK_OFFLINE = Code(
     events=Events("BRICK_DISCONNECTED", "BRICK_CONNECTED"),
     followed=True,
     state=Serving.DEGRADED,
-    caused_by=("BRICK_STALE", "DISK_FAILED", "SERVER_QUORUM_LOST"),
+    caused_by=(
+        "BRICKS_OUTDATED",
+        "BRICK_MISPLACED",
+        "BRICK_STALE",
+        "DISK_FAILED",
+        "SERVER_QUORUM_LOST",
+    ),
 )
 BRICK_HANGS = Code(
     "BRICK_HANGS",
@@ -272,6 +278,8 @@ def _advice_without_disk(view: model.View, volume: model.Volume, brick: model.Br
     mount = "Mount the brick's disk, and the brick starts automatically."
     if volume.kind == "distribute":
         give_up = recovery_advice.advise_giving_up(view, volume, [brick])
+        if adopt := recovery_advice.advise_adoption(view, volume, brick):
+            mount += f" You can also {adopt}."
         return Advice(f"{mount} If the disk and its files are lost for good, {give_up}.")
     if disk_copies.is_mounted_by_daemon(view, brick):
         renew = redundancy.replace_disk(view, volume, brick)

@@ -57,11 +57,14 @@ DEVICE_MISSING = Code(
 )
 DEVICE_MISPLACED = Code(
     "DEVICE_MISPLACED",
-    Severity.WARNING,
-    "A device's directory holds the disk of another device, or LVM's devices file hides a "
-    "device's disk. The bricks stay offline, and nothing on that disk is changed.",
-    "No disk is known to be lost, so do not mark a device as failed. Do what the finding says, "
-    "and the bricks start automatically.",
+    Severity.ERROR,
+    "A device's disk is in the wrong place. It was found at another path or on another peer, the "
+    "device's directory holds the disk of another device, or LVM's devices file hides the disk. "
+    "The bricks stay offline, and nothing on that disk is changed "
+    "([a disk in the wrong place](../operate/replace.md#a-disk-in-the-wrong-place)).",
+    "No disk is known to be lost, so do not mark a device as failed. Put the disk where it "
+    "belongs, and its bricks start automatically. To leave the disk of a loop device where it is, "
+    "run the `gd2 device adopt` command that the finding shows.",
     "ssh {peer} lsblk --fs",
 )
 BRICK_NOT_MOUNTED = Code(

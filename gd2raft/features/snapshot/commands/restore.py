@@ -103,7 +103,12 @@ def usable_copies(
 ) -> dict[str, DiskCopy]:
     """Return the snapshot's copies of the bricks that the volume still has, by brick id."""
     copies = records.copies_of(view, snapshot)
-    return {brick.id: copies[brick.id] for brick in volume.bricks() if brick.id in copies}
+    usable = {}
+    for brick in volume.bricks():
+        # A brick that was adopted on another peer has left its copies behind.
+        if (copy := copies.get(brick.id)) and copy.peer_id == brick.peer_id:
+            usable[brick.id] = copy
+    return usable
 
 
 def uncopied(view: model.View, snapshot: Snapshot, volume: model.Volume) -> list[str]:

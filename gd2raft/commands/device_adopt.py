@@ -1,0 +1,123 @@
+"""device adopt: use a device, with its bricks, on the peer to which its disk has moved.
+
+As in `peer replace`, only the records change their owner. The new peer then mounts the bricks, and
+checks their stamps before it starts them. If it has a device at that path, whose disk therefore
+cannot be there, the two devices exchange their places.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from gd2raft.commands import lookup, refusals, shrink
+from gd2raft.commands.new_bricks import normalise
+from gd2raft.commands.step_kinds import BRICK_VACATED, FIND_DEVICE, FindDevice, HoldBrick
+from gd2raft.commands.volume_change import follow_on_peers
+from gd2raft.core import model, plan
+from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.storage import devices, moved_devices
+from gd2raft.core.storage.devices import Device
+
+
+class DeviceAdopt(Request, frozen=True, kw_only=True):
+    """`peer` and `device` identify the device, and `dst_*` the place at which its disk is now.
+
+    `force` allows two bricks of a set on one peer.
+    """
+
+    peer: str
+    device: str
+    dst_peerid: str
+    dst_path: str
+    force: bool = False
+
+
+def plan_adopt(view: View, request: DeviceAdopt, ids: Ids) -> Plan:
+    feature_levels.require(
+        view, "adopted-bricks", "a device cannot be adopted until all peers are upgraded"
+    )
+    device = lookup.device(view, request.peer, request.device)
+    peer = lookup.peer(view, request.dst_peerid)
+    refusals.check_online(view, peer.id, f"peer {peer.hostname}")
+    moved = moved_devices.after_move(view, device, peer.id, normalise(request.dst_path))
+    _check(view, request, device, moved)
+    volumes = moved_devices.volumes_on(view, moved)
+    for volume in volumes:
+        shrink.check_nothing_pending(view, volume)
+    changed = [moved_devices.with_devices(volume, moved) for volume in volumes]
+    vacated = tuple(_vacated(view, volumes, device))
+    find = FindDevice(provisioner=device.provisioner, device=device.id, path=moved[0].path)
+    started = [volume for volume in changed if volume.state is model.VolumeState.STARTED]
+    locks = {f"devices/{device.peer_id}", f"devices/{peer.id}"}
+    locks |= {f"device/{each.id}" for each in moved}
+    locks |= {f"volume/{volume.name}" for volume in volumes}
+    return Plan(
+        locks=tuple(sorted(locks)),
+        before=tuple(filter(None, ((FIND_DEVICE.at(peer.id, find),), vacated))),
+        changes=(
+            plan.put(view, devices.device_key(device.id), moved[0], facts_from=0),
+            *(plan.put(view, devices.device_key(other.id), other) for other in moved[1:]),
+            *(plan.put(view, model.volume_key(volume.name), volume) for volume in changed),
+            *_claims(view, volumes, changed),
+        ),
+        after=tuple(follow_on_peers(volume, bricks=[]) for volume in started),
+        result={"device": device.id},
+    )
+
+
+def _check(view: View, request: DeviceAdopt, device: Device, moved: list[Device]) -> None:
+    where = f"{view.host(moved[0].peer_id)}:{moved[0].path}"
+    if (device.peer_id, device.path) == (moved[0].peer_id, moved[0].path):
+        raise Refused(
+            f"device {where} is already at that place",
+            hint="name the peer and the path at which the device's disk is now",
+            code="same-brick",
+        )
+    if moved_devices.leaves_copies(view, moved):
+        raise Refused(
+            "a device that holds copies of snapshots or clones cannot move to another peer",
+            hint="put the disk back, replace the whole peer, or delete those snapshots and clones",
+            code="not-possible",
+        )
+    if not request.force and moved_devices.shares_peer(view, moved):
+        raise Refused(
+            f"device {where}: another copy of the same data is on that peer",
+            hint="losing that machine would take down both copies; move the disk to another "
+            "peer, or add force",
+            code="same-peer",
+        )
+
+
+def _vacated(view: View, volumes: list[model.Volume], device: Device) -> Iterator[plan.Step]:
+    """Yield the steps that refuse a mere copy of a disk whose bricks are running."""
+    for volume in volumes if device.peer_id in view.online else ():
+        for brick in volume.bricks():
+            if brick.device == device.id:
+                yield BRICK_VACATED.at(
+                    brick.peer_id, HoldBrick(volume=volume.name, path=brick.path)
+                )
+
+
+def _claims(
+    view: View, before: list[model.Volume], after: list[model.Volume]
+) -> Iterator[plan.Change]:
+    for old_volume, new_volume in zip(before, after, strict=True):
+        for old, new in zip(old_volume.bricks(), new_volume.bricks(), strict=True):
+            if old.peer_id != new.peer_id:
+                claim = replace(view.brick_claims(old.peer_id)[old.path], alias="")
+                yield plan.delete(model.brick_key(old.peer_id, old.path))
+                yield plan.put(view, model.brick_key(new.peer_id, new.path), claim)
+
+
+COMMAND = Command(
+    name="device-adopt",
+    request=DeviceAdopt,
+    role="admin",
+    plan=plan_adopt,
+    route=Route("POST", "/v1/devices/{peer}/{device}/adopt", 200, "device"),
+    summary="Use a device and its bricks on the peer and at the path to which its disk has moved.",
+    audited=("peer", "device", "dst_peerid", "dst_path"),
+)

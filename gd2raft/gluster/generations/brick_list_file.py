@@ -1,0 +1,36 @@
+"""Stores the list of a volume's bricks on each of them (core/volumes/brick_lists.py).
+
+It is not part of the stamp, because it changes rarely and can be large. All functions block.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from pathlib import Path
+
+import msgspec
+
+from gd2raft.core.volumes.brick_layout import BRICK_LIST
+from gd2raft.core.volumes.brick_lists import BrickList, places
+from gd2raft.durable_files import write_durably
+
+
+def read(brick_path: str) -> BrickList | None:
+    """Return None if the brick has no intact list. Raises OSError."""
+    try:
+        return msgspec.json.decode(Path(brick_path, BRICK_LIST).read_bytes(), type=BrickList)
+    except (FileNotFoundError, msgspec.MsgspecError):
+        return None
+
+
+def update(brick_path: str, new: BrickList) -> None:
+    """Store the list durably, unless the brick has an equal one. Raises OSError."""
+    old = read(brick_path)
+    is_same_volume = old is not None and (old.volume, old.pool) == (new.volume, new.pool)
+    if old is None or not is_same_volume or places(old.subvols) != places(new.subvols):
+        write_durably(Path(brick_path, BRICK_LIST), msgspec.json.encode(new))
+
+
+def remove(brick_path: str) -> None:
+    with contextlib.suppress(OSError):
+        Path(brick_path, BRICK_LIST).unlink()

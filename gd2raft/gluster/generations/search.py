@@ -1,0 +1,109 @@
+"""Reads whose brick a directory is, and searches this peer's disks for bricks that are missing.
+
+A disk that was moved keeps the paths below its mount point. The search therefore tries each end of
+a brick's path below each mount point, and never lists a directory.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import uuid
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from gd2raft import mount_table
+from gd2raft.core import model
+from gd2raft.core.paths import within
+from gd2raft.core.volumes.brick_layout import STAMP
+from gd2raft.core.volumes.generations import Stamp
+from gd2raft.gluster.generations import stamp_file
+from gd2raft.process.disk_calls import DISKS
+
+FILE_SYSTEMS = ("xfs", "ext4", "btrfs", "zfs")
+DISK_S = 5.0
+
+
+class Marked(NamedTuple):
+    """A brick's directory, with the volume id from its mark."""
+
+    path: str
+    volume_id: str
+    stamp: Stamp
+
+
+class Missing(NamedTuple):
+    volume: model.Volume
+    brick: model.Brick
+    claim: model.BrickClaim
+
+
+def marked(path: str) -> Marked | None:
+    """Return a directory's identity, or None if it has none or cannot be read. This blocks."""
+    try:
+        stamp = stamp_file.latest(Path(path, STAMP))[1]
+        volume_id = uuid.UUID(bytes=os.getxattr(path, "trusted.glusterfs.volume-id"))
+    except (OSError, ValueError):
+        return None
+    return Marked(path, str(volume_id), stamp) if stamp else None
+
+
+def missing(view: model.View, volume: model.Volume, brick: model.Brick) -> Missing:
+    claim = view.brick_claims(brick.peer_id).get(brick.path)
+    return Missing(volume, brick, claim or model.BrickClaim(volume=volume.name, brick=brick.id))
+
+
+def disks(state: Path) -> tuple[mount_table.Mount, ...]:
+    """Return the mounts that an administrator may have made for a data disk."""
+    found = []
+    for mount in mount_table.mounts():
+        is_own = mount.point == "/" or within(str(state), mount.point)
+        if mount.fstype in FILE_SYSTEMS and not is_own:
+            found.append(mount)
+    return tuple(found)
+
+
+async def find(mounts: Sequence[mount_table.Mount], wanted: Sequence[Missing]) -> list[Marked]:
+    """Return the directories of these bricks. A disk that does not respond is left out."""
+
+    async def on_disk(point: str) -> list[Marked]:
+        with contextlib.suppress(OSError):
+            return await DISKS.run(point, _find_below, point, wanted, timeout_s=DISK_S)
+        return []
+
+    found = await asyncio.gather(*(on_disk(mount.point) for mount in mounts))
+    return [directory for of_disk in found for directory in of_disk]
+
+
+def _find_below(point: str, wanted: Sequence[Missing]) -> list[Marked]:
+    by_id = {each.brick.id: each for each in wanted}
+    paths = {path for each in wanted for path in candidates(point, each.brick.path)}
+    found = []
+    for directory in filter(None, map(marked, sorted(paths))):
+        owner = by_id.get(directory.stamp.brick)
+        if owner is None or owner.volume.id != directory.volume_id:
+            continue
+        if not _is_in_place(directory.path, owner):
+            found.append(directory)
+    return found
+
+
+def candidates(point: str, brick_path: str) -> Iterator[str]:
+    """Yield the paths that a brick can have if its disk is mounted at `point`.
+
+    >>> list(candidates("/mnt", "/bricks/v"))
+    ['/mnt/bricks/v', '/mnt/v', '/mnt']
+    """
+    names = brick_path.strip("/").split("/")
+    for first in range(len(names) + 1):
+        yield "/".join((point, *names[first:]))
+
+
+def _is_in_place(path: str, owner: Missing) -> bool:
+    """Return whether the brick's own peer sees this very directory, on a shared file system."""
+    if path != owner.brick.path:
+        return False
+    identity = os.statvfs(path).f_fsid, os.stat(path).st_ino
+    return identity == (owner.claim.fsid, owner.claim.inode)

@@ -1,0 +1,80 @@
+"""An export from before a change of bricks never makes a former copy count."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from kit import stale_copies as copies
+from kit.backups import findings, power_off
+from kit.pool import MakePool
+from kit.recovery import done, offline, recover
+from kit.waiting import until
+
+from gd2raft.gluster.generations import brick_list_file
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
+
+
+def wait_until_listed(witness: Path, brick: Path) -> None:
+    def is_listed() -> bool:
+        found = brick_list_file.read(str(witness))
+        return found is not None and any(each.path == str(brick) for each in found.bricks())
+
+    until(is_listed, f"{witness} lists {brick}")
+
+
+def test_volumes_are_held_until_they_have_their_real_bricks(
+    make_pool: MakePool, tmp_path: Path
+) -> None:
+    pool = make_pool(2).start().form()
+    first, second = pool.peers
+    replicated = copies.filled(pool, "rep", replica=2)
+    pool.made("dist", peers=[0])
+    pool.made("same", peers=[1])
+    export = tmp_path / "pool.export"
+    first.gd2_done("cluster", "export", export)
+
+    moved = (first.brick("rep"), first.brick("moved"))
+    first.gd2_done("volume", "replace-brick", "rep", *moved, "commit", "force")
+    first.gd2_done("volume", "heal", "rep", "--wait")
+    copies.change(replicated)
+    first.gd2_done("volume", "add-brick", "dist", second.brick("dist"), "force")
+    spread = {f"dir/{number}": str(number) for number in range(20)}
+    root = pool.mount("dist").path
+    (root / "dir").mkdir()
+    for name, text in spread.items():
+        (root / name).write_text(text)
+    wait_until_listed(second.brick_directory("rep"), first.brick_directory("moved"))
+    wait_until_listed(first.brick_directory("dist"), second.brick_directory("dist"))
+    for mount in pool.mounts:
+        mount.detach()
+
+    power_off(first, second)
+    for peer in pool.peers:
+        peer.state.rename(peer.directory / "lost-state")
+    done(offline(first, "cluster", "restore", export, "as", first.address))
+    first.start().ready()
+    done(recover(second, "follow", first.state / "recovered-pool.json", "as", second.address))
+    second.start().ready()
+    pool.whole()
+
+    def outdated() -> dict[str, dict[str, str]]:
+        found = first.get("/v1/health")["findings"]
+        return {f["command"].split()[-1]: f for f in found if f["code"] == "BRICKS_OUTDATED"}
+
+    until(lambda: outdated().keys() == {"rep", "dist"}, "health reports both volumes")
+    assert f"it got {moved[1]} and it gave up {moved[0]}" in outdated()["rep"]["what"]
+    for name in ("rep", "dist"):
+        until(lambda n=name: not any(b["online"] for b in pool.brick_status(n)), f"{name} is held")
+    pool.online("same")
+    assert first.gd2("volume", "restore-bricks", "same").code
+
+    for name in ("rep", "dist"):
+        first.gd2_done("volume", "restore-bricks", name)
+    assert set(pool.online("rep")) == {moved[1], second.brick("rep")}
+    pool.online("dist")
+    assert copies.files(pool.mount("rep").path) == copies.NEW
+    assert copies.files(pool.mount("dist").path) == spread
+    assert copies.files(first.brick_directory("rep")) == copies.OLD
+    assert not {"BRICKS_OUTDATED", "BRICK_STALE"} & findings(first).keys()
