@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.advice import retirement
+from bench.advice import retirement, wrong_places
 from bench.advice.faults import FAULTS, NONE, PROBED, RENAMED, SAME, SINGLE, UNNOTICED
 from bench.advice.follower import DeadEnd, Follower, Harmful, is_well
 from bench.advice.lab import Lab
-from bench.advice.scenes import CROSSED, SCENES, SETTLE_S, Plain
+from bench.advice.scenes import CROSSED, KINDS, SCENES, SETTLE_S, Plain
 from bench.georep.sites import PROGRAMS
 from bench.rig.namespaces import Rig, RigError
 from bench.rig.ours import Json
@@ -36,7 +36,8 @@ class Cell(NamedTuple):
     @property
     def replaces_all(self) -> bool:
         """Whether there is new hardware for all that is lost."""
-        return self.fault != "two-servers" and (self.spare != NONE or "server" not in self.fault)
+        is_short = self.fault in ("two-servers", "disk-moves")
+        return not is_short and (self.spare != NONE or "server" not in self.fault)
 
 
 class Outcome(NamedTuple):
@@ -54,8 +55,16 @@ def _crossed() -> Iterator[Cell]:
             yield Cell(scene, fault, servers, spare)
 
 
+def _in_wrong_places() -> Iterator[Cell]:
+    for scene in KINDS:
+        for fault, spare in wrong_places.SPARES.items():
+            yield Cell(scene, fault, 3, spare)
+    yield Cell("dispersed", "disks-swapped", 3, NONE)  # The bricks have different paths.
+
+
 CELLS = (
     *_crossed(),
+    *_in_wrong_places(),
     Cell("sized", "server", 3, NONE),
     Cell("sized-distribute", "system-disk", 2, NONE),
     Cell("snapshots", "data-disk", 2, NONE),
@@ -89,10 +98,10 @@ def judge(cell: Cell, directory: Path, programs: Path = PROGRAMS) -> Outcome:
 def _play(cell: Cell, scene: Plain, follower: Follower) -> None:
     lab = scene.lab
     scene.build()
-    wait_for("the pool is healthy", lambda: (h := lab.health()) and is_well(h), every=1.0)
+    lab.await_health()
     before = _redundancy(lab)
     scene.before_fault()
-    faults = FAULTS | {retirement.FAULT: retirement.retire_during_outage}
+    faults = FAULTS | wrong_places.FAULTS | {retirement.FAULT: retirement.retire_during_outage}
     for sign in faults[cell.fault](lab, cell.spare):
         scene.after_fault()
         _await_finding(scene, may_stay_healthy=sign == UNNOTICED)

@@ -14,7 +14,7 @@ UNNOTICED = "unnoticed"
 """A fault yields this if the pool may rightly stay healthy, provided that all bytes are right."""
 
 
-def _provide_machine(lab: Lab, lost: int, spare: str, *, old_disk: bool) -> None:
+def provide_machine(lab: Lab, lost: int, spare: str, *, old_disk: bool) -> None:
     at = lost if spare in (NONE, SAME) else lab.size
     lab.wipe_system(at) if at == lost else lab.install(at)
     lab.insert_old_disk(at, lost) if old_disk else lab.insert_empty_disk(at)
@@ -31,14 +31,14 @@ def _provide_machine(lab: Lab, lost: int, spare: str, *, old_disk: bool) -> None
 def server(lab: Lab, spare: str, at: int = 0) -> Iterator[None]:
     lab.power_off(at)
     if spare != NONE:
-        _provide_machine(lab, at, spare, old_disk=False)
+        provide_machine(lab, at, spare, old_disk=False)
     yield
 
 
 def system_disk(lab: Lab, spare: str, at: int = 0) -> Iterator[None]:
     """Move the data disk to the spare machine. Without one, reinstall the server."""
     lab.power_off(at)
-    _provide_machine(lab, at, spare, old_disk=True)
+    provide_machine(lab, at, spare, old_disk=True)
     yield
 
 
@@ -58,12 +58,7 @@ def server_and_disk(lab: Lab, spare: str) -> Iterator[None]:
     """Lose a server and another one's disk. The administrator has already renewed that brick."""
     lab.power_off(0)
     next(data_disk(lab, NONE, 1))
-
-    def is_recorded() -> bool:
-        health = lab.health() or {"findings": []}
-        return any(f["code"] == "PEER_OFFLINE" and f["since-exact"] for f in health["findings"])
-
-    wait_for("the pool has recorded the loss of the server", is_recorded, every=1.0)
+    lab.await_recorded_loss()
     lab.gd2("volume", "replace-brick", "v", lab.brick("v1", 1), lab.brick("other", 1), "commit")
     yield from server(lab, spare)
 

@@ -10,14 +10,16 @@ import contextlib
 import http.client
 import subprocess
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from bench.advice.follower import is_well
 from bench.georep import machine
 from bench.georep.sites import COMMAND_S, GD2RAFT, Done, Site
 from bench.integrity.disks import BRICKS, STATE, XFS, Disk
 from bench.rig import ours
 from bench.rig.namespaces import Host, Rig
+from bench.rig.sides import wait_for
 
 SPARE_DISK = "/var/spare"
 _UNMOUNT = f"""
@@ -34,6 +36,10 @@ class Lab(Site):
         self.size, self.survivor, self.programs = size, size - 1, programs
         self.file_system = XFS
         self.new_host, self.new_disk = "", BRICKS
+        # The scene sets these, for the faults that use the volume between their steps.
+        self.is_redundant = True
+        self.change_files: Callable[[], None] = lambda: None
+        self.change_bricks: Callable[[], None] = lambda: None
 
     def form(self, file_system: str = XFS) -> None:
         self.file_system = file_system
@@ -68,6 +74,16 @@ class Lab(Site):
             with contextlib.closing(ours.Inside(host)) as connection:
                 return ours.decoded(ours.request(connection, secret, "GET", path, None, host.name))
         return None
+
+    def await_recorded_loss(self) -> None:
+        def is_recorded() -> bool:
+            health = self.health() or {"findings": []}
+            return any(f["code"] == "PEER_OFFLINE" and f["since-exact"] for f in health["findings"])
+
+        wait_for("the pool has recorded the loss of the server", is_recorded, every=1.0)
+
+    def await_health(self) -> None:
+        wait_for("the pool is healthy", lambda: (h := self.health()) and is_well(h), 120.0, 1.0)
 
     # The follower's console
 

@@ -1,4 +1,4 @@
-"""Loses hardware for good, and types only what health and the refusals print.
+"""Loses or misplaces hardware, and types only what health and the refusals print.
 
 A cell is named SCENE/FAULT/SERVERS/SPARE. It passes if the pool becomes healthy, and a new mount
 reads every file and snapshot. It is harmful if health says "healthy" while a new mount on any peer

@@ -34,6 +34,9 @@ class Plain:
         self.wanted: dict[str, Files] = {"v": {}}
         self._client = Mounter(lab.client)
         self._mounters: dict[str, Mounter] = {}
+        lab.is_redundant = self.redundant
+        lab.change_files = self.change_files
+        lab.change_bricks = self.change_bricks
 
     def build(self) -> None:
         self.lab.form(self.file_system)
@@ -82,6 +85,24 @@ class Plain:
             for name in (f"{directory}/{number}" for number in range(FILES)):
                 self.wanted["v"][name] = draw.randbytes(draw.randrange(1, 50_000))
                 (root / name).write_bytes(self.wanted["v"][name])
+
+    def change_files(self) -> None:
+        """Overwrite the first files, and add others."""
+        draw = random.Random("changed")
+        with self.mounted("v", self.lab) as root:
+            for name in (f"first/{number}" for number in range(FILES)):
+                self.wanted["v"][name] = draw.randbytes(len(self.wanted["v"][name]))
+                (root / name).write_bytes(self.wanted["v"][name])
+        self.write("later")
+
+    def change_bricks(self) -> None:
+        """Move a brick, which leaves its directory behind, or else add one."""
+        new = self.lab.brick("moved", 0)
+        if self.redundant:
+            self.lab.gd2("volume", "replace-brick", "v", self.bricks()[0], new, "commit")
+            self.lab.gd2("volume", "heal", "v", "--wait")
+        else:
+            self.lab.gd2("volume", "add-brick", "v", new)
 
     def read(self, name: str, lab: Lab | None = None) -> Files | None:
         """Return the files that a new mount shows, or None if it gets an error."""
@@ -150,6 +171,49 @@ class SizedDistribute(Sized):
 class Dispersed(Plain):
     def create(self) -> None:
         self.lab.gd2("volume", "create", "v", "disperse", "3", "redundancy", "1", *self.bricks())
+
+
+class SamePaths(Plain):
+    """Every server has its brick at the same path, so any disk fits any server."""
+
+    def bricks(self, name: str = "v") -> list[str]:
+        return [self.lab.brick(name, at) for at in range(self.lab.size)]
+
+
+class DispersedSamePaths(SamePaths, Dispersed):
+    pass
+
+
+class Distribute(SamePaths):
+    redundant = False
+
+    def create(self) -> None:
+        self.lab.gd2("volume", "create", "v", *self.bricks())
+
+
+class SizedReplicated(Plain):
+    """A volume by size with one brick on each server's device, and room for another."""
+
+    shape, size = "replica", "400MiB"
+
+    def create(self) -> None:
+        for host in self.lab.peers:
+            self.lab.gd2("device", "add", host.name, BRICKS, "provisioner", "loop")
+        self.lab.gd2("volume", "create", "v", "size", self.size, self.shape, str(self.lab.size))
+
+    def change_bricks(self) -> None:
+        self.lab.gd2("volume", "add-brick", "v", "size", self.size)
+
+
+class SizedDispersed(SizedReplicated):
+    shape, size = "disperse", "800MiB"
+
+
+class SizedSpread(SizedReplicated):
+    shape, size, redundant = "distribute", "1200MiB", False
+
+    def change_bricks(self) -> None:
+        self.lab.gd2("volume", "add-brick", "v", "size", "400MiB")
 
 
 class Arbiter(Plain):
@@ -255,4 +319,13 @@ CROSSED: dict[str, type[Plain]] = {
     "refill": Refill,
     "maintenance": Maintenance,
 }
-SCENES = CROSSED | {"sized-distribute": SizedDistribute, "arbiter": Arbiter}
+KINDS: dict[str, type[Plain]] = {
+    "replicated-same-paths": SamePaths,
+    "dispersed-same-paths": DispersedSamePaths,
+    "distribute": Distribute,
+    "sized-replicated": SizedReplicated,
+    "sized-dispersed": SizedDispersed,
+    "sized-spread": SizedSpread,
+}
+"""Each type of volume, on plain bricks and by size."""
+SCENES = CROSSED | KINDS | {"sized-distribute": SizedDistribute, "arbiter": Arbiter}
