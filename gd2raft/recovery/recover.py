@@ -119,7 +119,8 @@ async def begin(state: Path) -> PoolInvitation:
         Former(pool_id=identity.pool_id, pool_key=identity.pool_key),
         *(identity.former or ()),
     )[:FORMER_MAX]
-    return await _go_on(state, found, identity.peer_id, identity.address, secret, former)
+    revision = found.frozen.revision
+    return await _go_on(state, found, identity.peer_id, identity.address, secret, former, revision)
 
 
 def begun(state: Path, identity: Identity, found: Salvaged) -> PoolInvitation | None:
@@ -183,9 +184,10 @@ async def restore(
     peer = _named(peers_of(found.frozen), text)
     view = model.View(Items(found.frozen.items))
     commit = restored_access.changes(view, uuid.uuid4().hex, secrets.token_hex(32), revoke=revoke)
+    exported_at = found.frozen.revision  # Each change below leaps to a much later revision.
     frozen = offline_log.changed(found.frozen, lambda _: Operation(commit=commit))
     found = found._replace(frozen=frozen)
-    invitation = await _go_on(state, found, peer.id, peer.address, "", ())
+    invitation = await _go_on(state, found, peer.id, peer.address, "", (), exported_at)
     return invitation, exposure.restored(model.View(Items(frozen.items)))
 
 
@@ -202,8 +204,12 @@ async def _go_on(
     address: str,
     secret: str,
     former: tuple[Former, ...],
+    restored_at: int,
 ) -> PoolInvitation:
-    """Create the recovered pool from `found`. An empty `secret` generates a new one."""
+    """Create the recovered pool from `found`. An empty `secret` generates a new one.
+
+    `restored_at` is the last revision of the former pool that the state includes.
+    """
     known = peers_of(found.frozen)
     if all(peer.id != peer_id for peer in known):
         raise RecoveryRefused(
@@ -212,7 +218,7 @@ async def _go_on(
         )
     pool_id, key = str(uuid.uuid4()), secrets.token_hex(32)
     frozen = offline_log.changed(
-        found.frozen, lambda old: _renamed(old, pool_id, found if former else None)
+        found.frozen, lambda old: _renamed(old, pool_id, found if former else None, restored_at)
     )
     member = Identity(
         peer_id=peer_id,
@@ -437,7 +443,9 @@ def _named(peers: tuple[Known, ...], text: str) -> Known:
     return found[0]
 
 
-def _renamed(state: KeyValueState, pool_id: str, old: Salvaged | None) -> Operation:
+def _renamed(
+    state: KeyValueState, pool_id: str, old: Salvaged | None, restored_at: int
+) -> Operation:
     """Return the operation that gives the pool its new id and clears the peers' keys.
 
     The peers rejoin with the new pool key, possibly from other machines. The first public key that
@@ -450,7 +458,7 @@ def _renamed(state: KeyValueState, pool_id: str, old: Salvaged | None) -> Operat
             "the recovered state contains no pool record; use another peer or another export file"
         )
     cluster = msgspec.structs.replace(
-        model.load(model.CLUSTER, item.value, model.Cluster), id=pool_id, restored_at=state.revision
+        model.load(model.CLUSTER, item.value, model.Cluster), id=pool_id, restored_at=restored_at
     )
     renamed = Put(model.CLUSTER, model.dump(cluster, item.value))
     peers = [(key, found.value) for key, found in state.list(model.PEERS)]

@@ -53,7 +53,7 @@ def test_volumes_are_held_until_they_have_their_real_bricks(
     power_off(first, second)
     for peer in pool.peers:
         peer.state.rename(peer.directory / "lost-state")
-    done(offline(first, "cluster", "restore", export, "as", first.address))
+    done(offline(first, "cluster", "restore", export, "as", first.address, "config", first.config))
     first.start().ready()
     done(recover(second, "follow", first.state / "recovered-pool.json", "as", second.address))
     second.start().ready()
