@@ -16,7 +16,7 @@ from pathlib import Path
 from bench.advice.follower import is_well
 from bench.georep import machine
 from bench.georep.sites import COMMAND_S, GD2RAFT, Done, Site
-from bench.integrity.disks import BRICKS, STATE, XFS, Disk
+from bench.integrity.disks import BRICKS, SIZE, STATE, XFS, Disk
 from bench.rig import ours
 from bench.rig.namespaces import Host, Rig
 from bench.rig.sides import wait_for
@@ -35,6 +35,7 @@ class Lab(Site):
         super().__init__(GD2RAFT, hosts, rig.hosts[-1], rig)
         self.size, self.survivor, self.programs = size, size - 1, programs
         self.file_system = XFS
+        self.disk_size = SIZE
         self.new_host, self.new_disk = "", BRICKS
         # The scene sets these, for the faults that use the volume between their steps.
         self.is_redundant = True
@@ -45,7 +46,7 @@ class Lab(Site):
         self.file_system = file_system
         for at in range(self.size):
             self.install(at)
-            self.disk(at).create()
+            self.disk(at).create(self.disk_size)
             self.start_daemon(at)
         for at in range(self.size):
             machine.start_sshd(self.hosts[at])
@@ -119,7 +120,7 @@ class Lab(Site):
 
     def insert_empty_disk(self, at: int) -> None:
         self.run("rm", "-f", self.disk(at).image, at=at)
-        self.disk(at).create()
+        self.disk(at).create(self.disk_size)
 
     def insert_old_disk(self, at: int, source: int) -> None:
         image = self.disk(at).image

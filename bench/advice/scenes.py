@@ -194,7 +194,11 @@ class Distribute(SamePaths):
 class SizedReplicated(Plain):
     """A volume by size with one brick on each server's device, and room for another."""
 
-    shape, size = "replica", "400MiB"
+    shape, size = "replica", "1GiB"
+
+    def build(self) -> None:
+        self.lab.disk_size = "4G"
+        super().build()
 
     def create(self) -> None:
         for host in self.lab.peers:
@@ -206,14 +210,14 @@ class SizedReplicated(Plain):
 
 
 class SizedDispersed(SizedReplicated):
-    shape, size = "disperse", "800MiB"
+    shape, size = "disperse", "2GiB"
 
 
 class SizedSpread(SizedReplicated):
-    shape, size, redundant = "distribute", "1200MiB", False
+    shape, size, redundant = "distribute", "3GiB", False
 
     def change_bricks(self) -> None:
-        self.lab.gd2("volume", "add-brick", "v", "size", "400MiB")
+        self.lab.gd2("volume", "add-brick", "v", "size", "1GiB")
 
 
 class Arbiter(Plain):
