@@ -48,7 +48,7 @@ def plan_adopt(view: View, request: DeviceAdopt, ids: Ids) -> Plan:
     for volume in volumes:
         shrink.check_nothing_pending(view, volume)
     changed = [moved_devices.with_devices(volume, moved) for volume in volumes]
-    vacated = tuple(_vacated(view, volumes, device))
+    vacated = tuple(_vacated(view, volumes, moved))
     find = FindDevice(provisioner=device.provisioner, device=device.id, path=moved[0].path)
     started = [volume for volume in changed if volume.state is model.VolumeState.STARTED]
     locks = {f"devices/{device.peer_id}", f"devices/{peer.id}"}
@@ -91,14 +91,17 @@ def _check(view: View, request: DeviceAdopt, device: Device, moved: list[Device]
         )
 
 
-def _vacated(view: View, volumes: list[model.Volume], device: Device) -> Iterator[plan.Step]:
-    """Yield the steps that refuse a mere copy of a disk whose bricks are running."""
-    for volume in volumes if device.peer_id in view.online else ():
+def _vacated(view: View, volumes: list[model.Volume], moved: list[Device]) -> Iterator[plan.Step]:
+    """Yield the steps that refuse to move a device whose bricks are running.
+
+    That is also checked for the device that gives way, because LVM finds a disk under any name.
+    """
+    device_ids = {device.id for device in moved}
+    for volume in volumes:
         for brick in volume.bricks():
-            if brick.device == device.id:
-                yield BRICK_VACATED.at(
-                    brick.peer_id, HoldBrick(volume=volume.name, path=brick.path)
-                )
+            if brick.device in device_ids and brick.peer_id in view.online:
+                arguments = HoldBrick(volume=volume.name, path=brick.path)
+                yield BRICK_VACATED.at(brick.peer_id, arguments)
 
 
 def _claims(

@@ -137,6 +137,11 @@ async def vacated(context: StepContext, arguments: HoldBrick) -> Facts:
     assert local is not None, "the volume is locked"
     if context.features.processes.status(arguments.path).pid:
         name = brick_name(context.view(), local.brick)
+        if local.brick.device:
+            raise StepFailed(
+                f"brick {name} is running, so the disk of its device has not moved",
+                hint="name the device whose bricks are offline, and the path that its disk has now",
+            )
         raise StepFailed(
             f"brick {name} is running from its own directory, so the other one is only a copy",
             hint=f"to move the brick, stop it with `gd2 volume reset-brick {arguments.volume} "
