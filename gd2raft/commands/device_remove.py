@@ -62,8 +62,8 @@ def check_empty(
         raise Refused(
             f"device {device.path} keeps the files of {counted(len(kept), 'replaced brick')} until "
             f"self-heal has filled the new ones of {some(sorted({s.volume for s in kept}), 5)}",
-            hint=f"wait for `gd2 volume heal {kept[0].volume} --wait`, or use force to leave the "
-            "old bricks on the disk",
+            hint=f"wait until `gd2 volume heal {kept[0].volume} info` lists nothing, or use force "
+            "to leave the old bricks on the disk",
             code="has-bricks",
             http=403,
         )

@@ -189,8 +189,8 @@ def _check_set_complete(view: View, volume: model.Volume, position: brick_change
         raise Refused(
             f"brick {position.brick.path} of volume {volume.name} works, and can be moved only "
             f"while the rest of its set is online and complete, but {others}",
-            hint="bring that brick back or replace it first, as `gd2 health` shows, and wait for "
-            f"`gd2 volume heal {volume.name} --wait`",
+            hint="bring that brick back or replace it first, as `gd2 health` shows, and wait until "
+            f"`gd2 volume heal {volume.name} info` lists nothing",
             code="not-filled",
         )
 

@@ -34,7 +34,7 @@ def test_an_unreachable_new_peer_is_reported_by_health_and_in_a_small_pool_by_th
     peers.reach.return_value = ReachAnswer([])
     reach.problem.return_value = "no route"
     checks = network_checks.NetworkChecks(pool, peers, reach, AsyncMock(), AsyncMock())
-    monkeypatch.setattr(checks, "_sample", lambda: ([], {}))
+    monkeypatch.setattr(checks, "_sample", AsyncMock(return_value=([], {})))
     warnings = asyncio.run(checks.check_peers([new]))
     assert bool(warnings) == peers.reach.called == (not large)
     assert any("no route" in finding.what for finding in asyncio.run(checks.findings()))

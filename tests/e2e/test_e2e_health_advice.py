@@ -33,6 +33,7 @@ FOLLOWED += " BRICK_LINKS_BROKEN"  # See test_e2e_copied_bricks.py.
 FOLLOWED += " BRICK_HANGS"  # See test_e2e_hung_brick.py.
 FOLLOWED += " TIMEOUTS_UNSAFE"  # See test_e2e_timeouts.py.
 FOLLOWED += " REFILL_TOO_LARGE"  # See test_e2e_room.py.
+FOLLOWED += " BRICKS_OUTDATED"  # See test_e2e_old_export.py.
 ONLY_INSPECTS = re.compile(
     r"\b(status|info|list|show|get|schedule|diagnose)\b|^ssh (?!.*systemctl)"
 )

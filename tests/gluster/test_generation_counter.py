@@ -40,6 +40,7 @@ def test_an_idle_brick_is_skipped_unless_it_may_have_changed(
         seen={},
         stamp=object(),
         held=False,
+        lacks_brick_list=False,
     )
     counter._store = lambda _, changed, *__: asyncio.sleep(0, changed)
 

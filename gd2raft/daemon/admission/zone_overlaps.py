@@ -20,16 +20,18 @@ WARNINGS_MAX = 5
 
 def _warn_about_volumes(view: model.View, names: Iterable[str], peer_id: str = "") -> list[str]:
     """Describe one overlap of each volume. With `peer_id`, it must involve that peer."""
-    named = zones.named_zones(view)
-    has_enough_zones = len(set(named.values())) >= ZONES_MIN
-    warnings = []
+    found = []
     for volume in filter(None, map(view.volume, sorted(names))):
-        if not (has_enough_zones or zones.is_strict(volume)):
-            continue
+        own_zones = {each: zones.zone_of(view, each) for each in volume.peer_ids()}
+        named = {each: zone for each, zone in own_zones.items() if zone != each}
         for overlap in zones.overlaps(volume, named):
             if not peer_id or any(brick.peer_id == peer_id for brick in overlap.bricks):
-                warnings.append(overlap.describe(view))
+                found.append(overlap)
                 break
+    # Only a command that makes an overlap pays for a look at all peers.
+    if found and len(set(zones.named_zones(view).values())) < ZONES_MIN:
+        found = [overlap for overlap in found if zones.is_strict(overlap.volume)]
+    warnings = [overlap.describe(view) for overlap in found]
     if len(warnings) > WARNINGS_MAX:
         return [*warnings[:WARNINGS_MAX], f"the same holds for {len(warnings) - WARNINGS_MAX} more"]
     return warnings

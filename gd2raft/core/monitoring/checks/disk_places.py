@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Advice, Code, Finding, Serving, Severity, brick_name
-from gd2raft.core.monitoring.checks.storage import DEVICE_MISPLACED
+from gd2raft.core.monitoring.checks import storage
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.volumes import brick_lists, misplaced, suspect_copies
 
@@ -62,7 +62,8 @@ def _of_devices(view: model.View) -> Iterator[Finding]:
         name = f"{view.host(device.peer_id)}:{device.path}"
         what = misplaced.describe_device(view, device, peer_id, path)
         advice = misplaced.advice_for_device(view, device, peer_id, path)
-        yield Finding(DEVICE_MISPLACED.name, what, About.DEVICE, name, peer_id, "", 0.0, *advice)
+        code = storage.DEVICE_MISPLACED.name
+        yield Finding(code, what, About.DEVICE, name, peer_id, "", 0.0, *advice)
 
 
 def _of_outdated_volumes(view: model.View) -> Iterator[Finding]:
