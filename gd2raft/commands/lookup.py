@@ -64,8 +64,32 @@ def peer(view: View, text: str) -> Peer:
     )
 
 
+def zone(view: View, name: str) -> list[Peer]:
+    """Return the peers of a named zone, ordered by name, or raise NotFound.
+
+    A plan that calls this is made again if a peer joins or leaves the zone before the commit.
+    """
+    found = [each for each in view.peers() if each.named_zone == name]
+    if not name or not found:
+        raise NotFound(
+            f"no peer is in zone {name[:300]}",
+            hint="`gd2 peer list` shows the zone of each peer",
+            code="zone-not-found",
+        )
+    return sorted(found, key=lambda each: each.name)
+
+
 HOST_FIELDS = frozenset(
-    {"peer", "peerid", "src-peerid", "dst-peerid", "limit-peers", "exclude-peers", "hostname"}
+    {
+        "peer",
+        "peers",
+        "peerid",
+        "src-peerid",
+        "dst-peerid",
+        "limit-peers",
+        "exclude-peers",
+        "hostname",
+    }
 )
 
 

@@ -124,6 +124,11 @@ class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
     maintenance: Maintenance | None = None
 
     @property
+    def named_zone(self) -> str:
+        """The zone that the peer was given, or "" if the peer is a zone of its own."""
+        return "" if self.zone == self.id else self.zone
+
+    @property
     def in_maintenance(self) -> bool:
         """Whether the peer is out of service on purpose, so that it may go offline at any time."""
         return self.maintenance is not None and not self.maintenance.healing

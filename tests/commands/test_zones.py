@@ -10,7 +10,9 @@ from devices_kit import GIB, refused
 from evacuation_kit import Fleet
 
 from gd2raft.commands import sizing
+from gd2raft.commands.peer_selection import PeerSelection, selected_peers
 from gd2raft.core.monitoring import health_checks
+from gd2raft.core.plan import NotFound, Refused
 from gd2raft.core.records import Maintenance
 from gd2raft.daemon.admission import zone_overlaps
 
@@ -87,3 +89,15 @@ def test_a_zone_that_breaks_a_set_is_warned_of_and_stays_a_finding_if_strict(
     assert len(warnings) == 1 and "volume v cannot lose zone a" in warnings[0]
     assert findings == (warnings if strict else [])
     assert edit("d") == ([], [])
+
+
+def test_a_request_names_either_peers_or_a_zone() -> None:
+    view = Fleet(4, "abab").view()
+    first, second = selected_peers(view, PeerSelection(zone="b"))
+    assert (first.zone, second.zone) == ("b", "b")
+    assert selected_peers(view, PeerSelection(peers=[first.name, first.id])) == [first]
+    with pytest.raises(NotFound, match="no peer is in zone c"):
+        selected_peers(view, PeerSelection(zone="c"))
+    for wrong in (PeerSelection(), PeerSelection(peers=[first.name], zone="b")):
+        with pytest.raises(Refused, match="either peers or a zone"):
+            wrong.check_body()
