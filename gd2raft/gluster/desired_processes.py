@@ -25,7 +25,7 @@ from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster import multiplexing
 from gd2raft.gluster.attacher import can_attach
-from gd2raft.gluster.rebalance import Rebalances
+from gd2raft.gluster.rebalance.tracker import Rebalances
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.membership import Membership

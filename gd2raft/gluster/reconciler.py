@@ -22,8 +22,8 @@ from gd2raft.gluster.attacher import Attacher
 from gd2raft.gluster.desired_processes import DesiredProcesses
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.process_flags import with_flags
-from gd2raft.gluster.rebalance import Rebalances
-from gd2raft.gluster.rebalance_process import key_of as rebalance_key
+from gd2raft.gluster.rebalance.process import key_of as rebalance_key
+from gd2raft.gluster.rebalance.tracker import Rebalances
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.services import FeatureServices, Spec
 from gd2raft.gluster.volfile_server import VolfileServer, is_of_mount, never_had_volumes

@@ -31,10 +31,10 @@ from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster import caller_version, changelog_links, multiplexing
 from gd2raft.gluster.brick_names import BrickNames
 from gd2raft.gluster.former_connections import FormerConnections
-from gd2raft.gluster.migrating_mounts import MigratingMounts
 from gd2raft.gluster.mount_readiness import MountReadiness
-from gd2raft.gluster.rebalance import Rebalances
-from gd2raft.gluster.rebalance_process import key_of as rebalance_key
+from gd2raft.gluster.rebalance.migrating_mounts import MigratingMounts
+from gd2raft.gluster.rebalance.process import key_of as rebalance_key
+from gd2raft.gluster.rebalance.tracker import Rebalances
 from gd2raft.gluster.services import FeatureServices
 from gd2raft.gluster.switching_mounts import SwitchingMounts
 from gd2raft.gluster.volgen_input import Describer

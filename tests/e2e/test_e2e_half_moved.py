@@ -10,7 +10,7 @@ from kit.pool import MakePool
 pytestmark = pytest.mark.real
 
 FIRST_MOUNT_FAILS = """
-from gd2raft.gluster import half_moved
+from gd2raft.gluster.rebalance import half_moved
 def fail_once(*_, module=half_moved, real=half_moved.through_mount, **__):
     module.through_mount = real
     raise module.QueryFailed("the mount took too long")

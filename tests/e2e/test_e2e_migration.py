@@ -22,7 +22,7 @@ from gd2raft.migration import layouts
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
-AT_ONCE = "from gd2raft.gluster import rebalance; rebalance.CLIENTS_LEARN_S = 1.0"
+AT_ONCE = "from gd2raft.gluster.rebalance import tracker; tracker.CLIENTS_LEARN_S = 1.0"
 CAREFUL = {**NO_SPINNING, "user.careful-migration": "on"}
 ENTRIES = (1, 6, -1), (2, 7, 1234), (4, 4, -1), (16, 5, -1), (32, 0, -1)
 ACL = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in ENTRIES)

@@ -18,7 +18,7 @@ from gd2raft.migration.layouts import HASHES, NONE
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
-AT_ONCE = "from gd2raft.gluster import rebalance; rebalance.CLIENTS_LEARN_S = 1.0"
+AT_ONCE = "from gd2raft.gluster.rebalance import tracker; tracker.CLIENTS_LEARN_S = 1.0"
 MIB = 1 << 20
 
 

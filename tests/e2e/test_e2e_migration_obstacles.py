@@ -16,7 +16,7 @@ from kit.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
-AT_ONCE = "from gd2raft.gluster import rebalance; rebalance.CLIENTS_LEARN_S = 1.0"
+AT_ONCE = "from gd2raft.gluster.rebalance import tracker; tracker.CLIENTS_LEARN_S = 1.0"
 MIB = 1 << 20
 SLOW_WRITES = {
     "debug.delay-gen": "posix",

@@ -13,7 +13,7 @@ from kit.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
-AT_ONCE = "from gd2raft.gluster import rebalance; rebalance.CLIENTS_LEARN_S = 0.0"
+AT_ONCE = "from gd2raft.gluster.rebalance import tracker; tracker.CLIENTS_LEARN_S = 0.0"
 UNPREPARED = (
     "from gd2raft.core.pool.feature_levels import FEATURES; FEATURES['prepared-moves'] = 99"
 )
@@ -209,8 +209,8 @@ def test_directories_are_found_when_the_process_connects_to_the_new_brick_first(
 
 def test_a_rebalance_process_that_hangs_is_replaced(make_pool: MakePool) -> None:
     pool = make_pool(1)
-    impatient = "from gd2raft.gluster import rebalance_stall; rebalance_stall.PATIENCE_S = 8.0"
-    pool[0].altered(f"{AT_ONCE}; rebalance.POLL_S = 1.0; {impatient}", after_imports=True)
+    impatient = "from gd2raft.gluster.rebalance import stall; stall.PATIENCE_S = 8.0"
+    pool[0].altered(f"{AT_ONCE}; tracker.POLL_S = 1.0; {impatient}", after_imports=True)
     pool.start().made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")
     filler = Writer(pool.mount("v").path)

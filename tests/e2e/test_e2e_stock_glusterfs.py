@@ -92,7 +92,7 @@ def test_a_writer_reads_old_data_from_a_returning_replica(make_pool: MakePool) -
 
 
 def test_a_repeated_migration_keeps_the_flags_of_the_first_as_the_mode(make_pool: MakePool) -> None:
-    pool = without(make_pool, "gluster.half_moved", "_restore", peers=[0] * 2)
+    pool = without(make_pool, "gluster.rebalance.half_moved", "_restore", peers=[0] * 2)
     peer, root = pool[0], pool.mount("v").path
     for number in range(20):
         (root / f"f{number}").write_text("data")

@@ -8,8 +8,8 @@ import time
 import pytest
 from waiting import until
 
-from gd2raft.gluster import brick_readiness
-from gd2raft.gluster.brick_readiness import BrickReadiness
+from gd2raft.gluster.rebalance import brick_readiness
+from gd2raft.gluster.rebalance.brick_readiness import BrickReadiness
 
 pytestmark = pytest.mark.fast
 

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from gd2raft.gluster import rebalance_stall
-from gd2raft.gluster.rebalance_process import Run
-from gd2raft.gluster.rebalance_stall import PATIENCE_S, StallWatch
+from gd2raft.gluster.rebalance import stall
+from gd2raft.gluster.rebalance.process import Run
+from gd2raft.gluster.rebalance.stall import PATIENCE_S, StallWatch
 
 pytestmark = pytest.mark.fast
 
@@ -29,8 +29,8 @@ SEEKS = (
 def stalled_after(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     """Return a function that lets the process work for some time, and then asks the watch."""
     state, log, watch = SimpleNamespace(now=0.0, read=0), tmp_path / "log", StallWatch()
-    monkeypatch.setattr(rebalance_stall, "time", SimpleNamespace(monotonic=lambda: state.now))
-    monkeypatch.setattr(rebalance_stall.procfs, "bytes_read", lambda pid: state.read)
+    monkeypatch.setattr(stall, "time", SimpleNamespace(monotonic=lambda: state.now))
+    monkeypatch.setattr(stall.procfs, "bytes_read", lambda pid: state.read)
 
     def after(seconds: float, line: str = STATUS, read: int = 1000, pid: int = 7) -> bool:
         state.now += seconds

@@ -19,10 +19,10 @@ from gd2raft.core.kv import Commit, KeyValueState, Operation, Versioned
 from gd2raft.core.plan import Change, make_commit
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.jobs import How, Job, Kind, Phase, Progress, Status
-from gd2raft.gluster import rebalance, rebalance_log, rebalance_process, rebalance_results
-from gd2raft.gluster.rebalance import Rebalances
-from gd2raft.gluster.rebalance_notes import Note, Notes
-from gd2raft.gluster.rebalance_process import progress_of
+from gd2raft.gluster.rebalance import process, process_log, results, tracker
+from gd2raft.gluster.rebalance.notes import Note, Notes
+from gd2raft.gluster.rebalance.process import progress_of
+from gd2raft.gluster.rebalance.tracker import Rebalances
 from gd2raft.migration.messages import Report
 from gd2raft.process import ProcessStatus
 from gd2raft.store.interface import NoLeader
@@ -96,11 +96,11 @@ class Peer:
         self.put(jobs.job_key("job-1"), self.job)
         for number, each in enumerate(self.job.peers, 1):
             self.put(model.peer_key(each), peer_record(number, id=each))
-        monkeypatch.setattr(rebalance_process, "words_of", lambda pid: self.words.get(pid, ()))
-        monkeypatch.setattr(rebalance_process, "BrickOpClient", lambda path, timeout_s: self)
-        monkeypatch.setattr(rebalance, "POLL_S", 0.01)
-        monkeypatch.setattr(rebalance, "RETRY_S", 0.01)
-        monkeypatch.setattr(rebalance, "STOP_AGAIN_S", 0.05)
+        monkeypatch.setattr(process, "words_of", lambda pid: self.words.get(pid, ()))
+        monkeypatch.setattr(process, "BrickOpClient", lambda path, timeout_s: self)
+        monkeypatch.setattr(tracker, "POLL_S", 0.01)
+        monkeypatch.setattr(tracker, "RETRY_S", 0.01)
+        monkeypatch.setattr(tracker, "STOP_AGAIN_S", 0.05)
 
     async def call(self, op: BrickOp, name: str, values: dict[str, str]) -> Any:
         """Answer a call on the process's socket."""
@@ -182,7 +182,7 @@ def test_an_active_job_wants_a_process_with_all_necessary_arguments(peer: Peer) 
 def test_the_process_waits_for_clients_only_when_their_graph_changes(
     peer: Peer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(rebalance, "CLIENTS_LEARN_S", 0.2)
+    monkeypatch.setattr(tracker, "CLIENTS_LEARN_S", 0.2)
     changed = msgspec.structs.replace(peer.volume, options={jobs.LOOKUP_OPTIMIZE: "on"})
 
     async def work(made: Rebalances) -> None:
@@ -380,7 +380,7 @@ def test_a_failing_process_is_retried_before_the_job_fails(
     async def work(made: Rebalances) -> None:
         peer.runs(5)
         made.process_changed(KEY)
-        for _ in range(rebalance.FAILED_RUNS_MAX):
+        for _ in range(tracker.FAILED_RUNS_MAX):
             made.event(0, {**DONE, "status": "4", "files": "1"})
             assert made.spec(peer.volume) is not None
         made.event(0, {**DONE, "status": "4", "files": "1"})
@@ -389,7 +389,7 @@ def test_a_failing_process_is_retried_before_the_job_fails(
     during(peer, work)
     assert (peer.reported[0].status, peer.reported[0].files) == (
         Status.FAILED,
-        rebalance.FAILED_RUNS_MAX + 1,
+        tracker.FAILED_RUNS_MAX + 1,
     )
 
 
@@ -429,10 +429,10 @@ def test_a_process_lists_directories_on_the_brick_found_in_the_earliest_second(
     old: str, new: str, well: bool
 ) -> None:
     text = log_of(4, "37.1", "37.2") + log_of(5, old, new)
-    assert rebalance_log.lists_the_first_set(text, 5, [[0], [4]]) is well
-    assert rebalance_log.lists_the_first_set(text, 4, [[0], [4]]) is True
-    assert rebalance_log.lists_the_first_set(text, 6, [[0], [4]]) is None
-    assert rebalance_log.lists_the_first_set(text[: text.rindex("[")], 5, [[0], [4]]) is None, (
+    assert process_log.lists_the_first_set(text, 5, [[0], [4]]) is well
+    assert process_log.lists_the_first_set(text, 4, [[0], [4]]) is True
+    assert process_log.lists_the_first_set(text, 6, [[0], [4]]) is None
+    assert process_log.lists_the_first_set(text[: text.rindex("[")], 5, [[0], [4]]) is None, (
         "it has not begun"
     )
 
@@ -445,13 +445,13 @@ def test_a_replica_set_counts_from_when_all_its_bricks_were_found() -> None:
     text = (
         "Pid of current running process is 5\n" + "".join(LINE.format(*t) for t in times) + crawls
     )
-    assert rebalance_log.lists_the_first_set(text, 5, [[0, 1], [2, 3]]) is True
-    assert rebalance_log.lists_the_first_set(text, 5, [[2, 3], [0, 1]]) is False
-    assert rebalance_log.lists_the_first_set(text, 5, [[0, 2], [1, 3]]) is True
-    assert rebalance_log.lists_the_first_set(text, 5, [[0, 9], [2, 3]]) is False, (
+    assert process_log.lists_the_first_set(text, 5, [[0, 1], [2, 3]]) is True
+    assert process_log.lists_the_first_set(text, 5, [[2, 3], [0, 1]]) is False
+    assert process_log.lists_the_first_set(text, 5, [[0, 2], [1, 3]]) is True
+    assert process_log.lists_the_first_set(text, 5, [[0, 9], [2, 3]]) is False, (
         "one of the first isn't there: it may have been waited for"
     )
-    assert rebalance_log.lists_the_first_set(text, 5, [[0, 1], [8, 9]]) is True, (
+    assert process_log.lists_the_first_set(text, 5, [[0, 1], [8, 9]]) is True, (
         "nothing of the other is there"
     )
 
@@ -460,8 +460,8 @@ def test_a_failed_process_is_replaced_only_after_clients_could_reconnect(peer, m
     async def port_of_brick(host, path, timeout_s):
         return 49152
 
-    monkeypatch.setattr("gd2raft.gluster.brick_readiness.port_of_brick", port_of_brick)
-    monkeypatch.setattr(rebalance, "CLIENTS_LEARN_S", 0.3)
+    monkeypatch.setattr("gd2raft.gluster.rebalance.brick_readiness.port_of_brick", port_of_brick)
+    monkeypatch.setattr(tracker, "CLIENTS_LEARN_S", 0.3)
     peer.has(TWO, peers=(ME,))
 
     async def work(made: Rebalances) -> None:
@@ -483,7 +483,7 @@ def test_a_process_that_listed_directories_on_a_new_brick_is_rerun_before_the_jo
     peer.processes.log = str(tmp_path / "log")
 
     async def work(made: Rebalances) -> None:
-        for pid in range(5, 6 + rebalance.FAILED_RUNS_MAX):
+        for pid in range(5, 6 + tracker.FAILED_RUNS_MAX):
             with Path(peer.processes.log).open("a") as file:
                 file.write(log_of(pid, "38.1", "37.9"))
             peer.runs(pid, jobs.commit_hash_again(77, pid - 5))
@@ -493,8 +493,8 @@ def test_a_process_that_listed_directories_on_a_new_brick_is_rerun_before_the_jo
         await until(lambda: peer.reported)
 
     during(peer, work)
-    assert (peer.reported[0].status, peer.reported[0].note) == (Status.FAILED, rebalance.MISLED)
-    assert peer.reported[0].files == 4 * (1 + rebalance.FAILED_RUNS_MAX)
+    assert (peer.reported[0].status, peer.reported[0].note) == (Status.FAILED, tracker.MISLED)
+    assert peer.reported[0].files == 4 * (1 + tracker.FAILED_RUNS_MAX)
 
 
 def test_a_process_that_lists_directories_on_a_new_brick_is_stopped_early(
@@ -510,7 +510,7 @@ def test_a_process_that_lists_directories_on_a_new_brick_is_stopped_early(
         peer.runs(5)
         made.process_changed(KEY)
         another = f"*dht.commit-hash={jobs.commit_hash_again(77, 1)}"
-        await until(lambda: rebalance.STOP in peer.asked)
+        await until(lambda: tracker.STOP in peer.asked)
         assert another not in made.spec(peer.volume).xlator_options, "it would be killed for that"
         made.event(0, {**DONE, "status": "2"})  # sent as the process exits
         Path(peer.processes.log).write_text(log_of(6, "37.1", "37.2"))
@@ -534,12 +534,12 @@ def test_the_last_of_two_peers_that_finish_at_once_hands_a_shrink_over(
     view = KnownPool(ME, peer, peers={ME}).view
     left_files = Progress(status=Status.COMPLETED, failures=failures)
     done = Progress(status=Status.COMPLETED)
-    theirs = rebalance_results.commit_of(view(), "job-1", "other", left_files)
-    too_early = rebalance_results.commit_of(view(), "job-1", ME, done)
+    theirs = results.commit_of(view(), "job-1", "other", left_files)
+    too_early = results.commit_of(view(), "job-1", ME, done)
     for commit in (theirs, too_early):
         peer.state.apply(Operation(commit=commit))
     assert jobs.results(view(), peer.job) == {"other": left_files}
-    peer.state.apply(Operation(commit=rebalance_results.commit_of(view(), "job-1", ME, done)))
+    peer.state.apply(Operation(commit=results.commit_of(view(), "job-1", ME, done)))
     job = jobs.find(view(), "job-1")
     assert job is not None
     assert (job.handed_over, job.preparing, not job.careful) == (is_handed_over,) * 3
@@ -561,7 +561,7 @@ def test_a_restarted_peer_continues_a_job_that_was_handed_over(peer: Peer) -> No
 def test_no_process_starts_if_the_preparation_has_found_a_danger(
     peer: Peer, monkeypatch: pytest.MonkeyPatch, finding: dict[str, Any], says: str
 ) -> None:
-    monkeypatch.setattr(rebalance, "CLIENTS_LEARN_S", 0)
+    monkeypatch.setattr(tracker, "CLIENTS_LEARN_S", 0)
     peer.has((model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=()),), preparing=True)
 
     class Workers:

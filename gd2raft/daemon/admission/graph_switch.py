@@ -28,10 +28,10 @@ from gd2raft.daemon.admission import device_moves
 from gd2raft.daemon.admission.runner import Resolved
 from gd2raft.daemon.registry import Registry
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.brick_readiness import AGAIN_S
 from gd2raft.gluster.client_graph import Switch, switches
 from gd2raft.gluster.evidence.open_files import Survey, survey
 from gd2raft.gluster.mount_readiness import without_port
+from gd2raft.gluster.rebalance.brick_readiness import AGAIN_S
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.process import installed
 from gd2raft.tasks import loop_time

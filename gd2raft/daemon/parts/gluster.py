@@ -19,8 +19,8 @@ from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster.generations.counter import Counter
 from gd2raft.gluster.generations.exchange import Exchange
 from gd2raft.gluster.generations.gate import Gate
-from gd2raft.gluster.half_moved import HalfMoved
-from gd2raft.gluster.migration_worker import Workers
+from gd2raft.gluster.rebalance.half_moved import HalfMoved
+from gd2raft.gluster.rebalance.workers import Workers
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.services import FeatureServices

@@ -11,7 +11,7 @@ import structlog
 
 from gd2raft.core.volumes.jobs import Job, Kind, Progress, Status
 from gd2raft.durable_files import write_atomically
-from gd2raft.gluster.half_moved import Flagged
+from gd2raft.gluster.rebalance.half_moved import Flagged
 from gd2raft.process.threads import THREADS
 
 log = structlog.get_logger("rebalance")

@@ -10,7 +10,7 @@ from gd2raft.core import model
 from gd2raft.core.volumes import compressed_migration, jobs
 from gd2raft.core.volumes.jobs import Job, Kind
 from gd2raft.core.wording import some
-from gd2raft.gluster.brick_readiness import BrickReadiness
+from gd2raft.gluster.rebalance.brick_readiness import BrickReadiness
 from gd2raft.membership import Membership
 
 NEVER_SEEN: tuple[tuple[str, ...], float] = ((), float("-inf"))

@@ -1,7 +1,7 @@
 """The command line, commands and counters of GlusterFS's rebalance process.
 
 This module must not depend on when the process runs or on what happens to its results
-(rebalance.py).
+(tracker.py).
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.volumes.jobs import Job, Progress, Status
-from gd2raft.gluster import rebalance_log
+from gd2raft.gluster.rebalance import process_log
 from gd2raft.process import ServiceSpec, procfs
 from gd2raft.sunrpc.brickop import BrickOp, BrickOpClient, BrickOpFailed
 
@@ -41,7 +41,7 @@ class Run(msgspec.Struct):
 
 
 def replica_with_more_data(volume: model.Volume, exhausted: set[int]) -> int | None:
-    """Return the position of the replica that keeps a process seeking. See rebalance_stall.py."""
+    """Return the position of the replica that keeps a process seeking. See stall.py."""
     sets = (s.bricks for s in volume.subvols if any(b.index in exhausted for b in s.bricks))
     return next(
         (at for each in sets for at, b in enumerate(each) if b.index not in exhausted), None
@@ -138,8 +138,8 @@ def lists_well(run: Run, volume: model.Volume) -> bool | None:
 
     Return None if its log does not say.
     """
-    return rebalance_log.lists_the_first_set(
-        rebalance_log.part_of(run.log, run.log_bytes), run.pid, sets_of(volume)
+    return process_log.lists_the_first_set(
+        process_log.part_of(run.log, run.log_bytes), run.pid, sets_of(volume)
     )
 
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 import re
 import time
 
-from gd2raft.gluster.rebalance_process import Run
+from gd2raft.gluster.rebalance.process import Run
 from gd2raft.process import log_errors, procfs
 
 PATIENCE_S = 60.0

@@ -30,11 +30,10 @@ from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import careful_migration, jobs
 from gd2raft.core.volumes.jobs import Job, Phase, Progress, Status
 from gd2raft.core.wording import some
-from gd2raft.gluster import rebalance_results
-from gd2raft.gluster.half_moved import HalfMoved
-from gd2raft.gluster.migration_worker import Workers
-from gd2raft.gluster.rebalance_notes import Notes
-from gd2raft.gluster.rebalance_process import (
+from gd2raft.gluster.rebalance import results
+from gd2raft.gluster.rebalance.half_moved import HalfMoved
+from gd2raft.gluster.rebalance.notes import Notes
+from gd2raft.gluster.rebalance.process import (
     Run,
     command,
     commit_hash_of,
@@ -46,8 +45,9 @@ from gd2raft.gluster.rebalance_process import (
     spec_of,
     volume_of,
 )
-from gd2raft.gluster.rebalance_stall import StallWatch
-from gd2raft.gluster.rebalance_start import StartGate
+from gd2raft.gluster.rebalance.stall import StallWatch
+from gd2raft.gluster.rebalance.start_gate import StartGate
+from gd2raft.gluster.rebalance.workers import Workers
 from gd2raft.membership import Membership
 from gd2raft.migration.messages import Report
 from gd2raft.process import ProcessManager, ServiceSpec, log_errors
@@ -454,7 +454,7 @@ class Rebalances:
             await self.half_moved.restore(job, flagged)
             self._notes.keep(job, msgspec.structs.replace(self._notes.of(job), flagged=()))
         view = self._membership.view()
-        if commit := rebalance_results.commit_of(view, job.id, self._membership.peer_id, result):
+        if commit := results.commit_of(view, job.id, self._membership.peer_id, result):
             await self._membership.store.commit(commit, timeout_s=REPORT_TIMEOUT_S)
 
     async def _end_misled(self, job: Job) -> None:
