@@ -232,18 +232,23 @@ class Continuity(Worker):
     # Comparing
 
     async def ask(self, other: Other) -> Report | None:
+        return await self.client.compare(other, self._query())
+
+    def _query(self) -> methods.HistoryQuery:
+        """Describe this peer's history. That reads a thousand entries, so do it once for all peers."""
         member = self._member
-        query = methods.HistoryQuery(
+        return methods.HistoryQuery(
             history.encode(self._store.history()),
             member.address_of(member.peer_id),
             member.leads() or self._must_ask_first(),
         )
-        return await self.client.compare(other, query)
 
     async def ask_all(self, *also: Other) -> dict[Other, Report | None]:
         """Ask the other peers for their histories. In a large pool, ask only some learners."""
         others = [*self.others()[:SMALL_POOL], *(o for o in also if o.id != self._member.peer_id)]
-        return dict(zip(others, await asyncio.gather(*map(self.ask, others)), strict=True))
+        query = self._query()
+        reports = await asyncio.gather(*(self.client.compare(other, query) for other in others))
+        return dict(zip(others, reports, strict=True))
 
     async def _check(self, other: Other) -> None:
         report = await self.ask(other)
