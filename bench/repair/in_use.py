@@ -33,7 +33,8 @@ DIRTY = "trusted.afr.dirty"
 def play(volume: Volume, seed: int, result: Result) -> None:
     """Fill in the result."""
     draw = random.Random(f"{seed}/{result.number}")
-    files = {f"small{number}": draw.randbytes(SMALL_BYTES) for number in range(SMALL_FILES)}
+    # A repair works in the order of the names, and starts self-heal for the files that it has done.
+    files = {f"early{number}": draw.randbytes(SMALL_BYTES) for number in range(SMALL_FILES)}
     with volume.mounted() as mount:
         (mount / "written").write_bytes(bytes(2 * SHARD_BYTES))
         for name, data in files.items():
