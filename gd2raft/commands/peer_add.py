@@ -15,7 +15,7 @@ import msgspec
 from gd2raft.commands import old_daemons, op_versions
 from gd2raft.commands.found_peer import FoundPeer as FoundPeer
 from gd2raft.commands.layout import check_host
-from gd2raft.commands.peer_names import is_new, named_too
+from gd2raft.commands.peer_names import is_new, listed_too, named_too
 from gd2raft.commands.step_kinds import INVITE_PEER, WELCOME_PEER, InvitePeer
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import model, plan
@@ -32,6 +32,7 @@ class PeerAdd(Request, frozen=True, kw_only=True):
     """`addresses` holds HOST or HOST:PORT entries, which are tried in order.
 
     The initiator fills in `found`. `invitation` is the id of the invitation that the join consumes.
+    With `list_address`, the probe of a member succeeds, and `gluster peer status` lists the address.
     """
 
     addresses: list[str]
@@ -39,6 +40,7 @@ class PeerAdd(Request, frozen=True, kw_only=True):
     metadata: dict[str, str] = {}
     found: Annotated[FoundPeer | None, FOUND] = None
     invitation: Annotated[str, ADDED] = ""
+    list_address: Annotated[bool, ADDED] = False
 
     def check_body(self) -> None:
         check_metadata(self.metadata)
@@ -76,16 +78,22 @@ def plan_add(view: View, request: PeerAdd, ids: Ids) -> Plan:
     request.check_body()
     known = view.peer(found.id)
     if known is not None and is_new(view, known, found):
-        return Plan(
-            locks=(f"peer/{known.id}",),
-            changes=(plan.put(view, model.peer_key(known.id), named_too(view, known, found)),),
-            result={"peer": known.id},
-        )
+        return _plan_names(view, named_too(view, known, found))
+    if known is not None and request.list_address:
+        return _plan_names(view, listed_too(known, found))
     check_found(view, view.peers(), found)
     joined = plan_join(view, [found.record(request.zone, request.metadata)], {"peer": found.id})
     used = invitations.used(view, request.invitation, found.hostname, ids.now)
     after = joined.after if found.awaited else ()
     return msgspec.structs.replace(joined, changes=(*joined.changes, *used), after=after)
+
+
+def _plan_names(view: View, member: model.Peer) -> Plan:
+    return Plan(
+        locks=(f"peer/{member.id}",),
+        changes=(plan.put(view, model.peer_key(member.id), member),),
+        result={"peer": member.id},
+    )
 
 
 def plan_join(view: View, newcomers: Sequence[model.Peer], result: dict[str, Any]) -> Plan:

@@ -78,6 +78,11 @@ def named_too(view: View, peer: model.Peer, found: FoundPeer) -> model.Peer:
     )
 
 
+def listed_too(peer: model.Peer, found: FoundPeer) -> model.Peer:
+    """Return the peer's record with a probed name that the pool knows already."""
+    return msgspec.structs.replace(peer, probed_as=_first((found.hostname, *peer.probed_as)))
+
+
 def named_by_bricks(view: View, bricks: Iterable[model.Brick]) -> list[model.Peer]:
     """Return the new records of peers that are known by an address and get bricks under a name.
 

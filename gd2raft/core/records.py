@@ -98,6 +98,7 @@ class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
         remote-host, unless a brick was created with another of the peer's names (Brick.host).
     former: Previous host names, most recent first. Bricks may still be running under them.
     other_names: Additional names given by administrators.
+    probed_as: Known names and addresses that `gluster peer probe` was given. `gluster` lists them.
     own_names: The names and addresses that the machine reports for itself.
     state, tags: These apply to all of the peer's devices, in addition to each device's own.
     tls_key: The digest of the public key that proves its membership (peers/membership/standing.py). It is
@@ -122,6 +123,7 @@ class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
     tags: dict[str, str] = {}
     tls_key: str = ""
     maintenance: Maintenance | None = None
+    probed_as: tuple[str, ...] = ()
 
     @property
     def named_zone(self) -> str:

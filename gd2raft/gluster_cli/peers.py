@@ -5,7 +5,9 @@ from __future__ import annotations
 import errno
 
 from gd2raft.core import model
+from gd2raft.core.addresses import canonical, hosts_of
 from gd2raft.core.plan import CommandError
+from gd2raft.core.pool import feature_levels
 from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.schemas import PeerInfo
@@ -47,11 +49,14 @@ async def peer_list(call: GlusterCall) -> Values:
 def names_of(peer: model.Peer) -> list[str]:
     """Return a peer's names: its display name, then those that `gluster` lists as "Other names".
 
-    The address that a pool's first peer had before it was probed by name is omitted, because no
-    administrator ever entered it.
+    The address that a pool's first peer had before it was probed by name is omitted, until an
+    administrator probes it.
     """
     typed = (name for name in peer.other_names if name != model.host_of(peer.addresses[0]))
-    return list(dict.fromkeys((peer.hostname, *typed, *peer.former)))
+    # A peer that has moved no longer has every address that it was probed by.
+    present = {canonical(host) for host in hosts_of(peer)}
+    probed = (name for name in peer.probed_as if canonical(name) in present)
+    return list(dict.fromkeys((peer.hostname, *typed, *peer.former, *probed)))
 
 
 def described(peer: model.Peer, *, online: bool) -> dict[str, str]:
@@ -76,8 +81,11 @@ async def probe(call: GlusterCall) -> Values:
     host = call.text("hostname")
     if host == "localhost":
         raise Refusal(SELF, IS_SELF, ret=0)
+    body: dict[str, object] = {"addresses": [host]}
+    if _is_unlisted(call, host):
+        body["list-address"] = True
     try:
-        found: PeerInfo = await call.change("POST", "/v1/peers", {"addresses": [host]})
+        found: PeerInfo = await call.change("POST", "/v1/peers", body)
     except CommandError as error:
         if error.code == "already-member":
             text = f"Host {host} port 24007 already in peer list"
@@ -88,6 +96,18 @@ async def probe(call: GlusterCall) -> Values:
     if found.id == call.api.peer_id:  # This peer has learned another of its own names.
         raise Refusal(SELF, IS_SELF, ret=0)
     return {}
+
+
+def _is_unlisted(call: GlusterCall, host: str) -> bool:
+    """Return whether `host` is another member, but `peer status` does not show that word.
+
+    Ansible and Salt probe a host, and then fail unless they find exactly that word.
+    """
+    view = call.view()
+    peer = view.find_peer(host)
+    if peer is None or peer.id == call.api.peer_id or host in names_of(peer):
+        return False
+    return feature_levels.enabled(view, "listed-addresses")
 
 
 async def detach(call: GlusterCall) -> Values:

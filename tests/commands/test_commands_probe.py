@@ -13,6 +13,7 @@ from gd2raft.commands.peer_add import plan_add
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict, Refused
 from gd2raft.daemon import registry
+from gd2raft.gluster_cli.peers import names_of
 
 pytestmark = pytest.mark.fast
 
@@ -63,6 +64,15 @@ def test_probing_a_member_by_another_name_gives_it_that_name() -> None:
     peer = pool.view().find_peer("files")
     assert peer is not None and (peer.id, peer.hostname) == (peer_id(2), "node2")
     assert peer.addresses == ("10.0.0.2:24008", "files:24008")
+
+
+def test_gluster_lists_the_known_address_of_a_member_after_a_probe_that_asks_for_it() -> None:
+    pool = Pool()
+    request = add(pool, number=2, hostname="10.0.0.2")
+    assert refused(pool, "peer-add", **request).code == "already-member"
+    assert names_of(pool.view().peer(peer_id(2))) == ["node2"]
+    pool.do("peer-add", None, **request, list_address=True)
+    assert names_of(pool.view().peer(peer_id(2))) == ["node2", "10.0.0.2"]
 
 
 def known_by_address(level: int) -> Pool:

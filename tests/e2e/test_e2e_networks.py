@@ -76,6 +76,11 @@ def test_clients_have_another_network_than_servers_and_reach_every_brick(
         pool[1].gd2_done("peer", "probe", "node1")  # as users of glusterd do
         assert "node1" in {p["name"] for p in pool[1].peers()}
         reaches_all(path, "after", [peer.brick_directory("d") for peer in pool.peers])
+        # Ansible and Salt probe a member by its address, and then look for that word.
+        for asking, address in ((first, "10.8.0.2"), (pool[1], "10.8.0.1")):
+            assert asking.gluster("peer", "probe", address).code == 0
+            assert address in asking.gluster("peer", "status").out.split()
+            assert "already in peer list" in asking.gluster("peer", "probe", address).out
         assert pool.online("d") == pids, "a brick was restarted"
 
 

@@ -108,6 +108,7 @@ Feature = Literal[
     "sharded-subdirectories",
     "former-bricks",
     "adopted-bricks",
+    "listed-addresses",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -229,6 +230,8 @@ FEATURES: Mapping[Feature, int] = {
     "former-bricks": 10,
     # An older daemon would start a brick from the directory of another one, and lacks the steps.
     "adopted-bricks": 10,
+    # An older leader would refuse the field with which `gluster peer probe` lists an address.
+    "listed-addresses": 10,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 
