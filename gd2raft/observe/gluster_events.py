@@ -19,6 +19,7 @@ from gd2raft.core.monitoring.gluster_events import (
     MOUNT_SWITCH_S,
     PORT,
     START_S,
+    SWITCH_S,
     Settling,
     Subject,
     graph_changed_at,
@@ -135,7 +136,7 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         """
         volume, mount = subject.volume, (subject.host, CLIENT_GROUP + subject.volume)
         if subject.service or mount[1] not in self._known[subject.host]:
-            return Settling()
+            return Settling(SWITCH_S)
         if new:
             return Settling(MOUNT_SWITCH_S)
         changed = self._graph_changed_at(volume)

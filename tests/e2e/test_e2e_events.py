@@ -35,6 +35,8 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 SECRET = "s" * 40
 NO_POLLING = "from gd2raft.observe import disk_watch; disk_watch.POLL_S = 3600.0"
+LONG_AFTER_THE_START = "from gd2raft.observe import gluster_events; gluster_events.SWITCH_S = 0"
+"""For a minute after a service has started, the daemon ignores one of its reports anyway."""
 GLUSTER_PORT = 55555
 LOCAL = "127.0.0.1"
 """The source address of the bricks of any daemon on loopback."""
@@ -306,10 +308,12 @@ def test_a_client_cut_off_from_running_bricks_is_reported_but_a_graph_switch_is_
 
 
 def test_routine_work_is_not_reported_as_an_outage(make_pool: MakePool) -> None:
-    pool = make_pool(3).start().form()
+    pool = make_pool(3)
+    server, other, serviced = pool.peers
+    serviced.altered(LONG_AFTER_THE_START, after_imports=True)
+    pool.start().form()
     pool.made("v", replica=3)
     pool.online("v")
-    server, other, _ = pool.peers
     mount = pool.mount("v").path
 
     # The mount finds a new volfile when it reconnects, and then drops its old graph.
@@ -319,9 +323,9 @@ def test_routine_work_is_not_reported_as_an_outage(make_pool: MakePool) -> None:
     until(lambda: (mount / ".meta/graphs/active/v-io-cache").exists(), "the mount has switched")
     pool.online("v")
 
-    # The restarted daemon has adopted its self-heal daemon, and now stops it.
-    other.gd2_done("peer", "maintenance", server.address, "enter")
-    until(lambda: not server.brick_pids(), "the brick has stopped")
+    # Maintenance stops the peer's self-heal daemon.
+    other.gd2_done("peer", "maintenance", serviced.address, "enter")
+    until(lambda: not serviced.brick_pids(), "the brick has stopped")
     (mount / "file").write_text("the mount works")
     time.sleep(START_S + 2)  # A report is held back for that long, and nothing shows its end.
     assert [e["text"] for e in other.get("/v1/events") if e["name"].startswith("AFR_")] == []
