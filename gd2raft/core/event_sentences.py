@@ -180,9 +180,12 @@ def sentence_of(name: str, data: Mapping[str, str]) -> str:
     mentioned = {field for _, field, _, _ in string.Formatter().parse(template) if field}
     if not mentioned <= data.keys():
         return ""
+    hidden = {*mentioned, *NOT_SHOWN}
+    if name == "SNAPSHOT_CREATE_FAILED":
+        hidden.add("snapshot")  # It does not exist, and each attempt of a schedule has a new name.
     details = []
     for field, value in data.items():
-        if value and field not in mentioned and field not in NOT_SHOWN:
+        if value and field not in hidden:
             details.append(_phrase(field, value))
     sentence = template.format_map(data)
     return f"{sentence} ({', '.join(details)})" if details else sentence
