@@ -96,6 +96,20 @@ class Page:
         self.browser.execute_cdp_cmd("Input.insertText", {"text": text[:-1]})
         field.send_keys(text[-1:])
 
+    def submit(self) -> list[str]:
+        """Submit the dialog and accept its warnings, until it closes or shows an error.
+
+        Returns the warnings that it showed, before the change and after it.
+        """
+        warnings: list[str] = []
+        while True:
+            self.click("dialog[open] .buttons button:last-child")
+            self.find("body:not(:has(dialog)), [open] .warned, [open] .wrong")
+            shown = self.run("return document.querySelector('[open] .warned')?.innerText")
+            if not shown:
+                return warnings
+            warnings.append(shown)
+
     def resize(self, width: int, height: int = HEIGHT_MIN) -> None:
         size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
         self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)

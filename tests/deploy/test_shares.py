@@ -603,14 +603,14 @@ class TestNeighbours:
 
     def test_the_dashboard_manages_shares_users_and_groups(self, site: Office) -> None:
         with site.rig.hosts[3].network(), open_page() as page:
+            warnings: list[str] = []
 
             def submit(where: str, button: str, **fields: str) -> None:
                 page.click(f"{where} button", button)
                 for name, text in fields.items():
                     page.type(name, text)
                 picture(button)
-                page.click("dialog button:not([type])")
-                until("the dialog has an answer", lambda: "Working" not in page.find("body").text)
+                warnings.extend(page.submit())
 
             def picture(name: str) -> None:
                 if directory := os.environ.get("GD2_PICTURES"):
@@ -626,8 +626,7 @@ class TestNeighbours:
             submit("main", "Add a user", name="ida", password="one", repeated="one")
             submit("main", "Add a group", name="web", members=USER)
             submit("main", "Add a share", name="news", path="/news", readers="@web")
-            page.find("dialog", "short timeouts")
-            page.click("dialog button", "Close")
+            assert "short timeouts" in " ".join(warnings)
             assert not site.opens(share="news", login="ida%one")
             submit(group, "Change", members=f"{USER}, ida")
             assert site.opens(share="news", login="ida%one") and not put(

@@ -142,7 +142,7 @@ def create(page: Page, pool: Pool) -> None:
     page.type("bricks", "\n".join(peer.brick("b") for peer in pool.peers))
     page.click("[name=force]")
     scene(page, "create")
-    page.click("dialog button.primary")
+    submit(page)
     page.find(".head .status.ok", "serving")
     page.click("nav a", "Overview")
     pool[0].must("POST", f"/v1/volumes/{NAME}/options", {"options": {"user.note": MARKUP}})
@@ -230,17 +230,16 @@ def start_a_stopped_brick(page: Page, pool: Pool) -> None:
     page.click("td a", NAME)
 
 
-def act(page: Page, button: str, done: str) -> None:
+def act(page: Page, button: str) -> None:
     page.click(".actions button", button)
-    page.click("dialog button.primary")
-    until(lambda: page.run("return !document.querySelector('dialog')"), done)
+    submit(page)
 
 
 def submit(page: Page, **fields: str) -> None:
     for name, text in fields.items():
         page.type(name, text)
-    page.click("dialog .buttons button:last-child")
-    until(lambda: page.run("return !document.querySelector('dialog')"), "the dialog closes")
+    page.submit()
+    assert page.run("return document.querySelector('dialog')?.innerText") is None
 
 
 def configure(page: Page, pool: Pool) -> None:
@@ -287,15 +286,15 @@ def grow(page: Page, pool: Pool) -> None:
     page.click("button", "Grow")
     page.type("bricks", "\n".join(peer.brick("more") for peer in pool.peers))
     page.click("[name=force]")
-    page.click("dialog button.primary")
+    submit(page)
     page.find(".events li", pool[0].brick("more"))
-    act(page, "Rebalance", "the rebalance is begun")
+    act(page, "Rebalance")
     page.click("nav a", "Jobs")
     page.find("td", "rebalance")
     scene(page, "jobs")
     page.find("td .status.ok", "completed")
     page.click("td a", NAME)
-    act(page, "Heal", "the heal is begun")
+    act(page, "Heal")
 
 
 def delete(page: Page, pool: Pool) -> None:

@@ -24,13 +24,6 @@ pytestmark = pytest.mark.real
 
 NEW_GRAPH = ("volume", "set", "v", "performance.io-cache", "on")
 BOTH = "2 files (/counter, /rows.db) through the mounts on "
-SET_OPTION = """
-  let question = "";
-  window.confirm = (text) => { question = text; return %s; };
-  return import(new URL("parts.js", document.scripts[0].src))
-    .then((m) => m.act("/v1/volumes/v/options", { options: { "performance.io-cache": "on" } }))
-    .then(() => question, () => question);
-"""
 NO_TIME = "import gd2raft.gluster.evidence.open_files as o; o.BRICK_S = o.ALL_FILES_S = 0"
 AS_THE_DAEMON = """
 from gd2raft.daemon.rest_backend import DaemonApi
@@ -293,7 +286,12 @@ def test_the_dashboard_asks_before_it_endangers_open_files(make_pool: MakePool) 
     pool.made("v")
     with contextlib.closing(Judges(pool.mount("v").path)), open_page() as page:
         page.log_in(pool[0].address, (pool[0].state / "auth").read_text().strip())
-        page.find(".verdict")
-        for agrees in (False, True):
-            assert BOTH in page.run(SET_OPTION % str(agrees).lower())
-            assert has_new_graph(pool[0]) == agrees
+        page.click("td a", "v")
+        for button in ("Cancel", "Set anyway"):
+            page.click("button", "Set an option")
+            page.type("key", "performance.io-cache")
+            page.type("value", "on\n")
+            page.find("dialog .warned", BOTH)
+            page.click("dialog button", button)
+            page.find("body:not(:has(dialog))")
+            assert has_new_graph(pool[0]) == (button != "Cancel")

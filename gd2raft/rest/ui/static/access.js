@@ -37,7 +37,7 @@ const rights = ({ role = "viewer", volume = "" } = {}) => [
 ];
 
 const reveal = (title, secret) =>
-  dialog({ title, text: "Copy it now. It is not stored and cannot be shown again.", fields: [command(secret)], verb: "Done", run: () => {} });
+  dialog({ title, text: "Copy it now. It is not stored and cannot be shown again.", fields: [command(secret)], verb: "Done" });
 const reveal_secret = ({ data }) => reveal(`The secret of ${data.name}`, data.secret);
 
 const add_user = () => ({

@@ -38,7 +38,7 @@ const add = () => ({
   run: (typed) => act("/v1/alerts/receivers", { ...typed, url: typed.url.trim() }),
 });
 
-const sent = () => dialog({ title: "The test message was sent", text: "Check that it has arrived.", verb: "Done", run: () => {} });
+const sent = () => dialog({ title: "The test message was sent", text: "Check that it has arrived.", verb: "Done" });
 
 const buttons = ({ name }) => h("div", { class: "actions" },
   action("Test", { title: `Send a test message to ${name}`, verb: "Send", run: () => act("/v1/alerts/test", { name }).then(sent) }),

@@ -9,17 +9,56 @@ export class ApiError extends Error {
   }
 }
 
-// Send a request. If it would endanger files that are open, the user has to confirm it first.
-export async function ask(method, path, body) {
-  if (method === "GET") return send(method, path, body, {});
+// The dialog whose action is running. `confirm(warnings)` rejects unless the user accepts them.
+// `warn(warnings)` receives those that a change returned and that the user has not seen.
+let reviewer = null;
+
+// Run a dialog's action, so that the warnings of every change that it sends reach that dialog.
+export async function reviewed(mine, action) {
+  reviewer = mine;
   try {
-    return await send(method, path, body, { "X-Gluster-Open-Files": "ask" });
+    await action();
+  } finally {
+    if (reviewer === mine) reviewer = null;
+  }
+}
+
+export function ask(method, path, body) {
+  const is_change = method !== "GET" && path.startsWith("/v1/");
+  return is_change && reviewer ? change(reviewer, method, path, body) : send(method, path, body, {});
+}
+
+async function change({ confirm, warn }, method, path, body) {
+  const seen = await predicted_warnings(method, path, body);
+  if (seen.length > 0) await confirm(seen);
+  let answer;
+  try {
+    answer = await send(method, path, body, { "X-Gluster-Open-Files": "ask" });
   } catch (error) {
     if (error.code !== "open-files") throw error;
-    const risk = error.message[0].toUpperCase() + error.message.slice(1);
-    if (!window.confirm(`${risk}.\n\nStop these programs first, or restart them right afterwards. Continue?`)) throw error;
-    return send(method, path, body, { "X-Gluster-Open-Files": "accept" });
+    // The files may have been opened since the dry run.
+    if (!seen.some((warning) => warning.includes(error.message))) {
+      seen.push(`${error.message}; restart the programs that use them`);
+      await confirm(seen);
+    }
+    answer = await send(method, path, body, { "X-Gluster-Open-Files": "accept" });
   }
+  warn(unseen(answer.warnings ?? "", seen));
+  return answer;
+}
+
+// A dry run that fails is ignored, because the change itself then reports the error.
+async function predicted_warnings(method, path, body) {
+  const WARNING = "warning: ";
+  const preview = await send(method, `${path}?dry-run=true`, body, { "X-Gluster-Open-Files": "ask" }).catch(() => null);
+  const effects = preview?.data?.effects ?? [];
+  return effects.filter((text) => text.startsWith(WARNING)).map((text) => text.slice(WARNING.length));
+}
+
+// The browser joins repeated headers with commas, so only a full stop before a comma surely ends a warning.
+function unseen(header, seen) {
+  const rest = seen.reduce((text, warning) => text.replace(warning, "\n"), header);
+  return rest.split(/(?:, )?\n(?:, )?|(?<=\.), /).filter(Boolean);
 }
 
 async function send(method, path, body, headers) {
@@ -40,7 +79,7 @@ async function send(method, path, body, headers) {
     const error = data?.errors?.[0];
     throw new ApiError(answer.status, error?.message ?? `HTTP ${answer.status}`, error?.fields?.hint ?? "", error?.fields?.code);
   }
-  return { data, next: answer.headers.get("X-Gluster-Next-Cursor"), revision: answer.headers.get("X-Gluster-Revision"), stale: answer.headers.has("X-Gluster-Stale"), warnings: answer.headers.get("X-Gluster-Warning") };
+  return { data, text, next: answer.headers.get("X-Gluster-Next-Cursor"), revision: answer.headers.get("X-Gluster-Revision"), stale: answer.headers.has("X-Gluster-Stale"), warnings: answer.headers.get("X-Gluster-Warning") };
 }
 
 export const get = (path) => ask("GET", path);

@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { ago, clock } from "./format.js";
 import { live } from "./live.js";
-import { events, newest_first, pager } from "./parts.js";
+import { events, folded, newest_first, pager } from "./parts.js";
 
 let wanted = "";
 let page = 1;
@@ -15,7 +15,7 @@ const dated = (moment) => h("time", { datetime: moment, title: ago(moment) }, cl
 
 export function show(redraw) {
   const found = live.events.filter((e) => RANK[e.severity] >= RANK[least] && `${e.text} ${e.name} ${e.user} ${e["request-id"]}`.toLowerCase().includes(wanted.toLowerCase()));
-  const { rows, buttons } = pager(newest_first(found), page, 50, (to) => { page = to; redraw(); });
+  const { rows, buttons } = pager(folded(newest_first(found)), page, 50, (to) => { page = to; redraw(); });
   return [
     h("h1", {}, "Events"),
     h("section", { class: "card unabridged" },

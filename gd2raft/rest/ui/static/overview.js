@@ -7,7 +7,7 @@ import { entries_of, findings, overall } from "./health.js";
 import * as jobs from "./jobs.js";
 import { all_findings, live } from "./live.js";
 import { here, may } from "./me.js";
-import { card, command, events, newest_first, space } from "./parts.js";
+import { card, command, events, folded, newest_first, space } from "./parts.js";
 import { refill_card } from "./refills.js";
 import { by_trouble, volume_table } from "./volumes.js";
 
@@ -56,7 +56,7 @@ export function show() {
     all_volumes.length > 0 && card("Volumes", volume_table(by_trouble(all_volumes).slice(0, VOLUMES_SHOWN), (v) => capacity?.volumes.find((each) => each.name === v.name)?.size),
       all_volumes.length > VOLUMES_SHOWN && h("p", { class: "more" }, h("a", { href: "#/volumes" }, `All ${count(all_volumes.length, "volume")}`))),
     volumes === 0 && may("admin") && overall() === "ok" && first_steps(peers),
-    card("What has changed", events(newest_first(live.events).slice(0, 8)), h("p", { class: "more" }, h("a", { href: "#/events" }, "All events"))),
+    card("What has changed", events(folded(newest_first(live.events)).slice(0, 8)), h("p", { class: "more" }, h("a", { href: "#/events" }, "All events"))),
     notes.length > 0 && card("Notices", findings(notes)),
     muted.length > 0 && h("details", { class: "card" }, h("summary", {}, `${count(muted.length, "finding")} muted`), findings(muted)),
   ];

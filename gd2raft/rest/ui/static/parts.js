@@ -1,8 +1,9 @@
 // Components that several pages share.
 
-import { ask, part } from "./api.js";
+import { ask, part, reviewed } from "./api.js";
 import { h } from "./dom.js";
 import { ago, clock, percent, sentence, size } from "./format.js";
+import { form_hint } from "./hints.js";
 import { look } from "./live.js";
 
 export const status = (kind, text) => h("span", { class: `status ${kind}` }, text);
@@ -79,66 +80,126 @@ function select(text) {
   field.remove();
 }
 
+const without_cause = ({ text, data }) =>
+  (data?.error ? [", error ", ": error ", ": "].reduce((rest, joint) => rest.replace(joint + data.error, ""), text) : text);
+
 // Emphasize what happened over its details. The cause of a failure may quote a log, so it is shown only on request.
-function event_text({ text, data }) {
-  const line = data?.error ? [", error ", ": error ", ": "].reduce((rest, joint) => rest.replace(joint + data.error, ""), text) : text;
-  const [head, ...rest] = line.split(": ");
-  const details = rest.join(": ");
-  return [wrapped(head), details && h("span", { class: "quiet" }, ": ", wrapped(details))];
+function event_text(event) {
+  const line = without_cause(event);
+  const at = line.search(/: | \(|$/);
+  return [wrapped(sentence(line.slice(0, at))), at < line.length && h("span", { class: "quiet" }, wrapped(line.slice(at)))];
 }
 
+// Put the events that read the same on one line, in the place of the first. Each gets the list `repeats`.
+export function folded(list) {
+  const groups = Map.groupBy(list, (e) => `${e.severity} ${e.user} ${without_cause(e)}`);
+  return [...groups.values()].map((repeats) => ({ ...repeats[0], repeats }));
+}
+
+const TIMES_SHOWN = 20;
+
+function repetitions({ repeats }) {
+  if (repeats.length < 2) return false;
+  const times = repeats.slice(0, TIMES_SHOWN).map((e) => clock(e.timestamp) + (e.data?.error ? `: ${e.data.error}` : ""));
+  if (repeats.length > TIMES_SHOWN) times.push(`and ${repeats.length - TIMES_SHOWN} earlier`);
+  return h("details", {}, h("summary", {}, `${repeats.length} times since ${clock(repeats.at(-1).timestamp)}`), times.map((time) => h("div", {}, time)));
+}
+
+// `list` holds events that have been folded.
 export function events(list, empty = "No recent events.", dated = when) {
   if (!list.length) return h("p", { class: "empty" }, empty);
   const kinds = { error: "bad", warning: "warn", info: "" };
   return h("ol", { class: "events", reversed: true }, list.map((e) =>
     h("li", { class: kinds[e.severity], "data-key": e.id },
       dated(e.timestamp),
-      h("span", { class: "text" }, e.severity !== "info" && h("span", { class: "unseen" }, `${e.severity}: `), event_text(e),
-        e.data?.error && h("details", {}, h("summary", {}, "Cause"), wrapped(sentence(e.data.error)))),
+      h("span", { class: "text" }, e.severity !== "info" && h("span", { class: "unseen" }, `${e.severity}: `),
+        h("span", { class: "sentence" }, event_text(e)),
+        e.data?.error && h("details", {}, h("summary", {}, "Cause"), wrapped(sentence(e.data.error))), repetitions(e)),
       h("span", { class: "quiet", title: e.user && `request ${e["request-id"]}` }, e.user && `by ${e.user}`))));
 }
 
 // Events arrive in the order in which they were stored, so those from a time without quorum arrive late.
 export const newest_first = (list) => [...list].reverse().sort((a, b) => Date.parse(b.timestamp) - Date.parse(a.timestamp));
-export const events_of = (list, volume) => newest_first(list.filter((e) => e.volume === volume)).slice(0, 10);
+export const events_of = (list, volume) => folded(newest_first(list.filter((e) => e.volume === volume))).slice(0, 10);
 
-// Hints mention the force flags of gd2 and REST. Refer to the form's single checkbox instead.
-function hint_for(form, hint) {
-  const plain = hint.replace(/ \(over REST[^)]*\)|,? or --[a-z-]+|: (gd2 )?volume create NAME.*|\.$/g, "");
-  return form.elements.force ? plain.replace(/\b(say|add|use) force\b|(?<=: )force\b/g, "tick “Force”") : plain;
-}
+class Withdrawn extends Error {}
 
-// Open a dialog that runs an action and shows any error. `confirm` is a name that the user must type.
+const warning_list = (warnings) => warnings.map((text) => h("p", {}, prose(text)));
+
+const show_warnings = (warnings) =>
+  dialog({ title: "Done, with warnings", fields: h("div", { class: "outcome warned" }, warning_list(warnings)), verb: "Close" });
+
+// Open a dialog that runs an action and shows its warnings and errors. `confirm` is a name that the
+// user must type. A dialog without `run` only informs.
 export function dialog({ title, text, fields = [], confirm, verb, danger = false, run }) {
   const outcome = h("div", { class: "outcome", role: "alert" });
   const button = h("button", { class: danger ? "danger" : "primary", disabled: Boolean(confirm) }, verb);
   const typed = confirm && h("label", {}, `Type ${confirm} to confirm`,
     h("input", { name: "confirm", autocomplete: "off", spellcheck: "false", oninput: (e) => { button.disabled = e.target.value !== confirm; } }));
-  const box = h("dialog", { onclose: () => box.remove(), "aria-label": title },
-    h("form", {
-      method: "dialog",
-      oninput: () => { if (outcome.matches(".wrong")) outcome.replaceChildren(); },
-      onsubmit: async (event) => {
-        event.preventDefault();
-        button.disabled = true;
-        outcome.className = "outcome";
-        outcome.textContent = "Working …";
-        try {
-          await run(Object.fromEntries(new FormData(event.target)));
-          box.close();
-          look();
-        } catch (error) {
-          outcome.className = "outcome wrong";
-          outcome.replaceChildren(h("p", {}, sentence(error.message)));
-          if (error.hint) outcome.append(h("p", { class: "advice" }, prose(hint_for(event.target, error.hint))));
-          button.disabled = false;
-          if (!box.contains(document.activeElement)) button.focus(); // disabling it took the focus away
-          box.scrollTop = box.scrollHeight;
-        }
-      },
-    },
-      h("h2", {}, title), text && h("p", {}, text), fields, typed, outcome,
-      h("div", { class: "buttons" }, h("button", { type: "button", onclick: () => box.close() }, "Cancel"), button)));
+  let question = null; // Settles the user's answer while warnings are shown.
+  let edited = false; // Whether the form has changed since it was submitted.
+
+  function show(kind, ...content) {
+    outcome.className = `outcome ${kind}`;
+    outcome.replaceChildren(...content);
+    button.textContent = kind === "warned" ? `${verb} anyway` : verb;
+    button.disabled = kind === "working" || Boolean(confirm && form.elements.confirm.value !== confirm);
+    if (kind === "working" || kind === "") return;
+    if (!box.contains(document.activeElement)) button.focus(); // Disabling it took the focus away.
+    box.scrollTop = box.scrollHeight;
+  }
+
+  async function ask_user(warnings) {
+    if (!box.open || edited) throw new Withdrawn();
+    show("warned", ...warning_list(warnings));
+    button.previousSibling.focus(); // Cancel has the focus, so that a second Enter confirms nothing.
+    try {
+      await new Promise((resolve, reject) => { question = { resolve, reject }; });
+    } finally {
+      question = null;
+    }
+    show("working", "Working …");
+  }
+
+  async function submit() {
+    const later = [];
+    const values = Object.fromEntries(new FormData(form));
+    edited = false;
+    show("working", "Working …");
+    try {
+      await reviewed({ confirm: ask_user, warn: (warnings) => later.push(...warnings) }, () => run?.(values));
+      box.close();
+      look();
+    } catch (error) {
+      const hint = error.hint && form_hint(error.hint, Boolean(form.elements.force));
+      if (error instanceof Withdrawn) show("");
+      else show("wrong", h("p", {}, sentence(error.message)), hint ? h("p", { class: "advice" }, prose(hint)) : "");
+    }
+    if (later.length > 0) show_warnings([...new Set(later)]);
+  }
+
+  // The warnings and the error that are shown apply only to the values that were submitted.
+  function oninput() {
+    edited = true;
+    question?.reject(new Withdrawn());
+    if (outcome.matches(".wrong")) show("");
+  }
+
+  function onsubmit(event) {
+    event.preventDefault();
+    if (question) question.resolve();
+    else submit();
+  }
+
+  function onclose() {
+    question?.reject(new Withdrawn());
+    box.remove();
+  }
+
+  const form = h("form", { method: "dialog", oninput, onsubmit },
+    h("h2", {}, title), text && h("p", {}, text), fields, typed, outcome,
+    h("div", { class: "buttons" }, run && h("button", { type: "button", onclick: () => box.close() }, "Cancel"), button));
+  const box = h("dialog", { onclose, "aria-label": title }, form);
   document.body.append(box);
   box.showModal();
   return box;

@@ -3,7 +3,7 @@
 import { all, get } from "./api.js";
 import { h } from "./dom.js";
 import { may } from "./me.js";
-import { action, card, command, loading, status, table, volume_link, wrapped } from "./parts.js";
+import { action, card, loading, status, table, volume_link, wrapped } from "./parts.js";
 import * as forms from "./share_forms.js";
 
 const COLOURS = { serving: "ok", maintenance: "busy", unknown: "warn" };
@@ -24,9 +24,8 @@ export function show() {
   return [h("h1", {}, "Shares"), now.addresses.length ? [shares(), now.users && [users(), groups()], servers(), clients()] : [unused(), now.users?.length > 0 && [users(), groups()]]];
 }
 
-const unused = () => card("SMB",
-  h("p", { class: "empty" }, "The pool does not serve Windows clients. To start, choose an unused address of their network:"),
-  command("gd2 share setup ADDRESS/PREFIX"));
+const unused = () => card(["SMB", may("admin", true) && action("Set up SMB", forms.set_up(), "primary")],
+  h("p", { class: "empty" }, "The pool does not serve Windows clients yet."));
 
 const access = (share) => {
   const lists = ["users", "readers", "writers"].filter((key) => share[key].length);
