@@ -1,14 +1,17 @@
 """The cards of a volume's page in a real browser, with a real check, a real snapshot and a real second site.
 
-With GD2_PICTURES=DIRECTORY the page is saved there as dashboard.png, which the README shows.
+With GD2_PICTURES=DIRECTORY the long test saves the overview there as dashboard.png, which the README
+shows.
 """
 
 from __future__ import annotations
 
 import os
+import time
 from pathlib import Path
 
 import pytest
+from searches import long_only
 
 from bench.common.browser import PHONE, WIDE, Page, open_page
 from bench.georep.sites import GD2RAFT, Site, sites
@@ -56,9 +59,38 @@ def test_the_cards_show_a_check_a_snapshot_and_a_session_that_were_made_in_the_b
             page.find("[data-key=Geo-replication] h3", "backup")
             page.find("[data-key=Geo-replication] td", "up to date")
             page.find(".head .status.ok", "serving")
-            if directory := os.environ.get("GD2_PICTURES"):
-                page.run("document.activeElement.blur(); scrollTo(0, 0)")
-                page.resize(WIDE, int(page.find("[data-key=Quotas]").rect["y"]))
-                Path(directory, "dashboard.png").write_bytes(page.browser.get_screenshot_as_png())
             page.resize(PHONE)
             assert page.run("return document.documentElement.scrollWidth") == PHONE
+
+
+def work_on(mounts: list[Path], seconds: int) -> None:
+    """Write and read back a few megabytes each second, in waves, so that a chart has a shape."""
+    for second in range(seconds):
+        for number, mount in enumerate(mounts):
+            megabytes = 1 + abs((second // 10 + 3 * number) % 10 - 5)
+            file = mount / f"part-{second % 40}"
+            file.write_bytes(os.urandom(megabytes << 20))
+            if number == 0:
+                file.read_bytes()
+        time.sleep(0.7)
+
+
+@long_only
+def test_the_overview_charts_the_load_on_all_profiled_volumes() -> None:
+    with sites(GD2RAFT, GD2RAFT, peers=(3, 1)) as (site, _):
+        create_on_btrfs(site)
+        bricks = [f"{host.name}:{DISK}/images" for host in site.peers]
+        site.gd2("volume", "create", "images", "disperse", "3", *bricks, "force")
+        site.gd2("volume", "start", "images")
+        for name in (NAME, "images"):
+            site.gd2("volume", "profile", name, "start")
+        work_on([site.mount(NAME), site.mount("images")], 150)
+        secret = site.run("cat", "/var/lib/gd2raft/auth").stdout.strip()
+        with site.hosts[0].network(), open_page() as page:
+            page.log_in("127.0.0.1", secret)
+            assert "MiB/s" in page.find(".chart", "Throughput").text
+            page.find(".bars", site.peers[2].name)
+            if directory := os.environ.get("GD2_PICTURES"):
+                page.resize(WIDE)
+                page.resize(WIDE, int(page.find("[data-key='What has changed']").rect["y"]))
+                Path(directory, "dashboard.png").write_bytes(page.browser.get_screenshot_as_png())

@@ -1,6 +1,7 @@
 // A line chart over time, with the latest value of each series in its legend.
 
 import { h } from "./dom.js";
+import { size } from "./format.js";
 
 const WIDTH = 600, HEIGHT = 140;
 const GAP_S = 45; // A longer gap between two samples breaks the line.
@@ -29,4 +30,18 @@ export function chart(title, series, text, base, { span_s = 60, reach = 0 } = {}
       [0.5, 1].map((part) => h("line", { x1: 0, x2: WIDTH, y1: y(top * part), y2: y(top * part), class: "grid" })),
       series.map(([, values], i) => h("path", { class: `line${i}`, d: values.map(([t, v], n) => `${n && t - values[n - 1][0] <= GAP_S ? "L" : "M"}${x(t).toFixed(1)},${y(v).toFixed(1)}`).join(" ") }))),
     h("div", { class: "row label" }, h("span", {}, at(begin)), h("span", {}, at(end))));
+}
+
+function latency(microseconds) {
+  if (!microseconds) return "–";
+  return microseconds < 1000 ? `${Math.round(microseconds)} µs` : `${(microseconds / 1000).toFixed(1)} ms`;
+}
+
+// The charts of throughput and latency for the samples of /ui/history.
+export function load_charts(samples) {
+  const of = (key) => samples.map((sample) => [sample.at, sample[key]]);
+  return [
+    chart("Throughput", [["read", of("read-bytes-s")], ["written", of("write-bytes-s")]], (v) => `${size(v)}/s`, 2),
+    chart("Latency of a call", [["average", of("latency-us")]], latency, 10),
+  ];
 }

@@ -1,4 +1,4 @@
-// The overview page: the pool's health and space, its volumes, what to do about problems, and recent events.
+// The overview page: the pool's health, space and load, its volumes, what to do about problems, and recent events.
 
 import { all, get, part } from "./api.js";
 import { h } from "./dom.js";
@@ -7,27 +7,31 @@ import { entries_of, findings, overall } from "./health.js";
 import * as jobs from "./jobs.js";
 import { all_findings, live } from "./live.js";
 import { here, may } from "./me.js";
-import { card, command, events, folded, newest_first, space } from "./parts.js";
+import { action, card, command, events, folded, newest_first, space } from "./parts.js";
+import { add_peer } from "./peers.js";
+import { load_history, pool_charts } from "./pool_charts.js";
 import { refill_card } from "./refills.js";
 import { by_trouble, volume_table } from "./volumes.js";
 
 const VOLUMES_SHOWN = 8;
 const SPACE_MS = 60_000;
 let capacity = null;
+let history = { names: [], samples: [] };
 let all_volumes = [];
 let refills = [];
 let measured = { at: 0, volumes: "" };
 
 export const every_ms = () => Math.min(jobs.every_ms(), refills.length ? 5000 : SPACE_MS);
 
-// Measuring the space queries every peer with bricks, so an event alone does not repeat it.
+// Measuring the space and the load queries every peer with bricks, so an event alone does not repeat it.
 export async function load(redraw) {
   [all_volumes, { data: refills }] = await Promise.all([all("/v1/volumes"), get("/v1/refills"), jobs.load()]);
   redraw();
-  const volumes = all_volumes.map((v) => v.id + v.state + v.subvols.length).join();
+  const volumes = all_volumes.map((v) => v.id + v.state + v.subvols.length + v.options["diagnostics.count-fop-hits"]).join();
   if (volumes === measured.volumes && Date.now() - measured.at < SPACE_MS / 2) return;
   measured = { at: Date.now(), volumes };
-  capacity = await get(`/v1/capacity${here().volume ? `?volume=${part(here().volume)}` : ""}`).then((r) => r.data, () => null);
+  const measuring = get(`/v1/capacity${here().volume ? `?volume=${part(here().volume)}` : ""}`).then((r) => r.data, () => null);
+  [capacity, history] = await Promise.all([measuring, load_history(all_volumes)]);
 }
 
 const found = (code) => all_findings().filter((f) => f.code === code).length;
@@ -53,6 +57,7 @@ export function show() {
     wrong.length > 0 && card("What to do", findings(wrong)),
     refill_card(refills),
     running.length > 0 && card("Running", jobs.job_table(running)),
+    pool_charts(all_volumes, capacity, history),
     all_volumes.length > 0 && card("Volumes", volume_table(by_trouble(all_volumes).slice(0, VOLUMES_SHOWN), (v) => capacity?.volumes.find((each) => each.name === v.name)?.size),
       all_volumes.length > VOLUMES_SHOWN && h("p", { class: "more" }, h("a", { href: "#/volumes" }, `All ${count(all_volumes.length, "volume")}`))),
     volumes === 0 && may("admin") && overall() === "ok" && first_steps(peers),
@@ -75,6 +80,6 @@ function verdict(wrong, down) {
 
 const first_steps = (peers) =>
   card("First steps",
-    peers === 1 && [h("p", {}, "This is the only peer in the pool. To add more peers, run:"), command("gd2 peer probe node2 node3")],
+    peers === 1 && h("p", {}, "This is the only peer in the pool. ", action("Add a peer", add_peer())),
     h("p", { class: "more" }, h("a", { href: "#/volumes" }, "Create a volume"), " here, or on a peer:"),
     command("gd2 volume create data replica 3 node{1,2,3}:/bricks/data && gd2 volume start data"));

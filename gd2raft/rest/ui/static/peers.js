@@ -4,32 +4,46 @@ import { all, get } from "./api.js";
 import { h } from "./dom.js";
 import { by_name, count, part_of } from "./format.js";
 import { all_findings, live } from "./live.js";
-import { command, loading, pager, status, table } from "./parts.js";
+import { may } from "./me.js";
+import { act, action, command, field, loading, pager, status, table } from "./parts.js";
 import { state_of } from "./peer.js";
 
 const SHOWN = 30;
 const MANY = 200;
 let peers = null;
 let voters = new Set();
+let leader = "";
 let wanted = "";
 let page = 1;
 
 export async function load() {
-  const [found, voting] = await Promise.all([all("/v1/peers"), get("/v1/cluster/voters")]);
-  voters = new Set(voting.data.voters);
+  const [found, consensus] = await Promise.all([all("/v1/peers"), get("/v1/cluster/status?limit=1")]);
+  voters = new Set(consensus.data.voters);
+  leader = consensus.data.quorum ? consensus.data.leader : "";
   peers = found.sort((a, b) => by_name(a.name, b.name));
+}
+
+export const add_peer = () => ({
+  title: "Add a peer", verb: "Add", text: "gd2raft must already run on that machine, and it must have no volumes and belong to no other pool.",
+  fields: [field("Host name or address", "address", { placeholder: "node2" }), field("Zone, such as its rack (optional)", "zone", { required: false })],
+  run: ({ address, zone }) => act("/v1/peers", { addresses: [address.trim()], zone: zone.trim() }),
+});
+
+function role_of(peer) {
+  if (peer.id === leader) return [" ", status("busy", "leader")];
+  return voters.has(peer.id) && [" ", h("span", { class: "quiet whole" }, "voter")];
 }
 
 export function show(redraw) {
   if (!peers) return loading();
   const commands = new Map(all_findings().filter((f) => f.code === "PEER_OFFLINE").map((f) => [f.about["peer-id"], f.command]));
   const zones = Map.groupBy(peers, (p) => (p.metadata._zone === p.id ? "" : p.metadata._zone));
-  const sorted = peers.toSorted((a, b) => a.online - b.online || voters.has(b.id) - voters.has(a.id));
+  const sorted = peers.toSorted((a, b) => a.online - b.online || (b.id === leader) - (a.id === leader) || voters.has(b.id) - voters.has(a.id));
   const found = sorted.filter((p) => [p.name, p.id, ...p["peer-addresses"], p.metadata._zone].some((t) => t.toLowerCase().includes(wanted.toLowerCase())));
   const { rows, buttons } = pager(found, page, SHOWN, (to) => { page = to; redraw(); });
   const away = peers.filter((p) => !p.online).length;
   return [
-    h("h1", {}, "Peers"),
+    h("div", { class: "row" }, h("h1", {}, "Peers"), may("admin", true) && action("Add a peer", add_peer(), "primary")),
     h("section", { class: "card" },
       h("h2", {}, away ? `${away} of ${count(peers.length, "peer")} ${live.stale ? "not seen" : "offline"}` : `${count(peers.length, "peer")}, all online`),
       h("div", { class: peers.length > MANY ? "zones many" : "zones" }, [...zones].sort(([a], [b]) => by_name(a, b)).map(([zone, members]) =>
@@ -42,7 +56,7 @@ export function show(redraw) {
       table(["Peer", "State", "Zone", "Address", "Id"], rows.map((p) => ({
         key: p.id,
         cells: [
-          [h("strong", {}, h("a", { class: "name", href: `#/peers/${p.id}` }, p.name)), voters.has(p.id) && [" ", h("span", { class: "quiet whole" }, "voter")]],
+          [h("strong", {}, h("a", { class: "name", href: `#/peers/${p.id}` }, p.name)), role_of(p)],
           p.online || p["in-maintenance"] ? status(...state_of(p)) : [status("bad", live.stale ? "not seen" : "offline"), commands.has(p.id) && command(commands.get(p.id))],
           p.metadata._zone === p.id ? "–" : p.metadata._zone,
           p["peer-addresses"].join(", "),

@@ -1,7 +1,7 @@
 // The page of one volume: its bricks, pending heals, clients and load, and the cards of its features.
 
 import { ask, get, part } from "./api.js";
-import { chart } from "./chart.js";
+import { load_charts } from "./chart.js";
 import { forced, named } from "./create.js";
 import * as diagnose from "./diagnose.js";
 import { h } from "./dom.js";
@@ -133,10 +133,7 @@ function busy(history) {
     return [h("p", {}, "Start profiling to record this volume's throughput and latency. The last hour of figures is kept."),
       may("operator") && h("button", { type: "button", onclick: () => dialog({ title: `Profile ${name}`, text: "The bricks will count calls and measure their latency.", verb: "Start", run: () => act(path("/profile/start")) }) }, "Start profiling")];
   if (history.samples.length < 2) return h("p", { class: "empty" }, "No figures yet. Running bricks report the first ones within a minute.");
-  const of = (key) => history.samples.map((s) => [s.at, s[key]]);
-  return [h("div", { class: "charts" },
-    chart("Throughput", [["read", of("read-bytes-s")], ["written", of("write-bytes-s")]], (v) => `${size(v)}/s`, 2),
-    chart("Latency of a call", [["average", of("latency-us")]], (v) => (!v ? "–" : v < 1000 ? `${Math.round(v)} µs` : `${(v / 1000).toFixed(1)} ms`), 10)),
+  return [h("div", { class: "charts" }, load_charts(history.samples)),
     history.missing > 0 && h("p", { class: "note more" }, `No figures from ${count(history.missing, "brick")} at present: throughput may be higher than shown.`)];
 }
 
