@@ -36,7 +36,7 @@ from gd2raft.rest.pages import with_pages
 from gd2raft.rest.protocol import HttpServer, Protocol, Refusal
 from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
 from gd2raft.rest.routes import Endpoint, Router
-from gd2raft.rest.ui import files, history, sessions
+from gd2raft.rest.ui import files, history, manual, sessions
 from gd2raft.rest.v1 import (
     accounts,
     devices,
@@ -129,6 +129,7 @@ class RestServer:
             *tokens.ROUTES,
             *volume_tls.ROUTES,
             *plain_http.ROUTES,
+            *manual.ROUTES,
             *files.ROUTES,
             *sessions.ROUTES.of(sessions.Sessions(self.auth_required)),
             *history.ROUTES,

@@ -7,6 +7,8 @@ import re
 import pytest
 from rest_kit import SECRET, HttpAnswer, Rest
 
+from gd2raft.rest.ui import files, manual
+
 pytestmark = pytest.mark.fast
 SESSION = "/ui/session"
 
@@ -68,3 +70,32 @@ def test_pages_load_nothing_from_elsewhere(rest):
         imported = [f"/ui/{name}" for name in re.findall(r'from "\./([\w.]+)"', file.body.decode())]
         named += set(imported) - set(named)
     assert rest.get("/ui/auth.py", token=None).status == 404
+
+
+def test_every_page_of_the_manual_that_the_dashboard_links_to_is_served(rest):
+    scripts = b"".join(file.body for file in files.files().values()).decode()
+    pages = set(re.findall(r'"(docs/[\w/-]+\.md)', scripts))
+    assert len(pages) > 5
+    for page in pages:
+        answer = rest.get(f"/ui/manual?page={page}")
+        assert answer.status == 200 and b"# " in answer.body, page
+
+
+@pytest.mark.parametrize(
+    "page",
+    [
+        "pyproject.toml",
+        "docs/../README.md",
+        "docs/%2e%2e/README.md",
+        "/docs/README.md",
+        "docs/no.md",
+    ],
+)
+def test_nothing_but_the_manual_is_served_as_its_page(rest, page):
+    assert rest.get(f"/ui/manual?page={page}").status == 404
+
+
+def test_a_peer_without_the_manual_says_where_it_is(rest, monkeypatch, tmp_path):
+    monkeypatch.setattr(manual, "ROOTS", (tmp_path,))
+    answer = rest.get("/ui/manual")
+    assert answer.status == 404 and "/usr/share/doc/gd2raft" in answer.error["fields"]["hint"]

@@ -4,6 +4,7 @@ import { ask, get } from "./api.js";
 import { h } from "./dom.js";
 import { clock, count, duration, sentence } from "./format.js";
 import { all_findings, live } from "./live.js";
+import { manual_link } from "./manual.js";
 import { may } from "./me.js";
 import { act, action, card, linked, loading, pager, prose, status, table } from "./parts.js";
 import { remedy } from "./remedies.js";
@@ -99,7 +100,7 @@ export function show(redraw) {
     cells: [found.has(each.code) ? badge(each) : link(each.code, status("", each.code)),
       h("span", { class: "whole" }, `${found.get(each.code)?.length ?? "none"}${mute_of(each) ? ", muted" : ""}`), prose(each.means.split(". ")[0])],
   }));
-  return [h("h1", {}, "Health checks"), h("section", { class: "card" }, table(["Code", "Found", "Meaning"], rows))];
+  return [h("h1", {}, "Health"), h("section", { class: "card" }, table(["Code", "Found", "Meaning"], rows))];
 }
 
 const mute_of = ({ code }) => live.health.mutes.find((mute) => mute.code === code);
@@ -108,13 +109,14 @@ function of_code(code, found, redraw) {
   const { rows, buttons } = pager(found, page, ON_A_PAGE, (to) => { page = to; redraw(); });
   const mute = mute_of(code), accepted = (live.health.acknowledged ?? []).filter((f) => f.code === code.code);
   return [
-    h("p", { class: "back" }, link("", "All health checks")),
+    h("p", { class: "back" }, link("", "All health codes")),
     h("div", { class: "row head" }, h("h1", {}, code.code), status(colour(code.severity), word(code)),
       may("operator", true) && h("div", { class: "actions" },
         code.severity === "info" && found.length > 0 && action("Acknowledge", acknowledging(code, [...found, ...accepted])),
         action(mute ? "Unmute" : "Mute", muting(code, mute)))),
     mute && h("p", { class: "note" }, `Muted until ${mute.until ? clock(mute.until) : "it is unmuted"}.`),
-    h("section", { class: "card" }, h("h2", {}, "What it means"), h("p", {}, prose(code.means)), h("h2", {}, "What to do"), h("p", {}, prose(code.do))),
+    h("section", { class: "card" }, h("h2", {}, "What it means"), h("p", {}, prose(code.means)), h("h2", {}, "What to do"), h("p", {}, prose(code.do)),
+      h("p", {}, manual_link("docs/operate/troubleshooting.md", "Troubleshooting in the manual"))),
     h("section", { class: "card" }, h("h2", {}, found.length ? `Found now: ${found.length}` : "No current findings"), rows.map(instance), buttons),
     accepted.length > 0 && card(["Acknowledged", may("operator", true) && action("Show again", muting(code, true))], accepted.map((f) => h("p", {}, described(f)))),
   ];

@@ -10,6 +10,7 @@ import * as health from "./health.js";
 import * as jobs from "./jobs.js";
 import { begin, follow, live } from "./live.js";
 import { login } from "./login.js";
+import * as manual from "./manual.js";
 import { here, log_in_as, may } from "./me.js";
 import * as overview from "./overview.js";
 import { loading, prose } from "./parts.js";
@@ -27,16 +28,30 @@ const PAGES = {
   shares: ["Shares", shares, "viewer"],
   jobs: ["Jobs", jobs],
   events: ["Events", events],
-  health: ["Checks", health],
+  health: ["Health", health],
   alerts: ["Alerts", alerts, "admin"],
   access: ["Access", access, "admin"],
+  manual: ["Manual", manual],
+};
+// The page of the manual that explains each page.
+const HELP = {
+  "": "docs/operate/dashboard.md",
+  volumes: "docs/operate/volumes.md",
+  peers: "docs/operate/pool.md",
+  shares: "docs/operate/shares.md",
+  jobs: "docs/operate/grow-and-shrink.md",
+  events: "docs/operate/events.md",
+  health: "docs/operate/monitoring.md",
+  alerts: "docs/operate/alerts.md",
+  access: "docs/security.md#users-and-roles",
 };
 
 const app = document.getElementById("app");
 let shown = null;
 
 function route() {
-  const [, first = "", second = ""] = location.hash.split("/"); // Volume names and codes need no unescaping.
+  const [, first = "", ...rest] = location.hash.split("/"); // Volume names and codes need no unescaping.
+  const second = first === "manual" ? rest.join("/") : rest[0] ?? "";
   const at = Object.hasOwn(PAGES, first) ? first : "";
   const page = (second && { volumes: volume, peers: peer }[at]) || PAGES[at][1];
   page.open?.(second);
@@ -69,7 +84,7 @@ function draw() {
         h("a", { href: `#/${name}`, "aria-current": name === at && "page" }, label, name === "" && worst && h("i", { class: `dot ${worst}`, "aria-hidden": true })))),
       me.needed && h("button", { type: "button", class: "plain", onclick: log_out }, `Log out ${me.user}`)),
     h("main", { id: "main", tabindex: "-1", class: live.problem && "old", "data-key": title }, content(shown)),
-    h("footer", { class: "quiet" }, `gd2raft ${me.version}, answered by peer ${me.peer.slice(0, 8)}`));
+    h("footer", { class: "quiet" }, HELP[at] && [manual.manual_link(HELP[at], "Help for this page"), " · "], `gd2raft ${me.version}, answered by peer ${me.peer.slice(0, 8)}`));
   morph(app, fresh);
 }
 
