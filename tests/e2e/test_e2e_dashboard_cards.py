@@ -64,15 +64,19 @@ def test_the_cards_show_a_check_a_snapshot_and_a_session_that_were_made_in_the_b
 
 
 def work_on(mounts: list[Path], seconds: int) -> None:
-    """Write and read back a few megabytes each second, in waves, so that a chart has a shape."""
-    for second in range(seconds):
+    """Write and read back files of a few megabytes, in waves, so that a chart has a shape."""
+    began = time.monotonic()
+    while True:
+        second = int(time.monotonic() - began)
+        if second >= seconds:
+            return
         for number, mount in enumerate(mounts):
             megabytes = 1 + abs((second // 10 + 3 * number) % 10 - 5)
             file = mount / f"part-{second % 40}"
             file.write_bytes(os.urandom(megabytes << 20))
             if number == 0:
                 file.read_bytes()
-        time.sleep(0.7)
+        time.sleep(0.5)
 
 
 @long_only
