@@ -26,7 +26,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Ids, Refused, View
 from gd2raft.core.storage import device_choice, devices, placement
 from gd2raft.core.storage.device_choice import unwanted as unwanted
-from gd2raft.core.storage.placement import Candidate, Spot, Wanted
+from gd2raft.core.storage.placement import Candidate, PlacementRequest, Spot
 from gd2raft.core.storage.zones import zone_of as zone_of
 
 FACTOR_MAX = 100.0
@@ -162,9 +162,9 @@ def sizing_of(request: VolumeCreate) -> model.Sizing:
 
 def wanted_of(
     shape: layout.Layout, sizing: model.Sizing, *, size: int, sets: int = 0, bricks: int = 0
-) -> Wanted:
+) -> PlacementRequest:
     """Build the placement request. `bricks` is the number of bricks that the volume already has."""
-    return Wanted(
+    return PlacementRequest(
         size=size,
         set_size=shape.set_size,
         data=shape.set_size - shape.redundancy if shape.type is model.SubvolumeType.DISPERSE else 1,

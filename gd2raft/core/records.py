@@ -186,7 +186,7 @@ class Brick(Record, frozen=True, kw_only=True, omit_defaults=True):
 class Sizing(Record, frozen=True, kw_only=True, omit_defaults=True):
     """The placement rules of a volume that was created by size. Later bricks follow them too.
 
-    See core.storage.placement.Wanted.
+    See core.storage.placement.PlacementRequest.
     """
 
     snapshot_factor: float = 1.0

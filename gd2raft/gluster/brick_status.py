@@ -13,13 +13,13 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes import room
+from gd2raft.core.volumes import free_space
 from gd2raft.process import ProcessManager
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.rest.backend import BrickFacts, SizeInfo
 
 DISK_TIMEOUT_S = 2.0
-RESERVE, DEFAULT_RESERVE = room.RESERVE
+RESERVE, DEFAULT_RESERVE = free_space.RESERVE
 
 
 async def brick_facts(
@@ -109,7 +109,7 @@ def for_clients(size: SizeInfo, reserve: str) -> SizeInfo:
     >>> [for_clients(disk, reserve).free for reserve in ("0", "1", "20%", "300", "1KB")]
     [850, 850, 700, 600, 0]
     """
-    used = min(size.capacity, size.used + room.reserved(size.capacity, reserve))
+    used = min(size.capacity, size.used + free_space.reserved(size.capacity, reserve))
     return SizeInfo(capacity=size.capacity, used=used, free=min(size.free, size.capacity - used))
 
 

@@ -20,7 +20,7 @@ CLIENTS_S = 1.0
 """The wait for mounts and self-heal daemons. It is short, because any client may be suspended."""
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class DeliveryQuery(msgspec.Struct, frozen=True):
     """`revision` is the first revision of the state that contains the change."""
 
     revision: int
@@ -33,7 +33,7 @@ class Delivered(msgspec.Struct, frozen=True):
     late_clients: int = 0
 
 
-QUERY = QueryKind("await-volfiles", Wanted, Delivered)
+QUERY = QueryKind("await-volfiles", DeliveryQuery, Delivered)
 
 
 async def answer(
@@ -41,7 +41,7 @@ async def answer(
     wait_revision: Callable[[int, float], Awaitable[None]],
     _: FeatureContext,
     volume: model.Volume,
-    wanted: Wanted,
+    wanted: DeliveryQuery,
 ) -> Delivered:
     try:
         await wait_revision(wanted.revision, CATCH_UP_S)

@@ -80,7 +80,7 @@ async def _is_accused(context: FeatureContext, volume: model.Volume, own: model.
 
 
 async def _root_marks(context: FeatureContext, brick: model.Brick) -> tuple[str, ...] | None:
-    wanted, peer = brick_listing.Wanted(brick=brick.path, paths=["/"]), brick.peer_id
+    wanted, peer = brick_listing.ListingQuery(brick=brick.path, paths=["/"]), brick.peer_id
     replies = await brick_listing.LIST.send(context, None, wanted, peers=[peer], timeout_s=MARKS_S)
     root = replies.values[peer].entries.get("/") if replies.values else None
     return root.marks if root else None

@@ -12,8 +12,8 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.brick.marks import LINK_TO
+from gd2raft.core.volumes.free_space import MIN_FREE, reserved
 from gd2raft.core.volumes.jobs import How
-from gd2raft.core.volumes.room import MIN_FREE, reserved
 from gd2raft.migration import layouts, link_files, recovery, special_files
 from gd2raft.migration.brick_walk import BrickFile, walk
 from gd2raft.migration.connection import BRICK_LOST, BrickSet, Postponed, VolumeConnection

@@ -41,7 +41,7 @@ Pending = tuple[model.Volume, model.Brick]
 """A brick of this peer that has files pending heal."""
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class FileMarksQuery(msgspec.Struct, frozen=True):
     subvolume: int
     gfids: list[uuid.UUID]
 
@@ -52,7 +52,7 @@ class FileMarks(msgspec.Struct, frozen=True):
     bricks: dict[str, dict[str, Blame]]
 
 
-QUERY = QueryKind("file-marks", Wanted, FileMarks)
+QUERY = QueryKind("file-marks", FileMarksQuery, FileMarks)
 
 
 def is_split(copies: Mapping[str, Blame]) -> bool:
@@ -67,7 +67,9 @@ def is_split(copies: Mapping[str, Blame]) -> bool:
     return False
 
 
-async def answer(context: FeatureContext, volume: model.Volume, wanted: Wanted) -> FileMarks:
+async def answer(
+    context: FeatureContext, volume: model.Volume, wanted: FileMarksQuery
+) -> FileMarks:
     """Read the marks of the wanted files from this peer's bricks."""
     bricks = volume.subvols[wanted.subvolume].bricks
     names = {volume.pending_name(brick): brick.id for brick in bricks}
@@ -165,7 +167,7 @@ class SplitBrainSearch:
         if not gfids:
             return frozenset()
         peers = sorted({each.peer_id for each in subvol.bricks})
-        wanted = Wanted(number, [uuid.UUID(gfid) for gfid in gfids])
+        wanted = FileMarksQuery(number, [uuid.UUID(gfid) for gfid in gfids])
         replies = await QUERY.send(self._context, volume, wanted, peers=peers, timeout_s=ASK_S)
         if replies.failures:  # An older peer lacks the query.
             return None

@@ -195,7 +195,7 @@ async def _read(
     found, errors = {}, {}
 
     async def one(member: Member) -> None:
-        request, peer = brick_listing.Wanted(brick=member.path, **wanted), member.peer_id
+        request, peer = brick_listing.ListingQuery(brick=member.path, **wanted), member.peer_id
         replies = await brick_listing.LIST.send(context, None, request, peers=[peer])
         if (listing := replies.values.get(peer)) and not listing.fault:
             found[member] = listing

@@ -23,7 +23,7 @@ from gd2raft.core.storage.placement import (
     TIB,
     Candidate,
     NoSpace,
-    Wanted,
+    PlacementRequest,
     place,
     place_one,
 )
@@ -53,7 +53,7 @@ def spread(*free: int) -> list[Candidate]:
     return [candidate(i, i, i, size) for i, size in enumerate(free)]
 
 
-def checked(candidates: list[Candidate], wanted: Wanted, seed: int = 0) -> placement.Sets:
+def checked(candidates: list[Candidate], wanted: PlacementRequest, seed: int = 0) -> placement.Sets:
     """Place the bricks and check all rules."""
     sets = place(candidates, wanted, ids(seed))
     zones = {c.device.id: c.zone for c in candidates}
@@ -111,7 +111,7 @@ def test_every_placement_follows_the_rules_and_every_refusal_is_explained(
     pool = [
         Candidate(c.device, c.host, c.zone, c.free, placement.usable(c.device, True)) for c in pool
     ]
-    wanted = Wanted(
+    wanted = PlacementRequest(
         size=size * 512 * MIB,
         set_size=shape[0],
         data=shape[1],
@@ -143,7 +143,7 @@ def test_bricks_of_one_size_are_refused_only_when_no_placement_exists(
     K sets of n different peers exist if and only if the sum of min(room, K) is at least K x n.
     """
     possible = sum(min(room, sets) for room in rooms) >= sets * set_size
-    wanted = Wanted(size=sets * GIB, set_size=set_size, sets=sets)
+    wanted = PlacementRequest(size=sets * GIB, set_size=set_size, sets=sets)
     try:
         checked(spread(*(room * GIB for room in rooms)), wanted)
     except NoSpace:
@@ -155,11 +155,11 @@ def test_bricks_of_one_size_are_refused_only_when_no_placement_exists(
 def test_a_set_spans_different_zones_where_possible() -> None:
     two_zones = [candidate(i, i, i % 2, 9 * GIB) for i in range(4)]
     for seed in range(8):
-        (spots,) = checked(two_zones, Wanted(size=GIB, set_size=2), seed)
+        (spots,) = checked(two_zones, PlacementRequest(size=GIB, set_size=2), seed)
         assert len({int(s.device.path[2:]) % 2 for s in spots}) == 2
-    assert checked(two_zones, Wanted(size=GIB, set_size=3))
+    assert checked(two_zones, PlacementRequest(size=GIB, set_size=3))
     with pytest.raises(NoSpace, match="is in its zone z") as refused:
-        place(two_zones, Wanted(size=GIB, set_size=3, strict_zones=True), ids())
+        place(two_zones, PlacementRequest(size=GIB, set_size=3, strict_zones=True), ids())
     assert "devices in 3 zones, but usable ones are in 2" in refused.value.hint
 
 
@@ -167,17 +167,20 @@ def test_bricks_are_spread_over_devices_by_their_ids() -> None:
     used = {
         s.device.id
         for seed in range(40)
-        for (s,) in place(spread(*[9 * GIB] * 5), Wanted(size=GIB), ids(seed))
+        for (s,) in place(spread(*[9 * GIB] * 5), PlacementRequest(size=GIB), ids(seed))
     }
     assert len(used) == 5
 
 
 def test_a_size_is_split_into_sets_until_the_bricks_fit() -> None:
     assert [
-        len(s) for s in checked(spread(*[10 * GIB] * 3), Wanted(size=10 * GIB, set_size=3, sets=2))
+        len(s)
+        for s in checked(
+            spread(*[10 * GIB] * 3), PlacementRequest(size=10 * GIB, set_size=3, sets=2)
+        )
     ] == [3, 3]
-    assert len(checked(spread(*[8 * GIB] * 4), Wanted(size=10 * GIB, set_size=2))) == 2
-    assert list(placement.sizes(Wanted(size=20 * TIB))) == [
+    assert len(checked(spread(*[8 * GIB] * 4), PlacementRequest(size=10 * GIB, set_size=2))) == 2
+    assert list(placement.sizes(PlacementRequest(size=20 * TIB))) == [
         (8, 2560 * GIB),
         (16, 1280 * GIB),
         (32, 640 * GIB),
@@ -187,14 +190,16 @@ def test_a_size_is_split_into_sets_until_the_bricks_fit() -> None:
 @pytest.mark.parametrize(
     ("wanted", "code"),
     [
-        (Wanted(size=GIB - 1), "too-small"),
-        (Wanted(size=GIB, set_size=3, data=2), "bad-size"),
-        (Wanted(size=200 * TIB), "bad-size"),
-        (Wanted(size=3 * GIB, sets=7), "bad-size"),
-        (Wanted(size=GIB, set_size=3, bricks_max=2), "bad-size"),
+        (PlacementRequest(size=GIB - 1), "too-small"),
+        (PlacementRequest(size=GIB, set_size=3, data=2), "bad-size"),
+        (PlacementRequest(size=200 * TIB), "bad-size"),
+        (PlacementRequest(size=3 * GIB, sets=7), "bad-size"),
+        (PlacementRequest(size=GIB, set_size=3, bricks_max=2), "bad-size"),
     ],
 )
-def test_an_impossible_size_is_refused_with_the_possible_sizes(wanted: Wanted, code: str) -> None:
+def test_an_impossible_size_is_refused_with_the_possible_sizes(
+    wanted: PlacementRequest, code: str
+) -> None:
     with pytest.raises(Refused) as refused:
         place(spread(*[300 * TIB] * 40), wanted, ids())
     assert refused.value.code == code and refused.value.hint
@@ -207,9 +212,9 @@ def test_planning_with_ten_thousand_devices_is_quick_even_when_nothing_fits() ->
     """
     pool = [candidate(i, i // 10, i // 100, 3 * GIB) for i in range(10_000)]
     began = time.process_time()
-    assert len(checked(pool, Wanted(size=20 * GIB, sets=10, set_size=3))) == 10
+    assert len(checked(pool, PlacementRequest(size=20 * GIB, sets=10, set_size=3))) == 10
     with pytest.raises(NoSpace) as refused:
-        place(pool, Wanted(size=3100 * GIB, set_size=1), ids())
+        place(pool, PlacementRequest(size=3100 * GIB, set_size=1), ids())
     assert time.process_time() - began < 10
     assert (
         len(refused.value.message) < 4000
@@ -220,7 +225,7 @@ def test_planning_with_ten_thousand_devices_is_quick_even_when_nothing_fits() ->
 def test_too_few_peers_are_reported_as_such() -> None:
     pool = [candidate(1, 1, 1, 9 * GIB), candidate(2, 1, 1, 9 * GIB), candidate(3, 2, 2, 9 * GIB)]
     with pytest.raises(NoSpace) as refused:
-        place(pool, Wanted(size=2 * GIB, set_size=3), ids())
+        place(pool, PlacementRequest(size=2 * GIB, set_size=3), ids())
     assert "a set needs devices on 3 peers, but usable ones are on 2" in refused.value.hint
     assert (
         "node1:/d1 rejected because a brick of the same set is on its peer node1"
@@ -236,7 +241,7 @@ def test_an_arbiter_is_small_and_is_placed_according_to_tags() -> None:
     tagged[:3] = [candidate(i, i, i, 9 * GIB, tags={"arbiter": "disabled"}) for i in range(3)]
     for seed in range(5):
         ((one, two, arbiter),) = checked(
-            tagged, Wanted(size=8 * GIB, set_size=3, arbiter=True), seed
+            tagged, PlacementRequest(size=8 * GIB, set_size=3, arbiter=True), seed
         )
         assert (
             arbiter.device.path == "/d7"
@@ -257,7 +262,7 @@ def test_a_thin_pool_rounds_its_factor_and_metadata_to_whole_extents() -> None:
 
 def test_a_replacement_brick_avoids_the_other_peers_of_its_set() -> None:
     pool = [candidate(i, i, i % 2, 9 * GIB) for i in range(4)]
-    wanted = Wanted(size=GIB)
+    wanted = PlacementRequest(size=GIB)
     for seed in range(5):
         assert place_one(
             pool, wanted, 2 * GIB, [("p0", "z0"), ("p2", "z0")], False, ids(seed)

@@ -100,7 +100,7 @@ class Peer:
 
     async def _answer(self, query: str, arguments: Any) -> object:
         if query == "file-marks":
-            wanted = msgspec.convert(arguments, split_brain_search.Wanted)
+            wanted = msgspec.convert(arguments, split_brain_search.FileMarksQuery)
             return await split_brain_search.answer(self, self.volume, wanted)
         found = await heal_marks.read(self, self.volume, {"set": 0, **arguments})
         found = {brick: each for brick, each in found.items() if brick not in self.silent}

@@ -32,7 +32,7 @@ from gd2raft.gluster.fragments import (
     examination,
     holds,
     on_disk,
-    testimony,
+    reports,
     verdicts,
 )
 from gd2raft.gluster.fragments.changed_files import Page
@@ -166,16 +166,16 @@ class Set:
         return examination.Examination(self.context, str(self.bricks[0]), self.survivors())
 
     def outdated(self, *, complete: bool = True) -> list[int]:
-        assert asyncio.run(self.examination().after_crash(0)) == complete
+        assert asyncio.run(self.examination().examine_after_crash(0)) == complete
         path = str(self.bricks[0])
         numbers = sorted(int(file.name) for file in self.bricks[0].glob("[0-9]"))
         return [number for number in numbers if not on_disk.states(path, [gfid_with(number)])]
 
     async def _ask(self, peer: str, _volume: str, _name: str, sent: Any, _s: float) -> Answered:
-        question = msgspec.convert(sent, testimony.Question)
+        question = msgspec.convert(sent, reports.FragmentQuery)
         self.before(question)
         self.marked.update(question.mark)
-        found = await testimony.read(self.context, str(self.bricks[int(peer)]), question)
+        found = await reports.read(self.context, str(self.bricks[int(peer)]), question)
         special = self.answers.get(int(peer), Answered())
         value = msgspec.to_builtins(found) | {"online": True} | special.value
         return Answered(value=value, error=special.error)
@@ -206,7 +206,7 @@ def test_a_fragment_with_the_right_version_and_a_wrong_length_or_size_is_outdate
     for name, length in (("1", 0), ("2", 512), ("3", 4096)):
         os.truncate(own / name, length)
     os.setxattr(own / "4", marks.EC_SIZE, (9).to_bytes(8))
-    asyncio.run(files.examination().after_stop(0))
+    asyncio.run(files.examination().examine_after_stop(0))
     assert files.marked == set(), "only a crash loses writes"
     assert (files.outdated(), synced) == ([1, 2, 3, 4], [str(own)])
     assert files.marked == set(heal_index.listed(str(own))) == set(map(gfid_with, range(1, 5)))
@@ -249,7 +249,7 @@ def test_the_others_search_too_because_a_crash_can_undo_a_change_time(tmp_path, 
 
 
 def test_nothing_is_outdated_once_its_sources_have_become_too_few(tmp_path):
-    def lose_two(question: testimony.Question) -> None:
+    def lose_two(question: reports.FragmentQuery) -> None:
         if question.verify and question.brick in "45":
             os.unlink(tmp_path / question.brick / handle_of(gfid_with(1)))
 
@@ -262,7 +262,7 @@ def test_after_any_outage_a_fragment_that_is_behind_is_listed_for_self_heal(tmp_
     files = Set(tmp_path)
     files.add(1, stale=(0,), versions=(1, 2, 2, 2, 2, 2))
     files.add(2, stale=())
-    asyncio.run((work := files.examination()).after_stop(0))
+    asyncio.run((work := files.examination()).examine_after_stop(0))
     assert (files.marked, work.listed, work.outdated) == ({gfid_with(1)}, 1, 0)
 
 
@@ -273,7 +273,7 @@ def test_after_a_crash_a_directory_is_listed_only_when_no_heal_needs_the_brick(t
     for at, brick in enumerate(files.bricks):
         register(brick, brick, ROOT_GFID)
         os.setxattr(brick, marks.EC_VERSION, struct.pack(">QQ", 2 if at else 1, 1))
-    asyncio.run((work := files.examination()).after_crash(0))
+    asyncio.run((work := files.examination()).examine_after_crash(0))
     assert not asyncio.run(work.list_directories()) and not files.marked
     os.setxattr(files.bricks[4] / "1", marks.EC_VERSION, struct.pack(">QQ", 1, 1))
     assert asyncio.run(work.list_directories()) and files.marked == {ROOT_GFID}
@@ -300,7 +300,7 @@ def test_a_fragment_is_needed_until_data_and_metadata_are_healed(
 def test_versions_decide_what_is_compared_and_what_is_listed() -> None:
     def judged(own: State, *others: State) -> tuple[Verdict, bool]:
         arguments = own, dict(enumerate(others, 1)), 2
-        return verdicts.after_crash(*arguments), verdicts.lacks_mark(*arguments)
+        return verdicts.judge_crash(*arguments), verdicts.lacks_mark(*arguments)
 
     old, new, chmod = (State("file", version) for version in ((1, 1), (2, 1), (1, 2)))
     directory, marked = State("directory", (1, 1)), State("file", (2, 1), dirty=(0, 1))
@@ -367,11 +367,11 @@ class Witness:
         self.bricks = Mock(return_value=[self.brick], at={str(brick): self}.get)
         self.processes, self.instance = SimpleNamespace(status=lambda _: self), lambda _: self
         connected = Mock(return_value=contextlib.nullcontext(self.link))
-        monkeypatch.setattr(testimony.brick_connection, "connected", connected)
+        monkeypatch.setattr(reports.brick_connection, "connected", connected)
 
-    def answer(self, **fields: Any) -> testimony.Testimony:
-        question = testimony.Question(**{"brick": "b", **fields})
-        return asyncio.run(testimony._answer(self, None, question))
+    def answer(self, **fields: Any) -> reports.FragmentReport:
+        question = reports.FragmentQuery(**{"brick": "b", **fields})
+        return asyncio.run(reports._answer(self, None, question))
 
 
 def test_only_a_current_readable_brick_that_is_online_testifies(brick, monkeypatch):
@@ -416,15 +416,15 @@ def test_a_witness_marks_and_locks_through_its_brick_despite_a_dead_client(brick
         ("lock", ROOT_GFID),
         ("unlock", ROOT_GFID),
     ]
-    monkeypatch.setattr(testimony, "LOCK_S", 0)
+    monkeypatch.setattr(reports, "LOCK_S", 0)
     link.lock = lambda _: asyncio.Event().wait()
     assert witness.answer(states=gfids).online
 
 
 def test_a_witness_whose_login_is_slow_does_not_claim_to_be_offline(brick, monkeypatch):
     witness = Witness(brick, monkeypatch)
-    monkeypatch.setattr(testimony.brick_connection, "connected", Mock(side_effect=TimeoutError))
-    with pytest.raises(testimony.QueryFailed, match="is slow"):
+    monkeypatch.setattr(reports.brick_connection, "connected", Mock(side_effect=TimeoutError))
+    with pytest.raises(reports.QueryFailed, match="is slow"):
         witness.answer(states=[ROOT_GFID])
 
 

@@ -30,7 +30,9 @@ FILES = ("a/b/c", "a/b-c", "a.b", "a/z", "m", "z/y/x", os.fsdecode(b"z/\xff"))
 class Context:
     async def query_peers(self, volume: None, query: str, arguments: Any, **_: Any) -> Any:
         try:
-            listing = await brick_listing.read(msgspec.convert(arguments, brick_listing.Wanted))
+            listing = await brick_listing.read(
+                msgspec.convert(arguments, brick_listing.ListingQuery)
+            )
         except QueryFailed as error:
             return {"p": Answered(error=str(error))}
         return {"p": Answered(value=msgspec.json.decode(msgspec.json.encode(listing)))}

@@ -9,7 +9,7 @@ from __future__ import annotations
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import Condition
 from gd2raft.core.monitoring.observations import Facts
-from gd2raft.core.volumes import option_values, room
+from gd2raft.core.volumes import free_space, option_values
 
 OVERRUN_PERCENT = 95
 """Half of the default reserve is left. The other half is for files that were still being written."""
@@ -24,7 +24,7 @@ def has_room_elsewhere(volume: model.Volume, facts: Facts, full: Condition) -> b
     }
     return any(
         not any(brick.id in unfit or brick.decommissioned for brick in bricks)
-        for bricks in room.sets_of(volume)
+        for bricks in free_space.sets_of(volume)
     )
 
 
@@ -34,8 +34,8 @@ def is_at_reserve(volume: model.Volume, full: Condition) -> bool:
     No reserve protects the inodes, because a file that goes elsewhere still needs a link file here.
     """
     try:
-        reserve = option_values.percentage(volume.options.get(*room.MIN_FREE))
+        reserve = option_values.percentage(volume.options.get(*free_space.MIN_FREE))
     except option_values.ValueRefused:
         return False  # The reserve is a size, and the size of the disk is not stored.
-    is_avoided = option_values.percentage(room.MIN_FREE[1]) <= reserve < 100
+    is_avoided = option_values.percentage(free_space.MIN_FREE[1]) <= reserve < 100
     return is_avoided and full.reason != "inodes" and 0 < full.percent < OVERRUN_PERCENT

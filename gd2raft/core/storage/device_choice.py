@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.storage import devices, placement, zones
-from gd2raft.core.storage.placement import Candidate, Spot, Wanted
+from gd2raft.core.storage.placement import Candidate, PlacementRequest, Spot
 
 
 def candidates(view: model.View, online: AbstractSet[str]) -> Iterator[Candidate]:
@@ -69,7 +69,7 @@ def place_successor(
     """
     sizing = volume.sizing or model.Sizing()
     subvol = volume.subvol_of(brick)
-    wanted = Wanted(
+    wanted = PlacementRequest(
         size=brick.size,
         set_size=len(subvol.bricks),
         data=subvol.data_count,

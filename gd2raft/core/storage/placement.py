@@ -61,7 +61,7 @@ class Candidate(msgspec.Struct, frozen=True):
         return f"{self.host}:{self.device.path}"
 
 
-class Wanted(msgspec.Struct, frozen=True, kw_only=True):
+class PlacementRequest(msgspec.Struct, frozen=True, kw_only=True):
     """A placement request.
 
     `size` is the usable capacity in bytes. Each set has `set_size` bricks, and its contents are
@@ -111,7 +111,9 @@ class NoSpace(Refused):
     code = "no-space"
 
 
-def place(candidates: Sequence[Candidate], wanted: Wanted, new_id: Callable[[], str]) -> Sets:
+def place(
+    candidates: Sequence[Candidate], wanted: PlacementRequest, new_id: Callable[[], str]
+) -> Sets:
     """Return the placed bricks by set, or raise NoSpace or Refused. `new_id` makes brick UUIDs."""
     tried: list[tuple[int, int]] = []
     for sets, brick_bytes in sizes(wanted):
@@ -127,7 +129,7 @@ def place(candidates: Sequence[Candidate], wanted: Wanted, new_id: Callable[[], 
 
 def place_one(
     candidates: Sequence[Candidate],
-    wanted: Wanted,
+    wanted: PlacementRequest,
     brick_bytes: int,
     others: Sequence[tuple[str, str]],
     arbiter: bool,
@@ -144,10 +146,10 @@ def place_one(
     raise _refusal(wanted, [(1, brick_bytes)], attempt, "a brick beside the others of its set")
 
 
-def sizes(wanted: Wanted) -> Iterator[tuple[int, int]]:
+def sizes(wanted: PlacementRequest) -> Iterator[tuple[int, int]]:
     """Yield each possible (number of sets, brick size), largest bricks first, or raise Refused.
 
-    >>> list(sizes(Wanted(size=3 * GIB, set_size=3))) == [(1, 3 * GIB), (2, 1536 * MIB)]
+    >>> list(sizes(PlacementRequest(size=3 * GIB, set_size=3))) == [(1, 3 * GIB), (2, 1536 * MIB)]
     True
     """
     sets = wanted.sets or 1
@@ -241,7 +243,7 @@ class _Attempt:
     def __init__(
         self,
         candidates: Sequence[Candidate],
-        wanted: Wanted,
+        wanted: PlacementRequest,
         brick_bytes: int,
         new_id: Callable[[], str],
         emptiest_first: bool,
@@ -400,7 +402,7 @@ def _tag_says_no(device: Device, arbiter: bool) -> str:
 
 
 def _refusal(
-    wanted: Wanted, tried: Sequence[tuple[int, int]], attempt: _Attempt, what: str = ""
+    wanted: PlacementRequest, tried: Sequence[tuple[int, int]], attempt: _Attempt, what: str = ""
 ) -> NoSpace:
     sets, brick_bytes = tried[-1]
     reasons = {c.name: attempt.reasons[c.device.id] for c in attempt.candidates[:REASONS_MAX]}
@@ -431,7 +433,7 @@ def _refusal(
     )
 
 
-def _hint(wanted: Wanted, attempt: _Attempt, any_device: bool) -> str:
+def _hint(wanted: PlacementRequest, attempt: _Attempt, any_device: bool) -> str:
     if not any_device:
         return "add a device: gd2 device add PEER PATH"
     usable = [c for c in attempt.candidates if not c.rejected]
@@ -455,3 +457,7 @@ def usable(device: Device, online: bool) -> str:
     if device.state is not State.ONLINE:
         return f"it is {device.state.value}"
     return "" if online else "its peer is not online"
+
+
+Wanted = PlacementRequest
+"""The name under which extensions may import the class."""

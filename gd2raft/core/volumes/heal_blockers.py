@@ -12,8 +12,8 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions, redundancy
 from gd2raft.core.volumes import stopped_heals, suspect_copies
+from gd2raft.core.volumes.free_space import HOLES
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.room import HOLES
 
 SELF_HEAL_OPTIONS = {
     "replicate": "cluster.self-heal-daemon",
@@ -77,7 +77,7 @@ def of_absent_bricks(view: model.View, volume: model.Volume) -> Iterator[HealBlo
     do = "`gd2 health` shows how to bring the brick back, replace it or continue without it."
     offline = {found.name for found in conditions.stored(view, conditions.POOL).found}
     on_offline_peers = {brick.id for brick in volume.bricks() if brick.peer_id in offline}
-    for heal in stopped_heals.of_volume(view, volume, on_offline_peers):
+    for heal in stopped_heals.find(view, volume, on_offline_peers):
         yield HealBlocker("stopped", heal.describe(view), do)
     for subvol in volume.subvols if volume.kind != "distribute" else ():
         absent = _absent(view, subvol)

@@ -48,9 +48,7 @@ def bricks_needed(subvol: model.Subvolume) -> int:
     return subvol.data_count + 1 if dispersed else max(2, len(subvol.bricks))
 
 
-def of_volume(
-    view: model.View, volume: model.Volume, absent: AbstractSet[str]
-) -> Iterator[StoppedHeal]:
+def find(view: model.View, volume: model.Volume, absent: AbstractSet[str]) -> Iterator[StoppedHeal]:
     """Yield the stopped heals, given the ids of the bricks that are offline or on offline peers."""
     for subvol in volume.subvols if absent and volume.kind != "distribute" else ():
         gone = [brick for brick in subvol.bricks if brick.id in absent]

@@ -28,7 +28,7 @@ async def await_bricks(context: FeatureContext, request: Change) -> list[str]:
         return []
     online = context.online()
     peers = {context.peer_id, *(peer_id for peer_id in volume.peer_ids() if peer_id in online)}
-    wanted = volfile_delivery.Wanted(context.store.revision)
+    wanted = volfile_delivery.DeliveryQuery(context.store.revision)
     replies = await volfile_delivery.QUERY.send(
         context, volume, wanted, peers=sorted(peers), timeout_s=QUERY_S
     )
@@ -46,13 +46,13 @@ async def await_bricks(context: FeatureContext, request: Change) -> list[str]:
     ]
 
 
-async def _after_set(context: FeatureContext, request: VolumeSet) -> list[str]:
+async def _warn_after_set(context: FeatureContext, request: VolumeSet) -> list[str]:
     """Do not wait if the request only sets `user.*` options, which no process reads."""
     is_read = request.group or any(map(goes_into_volfiles, request.options))
     return await await_bricks(context, request) if is_read else []
 
 
 ENTRIES = (
-    Admission(requests=(VolumeSet,), finish=_after_set),
+    Admission(requests=(VolumeSet,), finish=_warn_after_set),
     Admission(requests=(VolumeReset, VolumeProfileStart, VolumeProfileStop), finish=await_bricks),
 )

@@ -86,19 +86,19 @@ def _joined_without_tls(*joined: FoundPeer | None) -> list[str]:
     ]
 
 
-async def _after_probe(_: FeatureContext, request: PeerAdd | PeerReplace) -> list[str]:
+async def _warn_after_probe(_: FeatureContext, request: PeerAdd | PeerReplace) -> list[str]:
     return _joined_without_tls(request.found)
 
 
-async def _after_probes(_: FeatureContext, request: PeersAdd) -> list[str]:
+async def _warn_after_probes(_: FeatureContext, request: PeersAdd) -> list[str]:
     return _joined_without_tls(*request.found)
 
 
-async def _after_detach(context: FeatureContext, request: PeerRemove) -> list[str]:
+async def _warn_after_detach(context: FeatureContext, request: PeerRemove) -> list[str]:
     return list(exposure.warnings(context.view(), kept=request.keep_secret))
 
 
-async def _after_replace(context: FeatureContext, request: PeerReplace) -> list[str]:
+async def _warn_after_replace(context: FeatureContext, request: PeerReplace) -> list[str]:
     view = context.view()
     inherited = devices.of_peer(view, request.found.id) if request.found else []
     lost = (
@@ -109,11 +109,11 @@ async def _after_replace(context: FeatureContext, request: PeerReplace) -> list[
     return [*exposure.warnings(view, kept=True), *lost]
 
 
-async def _after_rekey(context: FeatureContext, _: ClusterRekey) -> list[str]:
+async def _warn_after_rekey(context: FeatureContext, _: ClusterRekey) -> list[str]:
     return list(exposure.warnings(context.view(), kept=False))
 
 
-async def _after_mute(_: FeatureContext, request: HealthMute) -> list[str]:
+async def _warn_after_mute(_: FeatureContext, request: HealthMute) -> list[str]:
     if (code := catalog().get(request.code)) is None or not code.always_counts:
         return []
     return [
@@ -121,7 +121,7 @@ async def _after_mute(_: FeatureContext, request: HealthMute) -> list[str]:
     ]
 
 
-async def _after_webhook_add(_: FeatureContext, request: WebhookAdd) -> list[str]:
+async def _warn_after_webhook_add(_: FeatureContext, request: WebhookAdd) -> list[str]:
     url = URL.fullmatch(request.url)
     in_clear = request.url.startswith("http://") and url and not is_loopback(url[1].strip("[]"))
     if not (request.token and in_clear):
@@ -129,7 +129,7 @@ async def _after_webhook_add(_: FeatureContext, request: WebhookAdd) -> list[str
     return ["the token is sent unencrypted with each event; use an https:// URL"]
 
 
-async def _after_cluster_set(context: FeatureContext, request: ClusterSet) -> list[str]:
+async def _warn_after_cluster_set(context: FeatureContext, request: ClusterSet) -> list[str]:
     view = context.view()
     warnings = without_effect(option_table(), request.options, view.global_options())
     pending = awaiting_restart(option_table(), request.options)
@@ -140,7 +140,7 @@ def _is_started(volume: model.Volume) -> bool:
     return volume.state is model.VolumeState.STARTED
 
 
-async def _after_expand(context: FeatureContext, request: VolumeExpand) -> list[str]:
+async def _warn_after_expand(context: FeatureContext, request: VolumeExpand) -> list[str]:
     volume = context.view().volume(request.volume)
     if volume is None or not request.replica:
         return []
@@ -152,7 +152,7 @@ async def _after_expand(context: FeatureContext, request: VolumeExpand) -> list[
     ]
 
 
-async def _before_removal(
+async def _warn_before_removal(
     context: FeatureContext, request: RemoveBrickStart, _: float
 ) -> list[str]:
     volume = context.view().volume(request.volume)
@@ -171,12 +171,12 @@ async def _before_removal(
     ]
 
 
-async def _after_create(context: FeatureContext, request: VolumeCreate) -> list[str]:
+async def _warn_after_create(context: FeatureContext, request: VolumeCreate) -> list[str]:
     volume = context.view().volume(request.name)
     return without_effect(option_table(), request.options, volume.options) if volume else []
 
 
-async def _after_option_change(
+async def _warn_after_option_change(
     context: FeatureContext, request: VolumeSet | VolumeReset, names: Collection[str]
 ) -> list[str]:
     if (volume := context.view().volume(request.volume)) is None:
@@ -192,7 +192,7 @@ async def _after_option_change(
     ]
 
 
-def _without_failover(view: model.View, name: str) -> list[str]:
+def _warn_of_missing_failover(view: model.View, name: str) -> list[str]:
     """Warn about a replica that the volume's quorum cannot spare."""
     volume = view.volume(name)
     if volume is None or volume.kind != "replicate" or volume.subvols[0].thin_arbiter:
@@ -213,7 +213,7 @@ def _without_failover(view: model.View, name: str) -> list[str]:
 
 def _quorum_set(view: model.View, request: VolumeSet) -> list[str]:
     named = any(has_option(request, each) for each in (availability.TYPE, availability.COUNT))
-    return _without_failover(view, request.volume) if named or request.group else []
+    return _warn_of_missing_failover(view, request.volume) if named or request.group else []
 
 
 def _misspelled_guard(view: model.View, request: VolumeSet) -> list[str]:
@@ -242,41 +242,43 @@ def _prices(view: model.View, name: str, request: VolumeCreate | VolumeSet) -> l
 
 
 ENTRIES = (
-    Admission(requests=(PeerAdd, PeerReplace), warnings=_after_probe),
-    Admission(requests=(PeersAdd,), warnings=_after_probes),
-    Admission(requests=(PeerRemove,), warnings=_after_detach),
-    Admission(requests=(PeerReplace,), warnings=_after_replace),
-    Admission(requests=(ClusterRekey,), warnings=_after_rekey),
-    Admission(requests=(HealthMute,), warnings=_after_mute),
-    Admission(requests=(WebhookAdd,), warnings=_after_webhook_add),
-    Admission(requests=(ClusterSet,), warnings=_after_cluster_set),
+    Admission(requests=(PeerAdd, PeerReplace), warnings=_warn_after_probe),
+    Admission(requests=(PeersAdd,), warnings=_warn_after_probes),
+    Admission(requests=(PeerRemove,), warnings=_warn_after_detach),
+    Admission(requests=(PeerReplace,), warnings=_warn_after_replace),
+    Admission(requests=(ClusterRekey,), warnings=_warn_after_rekey),
+    Admission(requests=(HealthMute,), warnings=_warn_after_mute),
+    Admission(requests=(WebhookAdd,), warnings=_warn_after_webhook_add),
+    Admission(requests=(ClusterSet,), warnings=_warn_after_cluster_set),
     Admission(
         requests=(VolumeCreate,),
-        warnings=_after_create,
+        warnings=_warn_after_create,
         cautions=lambda v, r: _prices(v, r.name, r),
     ),
-    Admission(requests=(VolumeExpand,), warnings=_after_expand),
+    Admission(requests=(VolumeExpand,), warnings=_warn_after_expand),
     Admission(
         requests=(VolumeSet,),
-        warnings=lambda c, r: _after_option_change(c, r, option_names(c, r)),
+        warnings=lambda c, r: _warn_after_option_change(c, r, option_names(c, r)),
         cautions=lambda v, r: _prices(v, r.volume, r),
     ),
-    Admission(requests=(VolumeReset,), warnings=lambda c, r: _after_option_change(c, r, r.options)),
+    Admission(
+        requests=(VolumeReset,), warnings=lambda c, r: _warn_after_option_change(c, r, r.options)
+    ),
     Admission(requests=(VolumeSet,), cautions=_misspelled_guard),
     Admission(
         requests=(VolumeReset, VolumeExpand, RemoveBrickCommit),
         cautions=lambda v, r: _short_timeouts(v, r.volume),
     ),
-    Admission(requests=(RemoveBrickStart,), wait=_before_removal),
+    Admission(requests=(RemoveBrickStart,), wait=_warn_before_removal),
     Admission(
         requests=(RebalanceStart, RemoveBrickStart),
         cautions=lambda v, r: careful_migration.risks(v, r.volume),
     ),
-    Admission(requests=(VolumeCreate,), cautions=lambda v, r: _without_failover(v, r.name)),
+    Admission(requests=(VolumeCreate,), cautions=lambda v, r: _warn_of_missing_failover(v, r.name)),
     Admission(requests=(VolumeSet,), cautions=_quorum_set),
     Admission(requests=(VolumeSet,), cautions=lambda v, r: careful_migration.too_late(v, r.volume)),
     Admission(
         requests=(VolumeExpand, RemoveBrickCommit),
-        cautions=lambda v, r: _without_failover(v, r.volume),
+        cautions=lambda v, r: _warn_of_missing_failover(v, r.volume),
     ),
 )

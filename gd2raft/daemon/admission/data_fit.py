@@ -11,7 +11,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.volumes import reused_bricks, room, stored_format
+from gd2raft.core.volumes import free_space, reused_bricks, stored_format
 from gd2raft.core.volumes.availability import can_spare
 from gd2raft.core.volumes.option_effects import SHARD, UNSHARDED
 from gd2raft.core.volumes.reused_bricks import Reused
@@ -24,7 +24,9 @@ from gd2raft.gluster.evidence.brick_disks import TRACES, of_bricks
 NAMED_MAX = 3
 
 
-async def _of_reuse(context: FeatureContext, request: VolumeCreate, review: Review) -> None:
+async def _check_reused_bricks(
+    context: FeatureContext, request: VolumeCreate, review: Review
+) -> None:
     volume, warnings = review.after, review.warnings
     view, reuses = context.view(), request.flags.get("reuse-bricks", False)
     if request.size or not (request.force or reuses):
@@ -35,7 +37,7 @@ async def _of_reuse(context: FeatureContext, request: VolumeCreate, review: Revi
         return
     sets = [
         [Reused(brick, brick_name(view, brick), found.get(brick.id, Traces())) for brick in bricks]
-        for bricks in room.sets_of(volume)
+        for bricks in free_space.sets_of(volume)
     ]
     warnings += reused_bricks.judge(volume, sets)[:NAMED_MAX]
     if any(each.sharded for each in found.values()) and not is_on(volume.options, SHARD):
@@ -56,7 +58,9 @@ async def _of_reuse(context: FeatureContext, request: VolumeCreate, review: Revi
     )
 
 
-async def _of_options(context: FeatureContext, review: Review, *, resets_all: bool = False) -> None:
+async def _check_option_change(
+    context: FeatureContext, review: Review, *, resets_all: bool = False
+) -> None:
     before, after = review.before, review.after
     if before is None:
         return
@@ -97,10 +101,10 @@ async def _refuse_shards(context: FeatureContext, volume: model.Volume, hint: st
 
 
 ENTRIES = (
-    Admission(requests=(VolumeCreate,), review=_of_reuse),
-    Admission(requests=(VolumeSet,), review=lambda c, _, review: _of_options(c, review)),
+    Admission(requests=(VolumeCreate,), review=_check_reused_bricks),
+    Admission(requests=(VolumeSet,), review=lambda c, _, review: _check_option_change(c, review)),
     Admission(
         requests=(VolumeReset,),
-        review=lambda c, r, review: _of_options(c, review, resets_all=r.all),
+        review=lambda c, r, review: _check_option_change(c, review, resets_all=r.all),
     ),
 )

@@ -14,9 +14,9 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes import generations, room
+from gd2raft.core.volumes import free_space, generations
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY
-from gd2raft.core.volumes.room import Transfer, Usage, Usages
+from gd2raft.core.volumes.free_space import Transfer, Usage, Usages
 from gd2raft.core.wording import some
 from gd2raft.extension.admission import Admission, Review
 from gd2raft.feature_context import FeatureContext
@@ -39,15 +39,15 @@ async def _check(
     before, after = review.before, review.after
     if before is None:
         return
-    view, transfers = context.view(), list(room.transfers(before, after))
+    view, transfers = context.view(), list(free_space.transfers(before, after))
     bricks = [brick for transfer in transfers for brick in transfer.bricks()]
     usages = await of_bricks(context, USAGE, bricks, before)
     if keeps:
         targets = {transfer.targets[0][0].id for transfer in transfers} & usages.keys()
-        usages |= {key: _with_own_files(usages[key]) for key in targets}
+        usages |= {key: _count_own_files_as_free(usages[key]) for key in targets}
     warnings = []
-    for transfer in room.together(transfers, usages):
-        if (found := room.shortage(view, after, transfer, usages)) is None:
+    for transfer in free_space.merge_by_file_system(transfers, usages):
+        if (found := free_space.shortage(view, after, transfer, usages)) is None:
             continue
         text = f"volume {after.name}: {found.text}"
         if found.is_certain and not forced and not _is_lost(view, transfer, usages):
@@ -57,7 +57,7 @@ async def _check(
     review.warnings += warnings[:WARNINGS_MAX]
 
 
-def _with_own_files(usage: Usage) -> Usage:
+def _count_own_files_as_free(usage: Usage) -> Usage:
     """Count what a brick already holds as room, because self-heal does not copy it again."""
     inodes = None if usage.inodes_free is None else usage.inodes_free + usage.inodes.most
     return replace(usage, free=usage.free + usage.size.most, inodes_free=inodes)
@@ -69,21 +69,21 @@ def _is_lost(view: model.View, transfer: Transfer, usages: Usages) -> bool:
     return old is not None and (old.reset or old.id not in usages or bool(lost_bricks(view, [old])))
 
 
-async def _of_replacement(
+async def _check_replacement(
     context: FeatureContext, request: VolumeReplaceBrick, review: Review
 ) -> None:
     """Ignore the force of `gluster`, whose syntax always requires it."""
     await _check(context, review, request.force and review.user != GLUSTER_USER)
 
 
-async def _of_refill(
+async def _check_refill(
     context: FeatureContext, request: VolumeResetBrickRefill, review: Review
 ) -> None:
     advice = f"the old files take up space until you delete {request.path}/{SET_ASIDE_DIRECTORY}"
     await _check(context, review, request.force, advice)
 
 
-async def _after_peer_replace(context: FeatureContext, request: PeerReplace) -> list[str]:
+async def _warn_after_peer_replace(context: FeatureContext, request: PeerReplace) -> list[str]:
     """Check afterwards, because the new peer answers queries only once it has joined."""
     view, warnings = context.view(), list[str]()
     peer_id = request.found.id if request.found and request.force else ""
@@ -96,14 +96,14 @@ async def _after_peer_replace(context: FeatureContext, request: PeerReplace) -> 
 async def _warn_of_full_bricks(context: FeatureContext, _: VolumeExpand, review: Review) -> None:
     """Say that new sets do not help a brick that already refuses changes."""
     before = review.before
-    if before is None or len(room.sets_of(review.after)) <= len(room.sets_of(before)):
+    if before is None or len(free_space.sets_of(review.after)) <= len(free_space.sets_of(before)):
         return
     usages = await of_bricks(context, USAGE, before.bricks(), before)
-    reserve = before.options.get(*room.RESERVE)
+    reserve = before.options.get(*free_space.RESERVE)
     full_bricks = []
     for brick in before.bricks():
         usage = usages.get(brick.id)
-        if usage and usage.free <= room.reserved(usage.capacity, reserve):
+        if usage and usage.free <= free_space.reserved(usage.capacity, reserve):
             full_bricks.append(brick_name(context.view(), brick))
     if full_bricks:
         review.warnings.append(
@@ -115,8 +115,8 @@ async def _warn_of_full_bricks(context: FeatureContext, _: VolumeExpand, review:
 
 ENTRIES = (
     Admission(requests=(VolumeExpand,), review=_warn_of_full_bricks),
-    Admission(requests=(VolumeReplaceBrick,), review=_of_replacement),
-    Admission(requests=(VolumeResetBrickRefill,), review=_of_refill),
+    Admission(requests=(VolumeReplaceBrick,), review=_check_replacement),
+    Admission(requests=(VolumeResetBrickRefill,), review=_check_refill),
     Admission(
         requests=(VolumeResetBrickCommit,),
         review=lambda c, r, review: _check(c, review, r.force, keeps=True),
@@ -126,5 +126,5 @@ ENTRIES = (
         requests=(RemoveBrickStart,),
         review=lambda c, r, review: _check(c, review, r.force, "add bricks or delete files"),
     ),
-    Admission(requests=(PeerReplace,), warnings=_after_peer_replace),
+    Admission(requests=(PeerReplace,), warnings=_warn_after_peer_replace),
 )

@@ -59,13 +59,13 @@ class AdmissionRunner:
             done = await execute(request, await self._resolve(hosts) if hosts else {})
         except Failed as error:
             for explain in (entry.explain for entry in entries if entry.explain):
-                await _after_command(explain(context, request, error))
+                await _run_final_hook(explain(context, request, error))
             raise
         for finish in (entry.finish for entry in entries if entry.finish):
-            warnings += await _after_command(finish(context, request))
+            warnings += await _run_final_hook(finish(context, request))
         for warn in (entry.warnings for entry in entries if entry.warnings and shows_warnings):
-            warnings += await _after_command(warn(context, request))
-        warnings += await _after_command(self.cautions(context.view(), request))
+            warnings += await _run_final_hook(warn(context, request))
+        warnings += await _run_final_hook(self.cautions(context.view(), request))
         return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
 
     def reviews(self, request: Request) -> bool:
@@ -115,7 +115,7 @@ class AdmissionRunner:
         return unknown_hosts(context.view(), lookup.hosts_in(request))
 
 
-async def _after_command(hook: Awaitable[Iterable[str] | None]) -> list[str]:
+async def _run_final_hook(hook: Awaitable[Iterable[str] | None]) -> list[str]:
     """Return the warnings of a hook. Its failure must not hide the outcome of the command."""
     try:
         return list(filter(None, await hook or ()))

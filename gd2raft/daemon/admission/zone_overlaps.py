@@ -41,18 +41,18 @@ def _warn_about_peer(view: model.View, peer_id: str) -> list[str]:
     return _warn_about_volumes(view, view.bricks_of(peer_id).volumes, peer_id)
 
 
-def _after_peer_edit(view: model.View, request: PeerEdit) -> list[str]:
+def _warn_after_peer_edit(view: model.View, request: PeerEdit) -> list[str]:
     peer = view.find_peer(request.peer) if request.zone else None
     return _warn_about_peer(view, peer.id) if peer else []
 
 
-def _after_peer_replace(view: model.View, request: PeerReplace) -> list[str]:
+def _warn_after_peer_replace(view: model.View, request: PeerReplace) -> list[str]:
     return _warn_about_peer(view, request.found.id) if request.found else []
 
 
 ENTRIES = (
-    Admission(requests=(PeerEdit,), cautions=_after_peer_edit),
-    Admission(requests=(PeerReplace,), cautions=_after_peer_replace),
+    Admission(requests=(PeerEdit,), cautions=_warn_after_peer_edit),
+    Admission(requests=(PeerReplace,), cautions=_warn_after_peer_replace),
     Admission(
         requests=(VolumeCreate,),
         cautions=lambda view, request: _warn_about_volumes(view, [request.name]),

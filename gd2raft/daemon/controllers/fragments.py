@@ -15,7 +15,7 @@ from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Query
-from gd2raft.gluster.fragments import holds, testimony
+from gd2raft.gluster.fragments import holds, reports
 from gd2raft.gluster.fragments.examination import Examination
 from gd2raft.gluster.fragments.holds import Fragment
 from gd2raft.gluster.fragments.survivors import Survivors, TooFew
@@ -36,7 +36,7 @@ GFIDS_AT_ONCE = 500
 log = structlog.get_logger("fragments")
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class HeldFragmentQuery(msgspec.Struct, frozen=True):
     bricks: list[str] = []
     gfids: list[Gfid] = []
 
@@ -60,17 +60,17 @@ async def _examine(context: FeatureContext, local: LocalBrick) -> None:
     if (stamp := local.stamp) is None or stamp.ended is None:
         return
     path, complete = local.brick.path, False
-    since = await testimony.lost_since(context, stamp)
+    since = await reports.lost_since(context, stamp)
     subvol = next(subvol for subvol in local.volume.subvols if local.brick in subvol.bricks)
     ask, patience_s = context.instance(Gate).exchange.ask_peer, 0 if since is None else PATIENCE_S
     survivors = Survivors(ask, local.volume.name, subvol, stamp, patience_s, context.online)
     work, why = Examination(context, path, survivors), "some files could not be compared"
     try:
         if since is None:
-            await work.after_stop(stamp.ended.at - DELAYED_S)
+            await work.examine_after_stop(stamp.ended.at - DELAYED_S)
         else:
             log.info("comparing a crashed brick with its set before it starts", brick=path)
-            complete = await work.after_crash(since)
+            complete = await work.examine_after_crash(since)
             context.instance(_Unfinished)[path] = work
             log.info("compared a crashed brick", brick=path, outdated=work.outdated)
     except (TooFew, OSError) as error:
@@ -125,7 +125,9 @@ async def _spare(
     """Return the files that need no hold, or None if too few bricks answer to know every rename."""
     subvol = next(subvol for subvol in volume.subvols if own in subvol.bricks)
     ids, peers = [b.id for b in subvol.bricks], sorted({b.peer_id for b in subvol.bricks})
-    found = (await VERSIONS.send(context, volume, Wanted(ids, gfids), peers=peers)).merged()
+    found = (
+        await VERSIONS.send(context, volume, HeldFragmentQuery(ids, gfids), peers=peers)
+    ).merged()
     if own.id not in found or len(found) < subvol.data_count:
         return None
     silent = [Fragment()] * (len(ids) - len(found))
@@ -145,7 +147,7 @@ def _some(gfids: Iterator[str]) -> list[str]:
 
 
 async def _fragments(
-    context: FeatureContext, volume: model.Volume, wanted: Wanted
+    context: FeatureContext, volume: model.Volume, wanted: HeldFragmentQuery
 ) -> dict[str, list[Fragment]]:
     found = {}
     for brick in (brick for brick in context.bricks(volume) if brick.id in wanted.bricks):
@@ -156,8 +158,8 @@ async def _fragments(
     return found
 
 
-VERSIONS = Query("fragment-versions", _fragments, arguments=Wanted, members_only=True)
-QUERIES = (VERSIONS, testimony.QUERY)
+VERSIONS = Query("fragment-versions", _fragments, arguments=HeldFragmentQuery, members_only=True)
+QUERIES = (VERSIONS, reports.QUERY)
 CONTROLLER: KeyedController = KeyedController(
     name="unhealed fragments",
     keys=_keys,

@@ -23,7 +23,7 @@ from gd2raft.queries.kind import Sender
 PAGE_MAX, PAGE_BYTES_MAX = 1000, 2 << 20
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class ProblemPageQuery(msgspec.Struct, frozen=True):
     run: str
     offset: int
     count: int
@@ -65,7 +65,7 @@ def remove_others(context: FeatureContext, runs: Collection[str], before: float)
             path.unlink(missing_ok=True)
 
 
-async def _page(context: FeatureContext, volume: model.Volume, wanted: Wanted) -> Lines:
+async def _page(context: FeatureContext, volume: model.Volume, wanted: ProblemPageQuery) -> Lines:
     try:
         count = max(0, min(wanted.count, PAGE_MAX))
         found = await asyncio.to_thread(read, context, wanted.run, wanted.offset, count)
@@ -76,7 +76,7 @@ async def _page(context: FeatureContext, volume: model.Volume, wanted: Wanted) -
     return Lines(found)
 
 
-QUERY = Query("check-problems", _page, Wanted, members_only=True)
+QUERY = Query("check-problems", _page, ProblemPageQuery, members_only=True)
 
 
 async def fetch(
@@ -85,7 +85,7 @@ async def fetch(
     """Return a run's findings. If its peer cannot provide them, return those of the summary."""
     findings: list[Finding] = []
     while (left := progress.problem_count - len(findings)) > 0:
-        wanted = Wanted(run, len(findings), left)
+        wanted = ProblemPageQuery(run, len(findings), left)
         replies = await QUERY.send(sender, volume, wanted, peers=[peer_id])
         if not (more := replies.values.get(peer_id, Lines([])).findings):
             rest = progress.problems[len(findings) :]

@@ -11,7 +11,7 @@ from gd2raft.core.copies.entries import RANGE_BYTES, Entry
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.storage.placement import shown
-from gd2raft.core.volumes.room import HOLES
+from gd2raft.core.volumes.free_space import HOLES
 from gd2raft.features.check import records
 from gd2raft.features.check.bricks import Bricks, BrickSet
 from gd2raft.gluster.evidence.brick_disks import USAGE, of_bricks

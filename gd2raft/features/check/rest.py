@@ -133,7 +133,7 @@ async def _problems(call: Call, volume: model.Volume, run: Run, offset: int) -> 
     summary, count = list(run.progress.problems[offset:]), run.progress.problem_count - offset
     if len(summary) >= count or (run.is_running and not offset):
         return summary
-    wanted = problem_lists.Wanted(run.id, offset, count)
+    wanted = problem_lists.ProblemPageQuery(run.id, offset, count)
     replies = await problem_lists.QUERY.send(call, volume, wanted, peers=[run.peer_id])
     return [each.problem for page in replies.values.values() for each in page.findings] or summary
 

@@ -31,7 +31,7 @@ RESOLVE_S, BURST_S, BURSTS_S = 1.0, 0.4, 2.5
 PARTNERS_MAX, CLIENTS_MAX, AT_ONCE_MAX = 8, 16, 8
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class MeasurementQuery(msgspec.Struct, frozen=True):
     """`clients` is the number of client machines whose links are probed, the busiest first."""
 
     seconds: Annotated[int, msgspec.Meta(ge=SECONDS_MIN, le=SECONDS_MAX)] = SECONDS
@@ -100,7 +100,9 @@ class BrickWatch:
 
 
 class Measurement:
-    def __init__(self, context: FeatureContext, volume: model.Volume, wanted: Wanted) -> None:
+    def __init__(
+        self, context: FeatureContext, volume: model.Volume, wanted: MeasurementQuery
+    ) -> None:
         self._context, self._view, self._volume, self._wanted = (
             context,
             context.view(),
@@ -239,7 +241,7 @@ class Measurements:
     def __init__(self, context: FeatureContext) -> None:
         self._context, self._running = context, 0
 
-    async def run(self, volume: model.Volume, wanted: Wanted) -> Sample:
+    async def run(self, volume: model.Volume, wanted: MeasurementQuery) -> Sample:
         if self._running >= AT_ONCE_MAX:
             raise QueryFailed(
                 f"the peer is already running {AT_ONCE_MAX} diagnoses; try again later"
@@ -253,8 +255,10 @@ class Measurements:
                 self._context.instance(Counters).forget()
 
 
-async def _answer(context: FeatureContext, volume: model.Volume, wanted: Wanted) -> Sample:
+async def _answer(
+    context: FeatureContext, volume: model.Volume, wanted: MeasurementQuery
+) -> Sample:
     return await context.instance(Measurements).run(volume, wanted)
 
 
-QUERY = Query("diagnose", _answer, Wanted, members_only=True)
+QUERY = Query("diagnose", _answer, MeasurementQuery, members_only=True)

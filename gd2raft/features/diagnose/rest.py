@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from gd2raft.commands import lookup
-from gd2raft.features.diagnose.measure import SECONDS, SECONDS_MAX, SECONDS_MIN, Wanted
+from gd2raft.features.diagnose.measure import SECONDS, SECONDS_MAX, SECONDS_MIN, MeasurementQuery
 from gd2raft.features.diagnose.report import VolumeDiagnosis
 from gd2raft.features.diagnose.verdict import diagnose
 from gd2raft.rest.call import Call
@@ -32,4 +32,4 @@ async def get_diagnosis(call: Call) -> Reply:
     )
     view = call.view()
     volume = lookup.started_volume(view, call.fields["volume"])
-    return Reply(body=(await diagnose(call, view, volume, Wanted(seconds))).diagnosis)
+    return Reply(body=(await diagnose(call, view, volume, MeasurementQuery(seconds))).diagnosis)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.wording import counted
 from gd2raft.features.diagnose import bricks, links, load, smb
-from gd2raft.features.diagnose.measure import QUERY, Wanted
+from gd2raft.features.diagnose.measure import QUERY, MeasurementQuery
 from gd2raft.features.diagnose.report import Conclusions, SpeedCause, VolumeDiagnosis
 from gd2raft.features.diagnose.samples import BrickSample, Sample
 from gd2raft.queries.kind import Replies, Sender
@@ -23,7 +23,7 @@ class Verdict(NamedTuple):
 
 
 async def diagnose(
-    sender: Sender, view: model.View, volume: model.Volume, wanted: Wanted
+    sender: Sender, view: model.View, volume: model.Volume, wanted: MeasurementQuery
 ) -> Verdict:
     peers = list(dict.fromkeys((*volume.peer_ids(), *smb.servers(view, volume))))
     replies = await QUERY.send(

@@ -16,7 +16,7 @@ from gd2raft.core.pool import feature_levels
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.diagnose import records
-from gd2raft.features.diagnose.measure import Wanted
+from gd2raft.features.diagnose.measure import MeasurementQuery
 from gd2raft.features.diagnose.records import Outlier, Outliers
 from gd2raft.features.diagnose.verdict import Verdict, diagnose
 from gd2raft.process import procfs
@@ -27,7 +27,7 @@ SEEN_MIN, SOUND_MIN, UNSEEN_S = 3, 2, 1800.0
 IN_USE_BYTES = 64 << 10
 VOLUMES_PER_LOOK, MEASURED_MAX, STORED_MAX = 100, 2, 20
 """A peer with more volumes looks less often, so that its cost at rest does not grow with them."""
-WANTED = Wanted(seconds=4, clients=2, smb_users=False)
+WANTED = MeasurementQuery(seconds=4, clients=2, smb_users=False)
 
 
 @dataclass

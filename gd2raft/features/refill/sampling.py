@@ -55,7 +55,7 @@ class Tally(msgspec.Struct):
     size_outdated: int = 0
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class SampleQuery(msgspec.Struct, frozen=True):
     """`brick` is a path, because the peer's state may not have the new brick yet."""
 
     brick: str
@@ -97,13 +97,13 @@ async def _read(context: FeatureContext, brick: str, read: Callable[[], T]) -> T
         raise QueryFailed(f"cannot read brick {brick}; check its disk") from error
 
 
-async def _sample(context: FeatureContext, wanted: Wanted) -> Sample:
+async def _sample(context: FeatureContext, wanted: SampleQuery) -> Sample:
     return await _read(context, wanted.brick, lambda: sample(wanted.brick))
 
 
-async def _tally(context: FeatureContext, wanted: Wanted) -> Tally:
+async def _tally(context: FeatureContext, wanted: SampleQuery) -> Tally:
     return await _read(context, wanted.brick, lambda: tally(wanted.brick, wanted.files))
 
 
-SAMPLE = PeerQuery("refill-sample", _sample, Wanted)
-TALLY = PeerQuery("refill-tally", _tally, Wanted)
+SAMPLE = PeerQuery("refill-sample", _sample, SampleQuery)
+TALLY = PeerQuery("refill-tally", _tally, SampleQuery)

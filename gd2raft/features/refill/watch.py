@@ -20,7 +20,7 @@ from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import records as checks
 from gd2raft.features.refill import progress
-from gd2raft.features.refill.sampling import DISK_S, SAMPLE, TALLY, File, Wanted
+from gd2raft.features.refill.sampling import DISK_S, SAMPLE, TALLY, File, SampleQuery
 
 LOOK_S, LOOK_S_MAX = 5.0, 60.0
 REST_FACTOR = 20
@@ -52,15 +52,17 @@ async def _measure(
     bricks = next(subvol.bricks for subvol in volume.subvols if brick in subvol.bricks)
     if (known and known.finished) or brick.reset or not (source := _source(view, volume, bricks)):
         return known
-    wanted = Wanted(source.path)
+    wanted = SampleQuery(source.path)
     samples = await SAMPLE.send(context, None, wanted, peers=[source.peer_id], timeout_s=DISK_S)
     if (sample := samples.values.get(source.peer_id)) is None:
         return known
-    wanted = Wanted(brick.path, sample.files)
+    wanted = SampleQuery(brick.path, sample.files)
     if brick.type is model.BrickType.ARBITER:
-        wanted = Wanted(brick.path, [File(file.gfid, 0, 0, file.pending) for file in sample.files])
+        wanted = SampleQuery(
+            brick.path, [File(file.gfid, 0, 0, file.pending) for file in sample.files]
+        )
     elif volume.kind == "disperse":  # Self-heal writes out the holes.
-        wanted = Wanted(brick.path, [replace(file, used=file.length) for file in sample.files])
+        wanted = SampleQuery(brick.path, [replace(file, used=file.length) for file in sample.files])
     tallies = await TALLY.send(context, None, wanted, peers=[brick.peer_id], timeout_s=DISK_S)
     if (tally := tallies.values.get(brick.peer_id)) is None:
         return known

@@ -100,7 +100,7 @@ async def _survey(context: FeatureContext) -> float | None:
     if setup is None or item is None:
         return None
     reports = (
-        await report.QUERY.send(context, None, report.Wanted(), peers=serving_peers(view))
+        await report.QUERY.send(context, None, report.ShareReportQuery(), peers=serving_peers(view))
     ).values
     view = context.view()
     stored, found = records.status(view), list(problems(view, reports))

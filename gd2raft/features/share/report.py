@@ -29,7 +29,7 @@ class Client(msgspec.Struct, frozen=True, order=True):
     address: str
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class ShareReportQuery(msgspec.Struct, frozen=True):
     clients: bool = False
 
 
@@ -71,7 +71,7 @@ async def _ctdb(command: str) -> list[dict[str, str]]:
     return list(csv.DictReader((output or "").splitlines(), delimiter="|"))
 
 
-async def look(context: FeatureContext, wanted: Wanted) -> Report:
+async def look(context: FeatureContext, wanted: ShareReportQuery) -> Report:
     view, problem = context.view(), context.instance(Server).problem
     if records.is_paused(view, context.peer_id):
         return Report(state="maintenance")
@@ -164,7 +164,7 @@ async def _obstacle(context: FeatureContext, share: str) -> str:
     setup = records.setup(context.view())
     if setup is None or context.peer_id not in setup.peers:
         return ""
-    report = await look(context, Wanted())
+    report = await look(context, ShareReportQuery())
     if report.state != "serving":
         return report.why
     if len(report.holders) < len(setup.addresses):
@@ -189,7 +189,7 @@ async def _hand_over(context: StepContext, arguments: Arguments) -> Facts:
     return {}
 
 
-QUERY = PeerQuery("share-report", look, Wanted)
+QUERY = PeerQuery("share-report", look, ShareReportQuery)
 SESSIONS = PeerQuery(records.SESSIONS_QUERY, _own_sessions)
 STEPS = (
     StepCode(step_kinds.FOLLOW, _follow),

@@ -125,7 +125,7 @@ async def status(call: Call) -> Reply:
     view = call.view()
     setup = records.setup(view) or records.Setup(addresses=(), peers=())
     replies = await report.QUERY.send(
-        call, None, report.Wanted(clients=True), peers=serving_peers(view)
+        call, None, report.ShareReportQuery(clients=True), peers=serving_peers(view)
     )
     silent = {peer: report.Report(state="unknown", why=why) for peer, why in replies.errors.items()}
     names = {peer_id: peer.name for peer_id in setup.peers if (peer := view.peer(peer_id))}

@@ -63,7 +63,7 @@ def _is_refused(context: FeatureContext, request: SnapshotCreate | VolumeClone) 
 async def _await_clients(context: FeatureContext, volume: model.Volume) -> None:
     """Wait until the clients have the new volfile. They may have mounted from any peer."""
     peers = sorted({context.peer_id, *context.online()})
-    wanted = volfile_delivery.Wanted(context.store.revision)
+    wanted = volfile_delivery.DeliveryQuery(context.store.revision)
     for _ in range(DELIVERY_ATTEMPTS):
         replies = await volfile_delivery.QUERY.send(
             context, volume, wanted, peers=peers, timeout_s=DELIVERY_S

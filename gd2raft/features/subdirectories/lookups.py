@@ -57,7 +57,7 @@ async def create(
 
 async def _lacking(context: FeatureContext, brick: model.Brick, paths: list[str]) -> set[str]:
     names = {os.fsencode(path).decode("latin-1"): path for path in paths}
-    wanted = brick_listing.Wanted(brick=brick.path, paths=list(names))
+    wanted = brick_listing.ListingQuery(brick=brick.path, paths=list(names))
     replies = await brick_listing.LIST.send(context, None, wanted, peers=[brick.peer_id])
     entries = replies.values[brick.peer_id].entries if replies.values else {}
     return {path for name, path in names.items() if not entries.get(name)}

@@ -21,7 +21,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.subdirectories import lookups
 from gd2raft.gluster.descriptors import printable
 from gd2raft.gluster.diagnostics.query import Query
-from gd2raft.gluster.volfile_delivery import CATCH_UP_S, Wanted
+from gd2raft.gluster.volfile_delivery import CATCH_UP_S, DeliveryQuery
 
 PEERS_MAX = 3
 """Every brick knows all mounts, so only the first few peers of a volume do this."""
@@ -78,14 +78,16 @@ def _peers(volume: model.Volume | None) -> list[str]:
     return list(volume.peer_ids())[:PEERS_MAX] if volume and is_started else []
 
 
-async def _answer(context: FeatureContext, volume: model.Volume, wanted: Wanted) -> dict[str, str]:
+async def _answer(
+    context: FeatureContext, volume: model.Volume, wanted: DeliveryQuery
+) -> dict[str, str]:
     await context.store.wait_revision(wanted.revision, timeout_s=CATCH_UP_S)
     await context.instance(NewBricks).reconcile(volume.name)
     return {"warning": context.instance(NewBricks).seen[volume.name].warning}
 
 
 async def _finish(context: FeatureContext, request: Change) -> set[str]:
-    volume, wanted = context.view().volume(request.volume), Wanted(context.store.revision)
+    volume, wanted = context.view().volume(request.volume), DeliveryQuery(context.store.revision)
     if volume is None or not (peers := [p for p in _peers(volume) if p in context.online()]):
         return set()
     replies = await QUERY.send(context, volume, wanted, peers=peers, timeout_s=lookups.CREATE_S + 5)
@@ -96,7 +98,7 @@ def _keys(context: FeatureContext, name: str) -> list[Key]:
     return [Key(name)] if context.peer_id in _peers(context.view().volume(name)) else []
 
 
-QUERY = Query("await-subdirectories", _answer, Wanted, members_only=True)
+QUERY = Query("await-subdirectories", _answer, DeliveryQuery, members_only=True)
 ADMISSION = Admission(requests=get_args(Change), finish=_finish)
 CONTROLLER = KeyedController(
     name="mounted subdirectories on new bricks",

@@ -14,7 +14,7 @@ from gd2raft import mount_table
 from gd2raft.brick import format_traces, sample
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import HELD, KEPT, SET_ASIDE_DIRECTORY
-from gd2raft.core.volumes.room import Bounds, Usage
+from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.core.volumes.stored_format import Traces
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
@@ -31,7 +31,7 @@ OWN_INODES = 32
 T = TypeVar("T")
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class BrickDiskQuery(msgspec.Struct, frozen=True):
     """`existing` means that a directory which is not a brick has lost its disk."""
 
     path: str
@@ -41,7 +41,7 @@ class Wanted(msgspec.Struct, frozen=True):
 
 async def of_bricks(
     context: FeatureContext,
-    query: DiskQuery[Wanted, T],
+    query: DiskQuery[BrickDiskQuery, T],
     bricks: Iterable[model.Brick],
     volume: model.Volume | None = None,
 ) -> dict[str, T]:
@@ -51,7 +51,7 @@ async def of_bricks(
     dispersed = volume is not None and volume.kind == "disperse"
 
     async def ask(brick: model.Brick) -> None:
-        wanted, peers = Wanted(brick.path, brick in existing, dispersed), [brick.peer_id]
+        wanted, peers = BrickDiskQuery(brick.path, brick in existing, dispersed), [brick.peer_id]
         async with few:
             replies = await query.send(context, None, wanted, peers=peers, timeout_s=QUERY_S)
         if replies.values:
@@ -61,7 +61,7 @@ async def of_bricks(
     return found
 
 
-def usage_of(wanted: Wanted) -> Usage:
+def usage_of(wanted: BrickDiskQuery) -> Usage:
     """Measure a directory's file system. This blocks and raises OSError."""
     path = Path(os.path.realpath(wanted.path))
     found = os.statvfs(next(each for each in (path, *path.parents) if each.exists()))
@@ -114,7 +114,7 @@ def _lengths(brick: str) -> Bounds:
     return Bounds(total, round(total * found.scale))
 
 
-async def _read(wanted: Wanted, read: Callable[[], T]) -> T:
+async def _read(wanted: BrickDiskQuery, read: Callable[[], T]) -> T:
     def if_mounted() -> T:
         if wanted.existing:
             os.stat(f"{wanted.path}/.glusterfs")
@@ -126,13 +126,13 @@ async def _read(wanted: Wanted, read: Callable[[], T]) -> T:
         raise QueryFailed(f"cannot read {wanted.path}; check its disk") from error
 
 
-async def _usage(wanted: Wanted) -> Usage:
+async def _usage(wanted: BrickDiskQuery) -> Usage:
     return await _read(wanted, lambda: usage_of(wanted))
 
 
-async def _traces(wanted: Wanted) -> Traces:
+async def _traces(wanted: BrickDiskQuery) -> Traces:
     return await _read(wanted, lambda: format_traces.read(wanted.path))
 
 
-USAGE = DiskQuery("brick-usage", _usage, Wanted)
-TRACES = DiskQuery("brick-traces", _traces, Wanted)
+USAGE = DiskQuery("brick-usage", _usage, BrickDiskQuery)
+TRACES = DiskQuery("brick-traces", _traces, BrickDiskQuery)

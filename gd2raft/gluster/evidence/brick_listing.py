@@ -34,7 +34,7 @@ CTIME_TIMES = struct.Struct(">17x16xQQ")
 """The modification time in trusted.glusterfs.mdata, which is the same on all current copies."""
 
 
-class Wanted(msgspec.Struct, frozen=True, kw_only=True):
+class ListingQuery(msgspec.Struct, frozen=True, kw_only=True):
     """Requests the entries `paths` with digests, or else the page that follows the path `after`.
 
     gfids: The paths to find by gfid, wherever this brick has them. This includes their children.
@@ -51,7 +51,7 @@ class Wanted(msgspec.Struct, frozen=True, kw_only=True):
 _walks: dict[tuple[str, str], tuple[Directories, asyncio.TimerHandle]] = {}
 
 
-def _directories(wanted: Wanted) -> Directories:
+def _directories(wanted: ListingQuery) -> Directories:
     """Return what a walk has read so far, and forget it when no further page is requested."""
     key, directories = (wanted.walk, wanted.brick), Directories()
     if key in _walks:
@@ -62,7 +62,7 @@ def _directories(wanted: Wanted) -> Directories:
     return directories
 
 
-async def read(wanted: Wanted) -> Listing:
+async def read(wanted: ListingQuery) -> Listing:
     try:
         return await DISKS.run(wanted.brick, _list, _directories(wanted), wanted, timeout_s=DISK_S)
     except OSError as error:
@@ -74,10 +74,10 @@ async def read(wanted: Wanted) -> Listing:
         ) from error
 
 
-LIST = DiskQuery("brick-listing", read, Wanted)
+LIST = DiskQuery("brick-listing", read, ListingQuery)
 
 
-def _list(known: Directories, wanted: Wanted) -> Listing:
+def _list(known: Directories, wanted: ListingQuery) -> Listing:
     if not wanted.walk:
         return _chosen(wanted) if wanted.paths else _page(known, wanted)
     identity, generation = _identify(wanted.brick)
@@ -97,7 +97,7 @@ def _identify(brick: str) -> tuple[str, str]:
     return f"{os.stat(brick).st_ino} {inode}", f"{created} {hashlib.sha256(stamp).hexdigest()[:16]}"
 
 
-def _page(known: Directories, wanted: Wanted) -> Listing:
+def _page(known: Directories, wanted: ListingQuery) -> Listing:
     entries, path_bytes, deadline = dict[str, Entry](), 0, time.monotonic() + READ_S
     root = os.fsencode(wanted.brick)
     served = os.path.lexists(f"{wanted.brick}/{handle_of(ROOT_GFID)}")
@@ -113,7 +113,7 @@ def _page(known: Directories, wanted: Wanted) -> Listing:
     return Listing(entries=entries, blank=wanted.after == "/" and not entries and not served)
 
 
-def _chosen(wanted: Wanted) -> Listing:
+def _chosen(wanted: ListingQuery) -> Listing:
     deadline, found = time.monotonic() + READ_S, Listing()
     for path in wanted.paths:
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
@@ -125,7 +125,7 @@ def _chosen(wanted: Wanted) -> Listing:
     return found
 
 
-def _located(wanted: Wanted, path: str) -> bytes:
+def _located(wanted: ListingQuery, path: str) -> bytes:
     for top in filter(wanted.gfids.__contains__, (path, os.path.dirname(path))):
         place = heal_index.file_of(wanted.brick, wanted.gfids[top])
         return os.fsencode(place) + path.removeprefix(top.rstrip("/")).encode("latin-1")

@@ -55,7 +55,7 @@ class BrickUse(NamedTuple):
         return self._replace(descriptors={g: n for g, n in self.descriptors.items() if g in gfids})
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class OpenFilesQuery(msgspec.Struct, frozen=True):
     """`among` limits the answer to these GFIDs, and leaves out their paths."""
 
     among: list[str] | None = None
@@ -77,7 +77,7 @@ async def survey(
 ) -> Survey:
     """Query all peers of the volume."""
     timeout_s = SURVEY_S + ALL_FILES_S * bool(among)
-    replies = (await QUERY.send(context, volume, Wanted(among), timeout_s=timeout_s)).values
+    replies = (await QUERY.send(context, volume, OpenFilesQuery(among), timeout_s=timeout_s)).values
     seen = {(peer, path) for peer, found in replies.items() for path in found.bricks}
     silent = [brick for brick in volume.bricks() if (brick.peer_id, brick.path) not in seen]
     files = merged((found.open for found in replies.values()), len(among or ()) or FILES_MAX)
@@ -170,7 +170,7 @@ def _addresses(uses: Iterable[BrickUse]) -> tuple[str, ...]:
     return tuple({canonical(end.rpartition(":")[0]) for use in uses for end in use.connections})
 
 
-async def _answer(context: FeatureContext, volume: model.Volume, wanted: Wanted) -> Found:
+async def _answer(context: FeatureContext, volume: model.Volume, wanted: OpenFilesQuery) -> Found:
     """A brick that is left out of the answer makes the sender's survey incomplete."""
     if wanted.among is None:
         uses = at_least(await look(context, volume, FILES_MAX))
@@ -184,4 +184,4 @@ async def _answer(context: FeatureContext, volume: model.Volume, wanted: Wanted)
     return Found(found, [use.path for use in uses])
 
 
-QUERY = Query("open-files", _answer, Wanted, members_only=True)
+QUERY = Query("open-files", _answer, OpenFilesQuery, members_only=True)

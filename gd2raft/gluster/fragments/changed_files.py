@@ -42,9 +42,9 @@ def page(brick: str, since: float, position: str = "") -> Page:
     """Search the next part of the brick. Raises OSError."""
     if "/" not in position:
         with contextlib.suppress(OSError):  # It is not XFS, or a container forbids the calls.
-            return _collect(_by_inode(brick, int(since), int(position or 0)))
+            return _collect(_search_by_inode(brick, int(since), int(position or 0)))
         position = ""
-    return _collect(_by_handle(brick, int(since), position))
+    return _collect(_search_by_handle(brick, int(since), position))
 
 
 def _collect(parts: Iterator[Page]) -> Page:
@@ -56,13 +56,13 @@ def _collect(parts: Iterator[Page]) -> Page:
     return Page(gfids)
 
 
-def _by_handle(brick: str, since: int, after: str) -> Iterator[Page]:
+def _search_by_handle(brick: str, since: int, after: str) -> Iterator[Page]:
     for directory in handle_directories(brick, after):
         names = os.listdir(f"{brick}/.glusterfs/{directory}")
         yield Page([name for name in names if _has_changed(brick, name, since)], directory)
 
 
-def _by_inode(brick: str, since: int, first: int) -> Iterator[Page]:
+def _search_by_inode(brick: str, since: int, first: int) -> Iterator[Page]:
     buffer = ctypes.create_string_buffer(_REQUEST.size + INODES_AT_ONCE * _INODE.size)
     root = os.open(brick, os.O_RDONLY | os.O_DIRECTORY)
     try:

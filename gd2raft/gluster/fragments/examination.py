@@ -26,9 +26,9 @@ from msgspec.structs import replace
 
 from gd2raft.durable_files import sync_file_system
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.fragments import on_disk, testimony, verdicts
+from gd2raft.gluster.fragments import on_disk, reports, verdicts
+from gd2raft.gluster.fragments.reports import FragmentQuery, FragmentReport
 from gd2raft.gluster.fragments.survivors import Survivors
-from gd2raft.gluster.fragments.testimony import Question, Testimony
 from gd2raft.gluster.fragments.verdicts import State, Verdict
 from gd2raft.tasks import loop_time
 
@@ -51,11 +51,11 @@ class Examination:
         self._directories: set[str] = set()  # They lack a mark after a crash.
         self.listed = self.outdated = 0
 
-    async def after_stop(self, since: float) -> None:
+    async def examine_after_stop(self, since: float) -> None:
         await self._survivors.find()
         await self._search(since, crashed=False)
 
-    async def after_crash(self, since: float) -> bool:
+    async def examine_after_crash(self, since: float) -> bool:
         """Return whether every recent change has been found and compared."""
         await self._survivors.find()
         complete = await self._search(since, crashed=True)
@@ -82,7 +82,9 @@ class Examination:
         positions = dict.fromkeys(searching, "")
         deadline = loop_time() + (CRASH_SEARCH_S if crashed else SEARCH_S)
         while positions and loop_time() < deadline:
-            answers = await self._ask(Question(since=since, age_s=time.time() - since), positions)
+            answers = await self._ask(
+                FragmentQuery(since=since, age_s=time.time() - since), positions
+            )
             pages = {at: answer.changed for at, answer in answers.items()}
             positions = {at: page.position for at, page in pages.items() if page.position}
             changed = {g for page in pages.values() for g in page.gfids if g not in self._doubtful}
@@ -96,7 +98,7 @@ class Examination:
         """List the entries that are behind, and return what a crash would mean for each."""
         found, unmarked, needed = {}, set[str](), self._survivors.needed
         for gfid, own, others in await self._states(gfids):
-            found[gfid] = verdicts.after_crash(own, others, needed)
+            found[gfid] = verdicts.judge_crash(own, others, needed)
             if found[gfid] is Verdict.COMPARE and own.length:
                 self._doubtful[gfid] = own.length, verdicts.sources(own, others, needed)
             if verdicts.is_indispensable(own, others, needed):
@@ -108,7 +110,7 @@ class Examination:
 
     async def _states(self, gfids: list[str]) -> list[tuple[str, State, dict[int, State]]]:
         """Return each gfid that this brick has, with its own state and those of the others."""
-        answers = await self._ask(Question(states=gfids))
+        answers = await self._ask(FragmentQuery(states=gfids))
         return [
             (gfid, own, {at: a.states[gfid] for at, a in answers.items() if gfid in a.states})
             for gfid, own in answers.pop(self._survivors.own).states.items()
@@ -116,7 +118,7 @@ class Examination:
 
     async def _list(self, unmarked: set[str]) -> None:
         for gfids in _batches(unmarked, FILES_AT_ONCE):
-            await self._ask(Question(mark=gfids))
+            await self._ask(FragmentQuery(mark=gfids))
             self.listed += len(gfids)
 
     async def _compare(self) -> None:
@@ -124,7 +126,7 @@ class Examination:
         for ranges in _batches(self._ranges(), RANGES_AT_ONCE):
             if loop_time() >= deadline:
                 return
-            answers, stale = await self._ask(Question(sums=ranges)), set()
+            answers, stale = await self._ask(FragmentQuery(sums=ranges)), set()
             for number, (gfid, offset) in enumerate(ranges):
                 length, sources = self._doubtful[gfid]
                 sums = {at: answers[at].sums[number] for at in (own, *sources) if at in answers}
@@ -155,28 +157,28 @@ class Examination:
         for gfid in contradicted:
             self._doubtful.pop(gfid, None)
         answers = await self._survivors.ask(
-            lambda _: Question(states=contradicted, verify=contradicted)
+            lambda _: FragmentQuery(states=contradicted, verify=contradicted)
         )
         suspect = {g for each in answers.values() for g in each.suspect if g in each.states}
         usable = Counter(gfid for each in answers.values() for gfid in each.states)
         suspect.update(gfid for gfid in contradicted if usable[gfid] < self._survivors.needed)
         self._left_to_check |= bool(suspect)
         gfids = [gfid for gfid in contradicted if gfid not in suspect]
-        await self._ask(Question(mark=gfids))
+        await self._ask(FragmentQuery(mark=gfids))
         await self._context.disks.run(self._path, on_disk.outdate, self._path, gfids)
         self.outdated += len(gfids)
 
     async def _ask(
-        self, question: Question, positions: dict[int, str] | None = None
-    ) -> dict[int, Testimony]:
+        self, question: FragmentQuery, positions: dict[int, str] | None = None
+    ) -> dict[int, FragmentReport]:
         """Return the answers of the survivors and of the returning brick, which read in parallel."""
 
-        def of(at: int) -> Question:
+        def of(at: int) -> FragmentQuery:
             return replace(question, position=(positions or {}).get(at))
 
         own = self._survivors.own
         found, others = await asyncio.gather(
-            testimony.read(self._context, self._path, of(own)), self._survivors.ask(of)
+            reports.read(self._context, self._path, of(own)), self._survivors.ask(of)
         )
         return others | {own: found}
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.volumes.generations import Stamp
-from gd2raft.gluster.fragments.testimony import QUERY, Question, Testimony
+from gd2raft.gluster.fragments.reports import QUERY, FragmentQuery, FragmentReport
 from gd2raft.gluster.generations.exchange import AskPeer
 from gd2raft.tasks import loop_time
 
@@ -46,13 +46,13 @@ class Survivors:
         self.bricks = {at: brick for at, brick in enumerate(subvol.bricks) if at != self.own}
 
     async def find(self) -> None:
-        await self.ask(lambda _: Question(), GREETING_S)
+        await self.ask(lambda _: FragmentQuery(), GREETING_S)
 
     async def ask(
-        self, question: Callable[[int], Question], timeout_s: float = QUERY_S
-    ) -> dict[int, Testimony]:
+        self, question: Callable[[int], FragmentQuery], timeout_s: float = QUERY_S
+    ) -> dict[int, FragmentReport]:
         """Return the answers of enough bricks, or raise TooFew."""
-        found, began = dict[int, Testimony](), loop_time()
+        found, began = dict[int, FragmentReport](), loop_time()
         while True:
             asked = sorted(self.bricks.keys() - found.keys())
             answers = await asyncio.gather(
@@ -73,12 +73,14 @@ class Survivors:
                 raise TooFew(f"{len(found)} of {self.needed} bricks answered, and {slow} were slow")
             await asyncio.sleep(AGAIN_S)
 
-    async def _one(self, at: int, question: Question, timeout_s: float) -> Testimony | None:
+    async def _one(
+        self, at: int, question: FragmentQuery, timeout_s: float
+    ) -> FragmentReport | None:
         """Return None if it is pointless to wait for the brick."""
         brick = self.bricks[at]
         sent = msgspec.to_builtins(replace(question, brick=brick.id))
         answer = await self._ask_peer(brick.peer_id, self._volume, QUERY.name, sent, timeout_s)
         self._silent[at] = bool(answer.error)
-        found = QUERY.decode({brick.peer_id: answer}).values.get(brick.peer_id, Testimony())
+        found = QUERY.decode({brick.peer_id: answer}).values.get(brick.peer_id, FragmentReport())
         survived = not found.crashed and self._stamp.outlived(brick.id, found.unverified)
         return found if survived and not answer.unsupported else None

@@ -47,7 +47,7 @@ def sources(own: State, others: Mapping[int, State], needed: int) -> list[int]:
     return []
 
 
-def after_crash(own: State, others: Mapping[int, State], needed: int) -> Verdict:
+def judge_crash(own: State, others: Mapping[int, State], needed: int) -> Verdict:
     if own.kind != "file" or not (good := sources(own, others, needed)):
         return Verdict.LEAVE
     return Verdict.COMPARE if others[good[0]].data == own.data else Verdict.OUTDATE

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from gd2raft.brick import marks
 from gd2raft.core import model
+from gd2raft.core.volumes.free_space import sets_of
 from gd2raft.core.volumes.jobs import Job, Progress, Status
-from gd2raft.core.volumes.room import sets_of
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.brick_connection import login_of
 from gd2raft.migration.messages import BrickInfo, Report, Task, WorkerConfig

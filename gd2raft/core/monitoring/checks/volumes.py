@@ -142,7 +142,7 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             yield from _of_unknown_bricks(volume, facts)
         known = stored_evidence.of_volume(view, volume, codes)
         absent = facts.absent(volume)
-        stopped = list(stopped_heals.of_volume(view, volume, absent))
+        stopped = list(stopped_heals.find(view, volume, absent))
         if stopped and usable(volume, absent):
             yield _of_stopped_heal(view, volume, facts, stopped[0])
         known |= {b.id: replace(known[b.id], accused=True) for s in stopped for b in s.behind}

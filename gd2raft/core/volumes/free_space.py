@@ -101,7 +101,7 @@ def _contents(brick: model.Brick | None) -> tuple[str, int] | None:
     return (brick.id, brick.epoch) if brick else None
 
 
-def together(found: Sequence[Transfer], usages: Usages) -> list[Transfer]:
+def merge_by_file_system(found: Sequence[Transfer], usages: Usages) -> list[Transfer]:
     """Combine the transfers to bricks that share a file system."""
     groups: dict[object, Transfer] = {}
     for each in found:

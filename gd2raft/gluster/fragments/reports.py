@@ -27,7 +27,7 @@ from gd2raft.sunrpc.brick_locks import BrickLocks
 DISK_S, MARK_S, LOCK_S = 15.0, 10.0, 1.0
 
 
-class Question(msgspec.Struct, frozen=True, kw_only=True):
+class FragmentQuery(msgspec.Struct, frozen=True, kw_only=True):
     """Asks one brick for any of these things.
 
     position: Continue the search for the files that changed after `since`, or in the last `age_s`
@@ -47,7 +47,7 @@ class Question(msgspec.Struct, frozen=True, kw_only=True):
     mark: list[Gfid] = []
 
 
-class Testimony(msgspec.Struct, frozen=True, kw_only=True):
+class FragmentReport(msgspec.Struct, frozen=True, kw_only=True):
     """A brick has `crashed` until it has been examined. `unverified` is that of its stamp.
 
     A daemon of 1.1.0 reports neither `next_data` nor `suspect`.
@@ -72,12 +72,12 @@ async def lost_since(context: FeatureContext, stamp: Stamp) -> float | None:
     return crash_note.lost_since(note, stamp.ended)
 
 
-async def read(context: FeatureContext, path: str, question: Question) -> Testimony:
+async def read(context: FeatureContext, path: str, question: FragmentQuery) -> FragmentReport:
     """Answer from a brick's disk alone. Raises OSError."""
 
-    def work() -> Testimony:
+    def work() -> FragmentReport:
         since, position = min(question.since, time.time() - question.age_s), question.position
-        return Testimony(
+        return FragmentReport(
             changed=Page() if position is None else changed_files.page(path, since, position),
             states=on_disk.states(path, question.states),
             sums=on_disk.sums(path, question.sums),
@@ -88,40 +88,42 @@ async def read(context: FeatureContext, path: str, question: Question) -> Testim
     return await context.disks.run(path, work, timeout_s=DISK_S)
 
 
-async def _answer(context: FeatureContext, volume: model.Volume, question: Question) -> Testimony:
+async def _answer(
+    context: FeatureContext, volume: model.Volume, question: FragmentQuery
+) -> FragmentReport:
     paths = (brick.path for brick in context.bricks(volume) if brick.id == question.brick)
     local = context.instance(Gate).bricks.at(next(paths, ""))
     if local is None or local.held or (stamp := local.stamp) is None:
-        return Testimony()
+        return FragmentReport()
     try:
         if not context.processes.status(local.brick.path).online:
             crashed = await lost_since(context, stamp) is not None
-            return Testimony(crashed=crashed, unverified=stamp.unverified)
+            return FragmentReport(crashed=crashed, unverified=stamp.unverified)
         await _mark(context, local, question.mark)
         await _end_delayed_updates(context, local, question.states)
         found = await read(context, local.brick.path, question)
     except TimeoutError as error:  # It may well be serving clients, so it is worth waiting for.
         raise QueryFailed(f"brick {local.brick.path} is slow; check its peer's load") from error
     except OSError:  # Health reports a disk that fails.
-        return Testimony()
+        return FragmentReport()
     return msgspec.structs.replace(found, online=True, unverified=stamp.unverified)
 
 
 async def _mark(context: FeatureContext, local: LocalBrick, gfids: list[str]) -> None:
-    states = (await read(context, local.brick.path, Question(states=gfids))).states
+    states = (await read(context, local.brick.path, FragmentQuery(states=gfids))).states
 
     async def mark(link: BrickLocks, gfid: str) -> None:
         data = 0 if states[gfid].kind == "other" else on_disk.NEEDS_HEAL
         await link.add_to_counters(gfid, {EC_DIRTY: (data, on_disk.NEEDS_HEAL)}, wide=True)
 
-    await _for_each(context, local, states, mark, MARK_S)
+    await _call_for_each(context, local, states, mark, MARK_S)
 
 
 async def _end_delayed_updates(
     context: FeatureContext, local: LocalBrick, gfids: list[str]
 ) -> None:
     """Make clients store the versions of directories, which they do when another wants the lock."""
-    states = (await read(context, local.brick.path, Question(states=gfids))).states
+    states = (await read(context, local.brick.path, FragmentQuery(states=gfids))).states
     unmarked = [
         g for g, state in states.items() if state.kind == "directory" and not any(state.dirty)
     ]
@@ -130,10 +132,10 @@ async def _end_delayed_updates(
         await link.lock(lock := Lock(link.login.subvolume, gfid))
         await link.unlock(lock)
 
-    await _for_each(context, local, unmarked, contend, LOCK_S)
+    await _call_for_each(context, local, unmarked, contend, LOCK_S)
 
 
-async def _for_each(
+async def _call_for_each(
     context: FeatureContext,
     local: LocalBrick,
     gfids: Collection[str],
@@ -153,4 +155,4 @@ async def _for_each(
                     await asyncio.gather(*(attempt(link, gfid) for gfid in gfids))
 
 
-QUERY = Query("fragment-testimony", _answer, arguments=Question, members_only=True)
+QUERY = Query("fragment-testimony", _answer, arguments=FragmentQuery, members_only=True)
