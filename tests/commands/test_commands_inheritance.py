@@ -135,3 +135,21 @@ def test_a_snapshot_is_served_until_its_last_copy_is_lost() -> None:
         quorum = volfiles.served(pool.view(), snapshot).volume.options.get("cluster.quorum-type")
         seen.append((quorum, [f.code for check in health.CHECKS for f in check.find(pool.view())]))
     assert seen == [(None, []), ("none", []), (None, ["SNAPSHOT_LOST"])]
+
+
+@pytest.mark.parametrize(
+    ("has_bricks", "force", "may_be_lost"),
+    [(True, False, False), (True, True, True), (False, False, True)],
+)
+def test_a_device_with_bricks_may_be_missing_only_with_force(
+    has_bricks: bool, force: bool, may_be_lost: bool
+) -> None:
+    pool = by_size() if has_bricks else equipped(3)
+    sent = []
+
+    def record(step: plan.Step, undo: bool) -> None:
+        if step.kind == step_kinds.FIND_DEVICE.name:
+            sent.append(step.arguments.get("may_be_lost", False))
+
+    succeed(pool, World(pool.state, record), force=force)
+    assert sent == [may_be_lost]

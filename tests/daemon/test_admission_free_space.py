@@ -1,0 +1,103 @@
+"""A command is refused if it starts a copy that is certain not to fit."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+from pool_kit import Pool
+from shapes_kit import Initiator, replaced, report_brick, shaped, shrinking, with_brick
+
+from gd2raft.core.plan import Refused, Request
+from gd2raft.core.volumes.free_space import Bounds, Usage
+from gd2raft.daemon.admission import free_space
+from gd2raft.gluster_cli.call import USER as GLUSTER_USER
+
+pytestmark = pytest.mark.fast
+FILLED = Usage(disk="sda", capacity=1000, free=200, size=Bounds(800, 800), inodes=Bounds(9, 9))
+SMALL = Usage(disk="sda", capacity=100, free=100)
+EMPTIED = with_brick(shaped(), "b3", epoch=1)
+TWO_BRICKS = shaped("distribute", 2)
+BRICK = {"peerid": "node3", "path": "/b3"}
+MOVE = {
+    "src_peerid": "node3",
+    "src_brickpath": "/b3",
+    "dst_peerid": "node7",
+    "dst_brickpath": "/b7",
+}
+
+
+def request(command: str, **fields: Any) -> Request:
+    made: Request = Pool(1).request(command, volume="v", **fields)
+    return made
+
+
+def peer(**disks: Usage) -> Initiator:
+    return Initiator(free_space.ENTRIES, {int(name[1:]): usage for name, usage in disks.items()})
+
+
+@pytest.mark.parametrize(
+    ("command", "fields", "before", "after"),
+    [
+        ("volume-replace-brick", MOVE, shaped(), replaced(shaped())),
+        ("volume-reset-brick-refill", BRICK, shaped(), EMPTIED),
+        ("volume-reset-brick-commit", BRICK, shaped(), EMPTIED),
+        ("volume-expand", {"bricks": ["node3:/b3"]}, shaped(width=2), shaped()),
+        ("remove-brick-start", {"bricks": ["node1:/b1"]}, TWO_BRICKS, shrinking(TWO_BRICKS, 1)),
+    ],
+)
+def test_a_copy_that_cannot_fit_needs_force(command, fields, before, after):
+    initiator = peer(b1=FILLED, b2=FILLED, b3=SMALL, b7=SMALL)
+    with pytest.raises(Refused, match="volume v: the data does not fit") as raised:
+        initiator.review(request(command, **fields), before, after)
+    assert raised.value.code == "does-not-fit"
+    (warning,) = initiator.review(request(command, **fields, force=True), before, after).warnings
+    assert "does not fit" in warning
+
+
+def test_the_force_that_gluster_always_sends_does_not_apply():
+    forced = request("volume-replace-brick", **MOVE, force=True)
+    with pytest.raises(Refused):
+        peer(b3=FILLED, b7=SMALL).review(forced, shaped(), replaced(shaped()), GLUSTER_USER)
+
+
+def test_a_copy_that_may_fit_only_warns():
+    initiator = peer(b3=replace(FILLED, size=Bounds(0, 800)), b7=SMALL)
+    review = initiator.review(request("volume-replace-brick", **MOVE), shaped(), replaced(shaped()))
+    assert len(review.warnings) == 1 and "may not fit" in review.warnings[0]
+
+
+def test_a_copy_that_fits_does_not_hide_the_next_one():
+    before = shaped(width=2, sets=2)
+    after = replaced(replaced(before, 1, 7), 3, 8)
+    with pytest.raises(Refused, match="node8:/b8"):
+        peer(b1=SMALL, b3=FILLED, b7=SMALL, b8=SMALL).review(
+            request("volume-replace-brick", **MOVE), before, after
+        )
+
+
+@pytest.mark.parametrize("loss", ["silent", "reset", "failed"])
+def test_any_disk_may_replace_a_lost_brick(loss):
+    initiator = peer(b1=FILLED, b7=SMALL) if loss == "silent" else peer(b3=FILLED, b7=SMALL)
+    if loss == "failed":
+        report_brick(initiator.pool, 3, "DISK_FAILED")
+    before = with_brick(shaped(), "b3", reset=loss == "reset")
+    review = initiator.review(request("volume-replace-brick", **MOVE), before, replaced(before))
+    assert len(review.warnings) == 1 and "does not fit" in review.warnings[0]
+
+
+def test_the_files_of_a_brick_count_as_free_only_if_it_keeps_them():
+    initiator = peer(b1=FILLED, b3=replace(FILLED, inodes_free=0))
+    commit = request("volume-reset-brick-commit", **BRICK)
+    assert initiator.review(commit, shaped(), EMPTIED).warnings == []
+    with pytest.raises(Refused):
+        initiator.review(request("volume-reset-brick-refill", **BRICK), shaped(), EMPTIED)
+
+
+def test_new_sets_warn_about_bricks_that_have_reached_their_reserve():
+    initiator = peer(b1=replace(FILLED, free=10), b2=replace(FILLED, free=11))
+    expand = request("volume-expand", bricks=["node4:/b4"])
+    (warning,) = initiator.review(expand, shaped(), shaped(sets=2)).warnings
+    assert "full ones: node1:/b1;" in warning
+    assert initiator.review(expand, shaped(), shaped()).warnings == []
