@@ -176,8 +176,10 @@ def check_reshaped(volume: Volume) -> None:
     """Raise Refused if an existing option would make the volume unusable with its new layout."""
     if volume.kind != "replicate":
         return
-    counted = volume.options.get("cluster.quorum-type") == "fixed"
-    for name in (READ_SUBVOLUME, READ_INDEX, *[QUORUM] * counted):
+    names = [READ_SUBVOLUME, READ_INDEX]
+    if volume.options.get("cluster.quorum-type") == "fixed":
+        names.append(QUORUM)
+    for name in names:
         if name not in volume.options:
             continue
         try:

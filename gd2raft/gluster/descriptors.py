@@ -85,7 +85,8 @@ def printable(path: str) -> str:
     ('/café??', 153)
     """
     text = "".join(c if c.isprintable() else "?" for c in path).encode()
-    return "..." * (len(text) > PATH_BYTES_MAX) + text[-PATH_BYTES_MAX:].decode(errors="ignore")
+    end = text[-PATH_BYTES_MAX:].decode(errors="ignore")
+    return f"...{end}" if len(text) > PATH_BYTES_MAX else end
 
 
 def programs_using(volume: str, paths: Collection[str]) -> dict[str, set[str]]:

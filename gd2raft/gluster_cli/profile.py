@@ -35,7 +35,9 @@ async def profile(call: GlusterCall) -> Values:
         raise Refusal(
             f"gd2raft does not support profile operation {what}; use `gd2 volume profile` instead"
         )
-    option = INFOS.get(call.number("info-op", 1), "info") + "-peek" * call.number("peek")
+    option = INFOS.get(call.number("info-op", 1), "info")
+    if call.number("peek"):
+        option += "-peek"
     path = "/v1/volumes/{volume}/profile/{option}"
     found: list[BrickAnswer] = await call.get(path, option=option)
     return by_brick(found, lambda one: counted(one, option))

@@ -225,13 +225,13 @@ class LocalWatch:
                 # The heal index of a rolled-back brick describes the past.
                 current = suspect_copies.find(self._membership.view(), brick) is None
                 heals = disk.heals and current
-                used = f"{disk.percent} % {'of its inodes are ' * disk.inodes}used"
+                used = f"{disk.percent} % {'of its inodes are used' if disk.inodes else 'used'}"
                 full = msgspec.structs.replace(
                     plain,
                     code="BRICK_FULL",
                     why=used,
                     percent=disk.percent,
-                    reason="inodes" * disk.inodes,
+                    reason="inodes" if disk.inodes else "",
                 )
                 yield full, disk.percent > 0
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), heals

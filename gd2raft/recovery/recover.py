@@ -436,9 +436,9 @@ def _named(peers: tuple[Known, ...], text: str) -> Known:
     found = [p for p in peers if p.id in meant]
     if len(found) != 1:
         names = ", ".join(p.name for p in peers[:10])
+        noun = "peer" if len(found) == 1 else "peers"
         raise RecoveryRefused(
-            f"{text!r} matches {len(found) or 'no'} peer{'s' * (len(found) != 1)} of the pool; "
-            f"its peers are: {names}"
+            f"{text!r} matches {len(found) or 'no'} {noun} of the pool; its peers are: {names}"
         )
     return found[0]
 

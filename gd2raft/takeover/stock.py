@@ -29,7 +29,9 @@ def gluster(*words: str, host: str = "") -> ET.Element:
     options = settings.read()
     flags = ["--mode=script", "--xml"]
     if host:
-        flags += [f"--remote-host={host}", *["--inet6"] * (options.get(settings.FAMILY) == "inet6")]
+        flags.append(f"--remote-host={host}")
+        if options.get(settings.FAMILY) == "inet6":
+            flags.append("--inet6")
     elif settings.SOCKET in options:
         flags += [f"--glusterd-sock={options[settings.SOCKET]}"]
     try:

@@ -182,7 +182,8 @@ def _schedule_text(schedule: dict[str, Any]) -> str:
     parts = [f"{depth} {schedule[depth]}" for depth in ("quick", "deep") if schedule[depth]]
     parts.append(f"at {schedule['at']} UTC")
     parts.append(f"{size(schedule['rate-limit'])}/s" if schedule["rate-limit"] else "no rate limit")
-    parts += ["with repair"] * schedule["repair"]
+    if schedule["repair"]:
+        parts.append("with repair")
     missed = f"\nMissed: {clean(schedule['missed'])}" if schedule["missed"] else ""
     return clean(f"{', '.join(parts)}; the next check is at {schedule['next-run']}") + missed
 
@@ -226,7 +227,7 @@ def _carry_out(
     """Show a plan and carry it out. A repair that uncovers more problems leads to another plan."""
     repaired, plans_left = 0, PLANS_MAX
     for number in itertools.count():
-        _confirm(session, plan, "The repair has uncovered more problems.\n\n" * bool(number))
+        _confirm(session, plan, "The repair has uncovered more problems.\n\n" if number else "")
         answer = session.write(
             "POST", "volumes", name, "repair", body={**body, "check-id": plan["check"]}
         )

@@ -114,7 +114,10 @@ def list_all(session: Session, words: Parsed) -> None:
         ],
         lambda found: table(
             ["Current", "Context", "User", "Endpoints"],
-            [["*" * c["current"], c["name"], c["user"], ",".join(c["endpoints"])] for c in found],
+            [
+                ["*" if c["current"] else "", c["name"], c["user"], ",".join(c["endpoints"])]
+                for c in found
+            ],
             session.paint,
         ),
     )

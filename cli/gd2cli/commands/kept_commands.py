@@ -196,7 +196,9 @@ def _after_deletion(listing: Json, items: list[Json]) -> Json:
     """Work out the result of a purge that the bricks have finished in the background."""
     remaining = {item["id"] for item in listing["items"]}
     gone = [item for item in items if item["id"] not in remaining]
-    left = [f"{counted(len(items) - len(gone), 'item')} could not be deleted"] * (gone != items)
+    left = []
+    if gone != items:
+        left.append(f"{counted(len(items) - len(gone), 'item')} could not be deleted")
     freed = {"count": len(gone), "size": sum(item["size"] for item in gone)}
     return {**freed, "incomplete": [*listing["incomplete"], *left], "busy": listing["busy"]}
 

@@ -106,7 +106,8 @@ def _kept(health: Json, paint: Paint) -> list[str]:
     if not found:
         return []
     texts = [finding["what"] for finding in found[:ENTRIES_MAX]]
-    texts += [f"... and {len(found) - len(texts)} more volumes"] * (len(found) > len(texts))
+    if len(found) > len(texts):
+        texts.append(f"... and {len(found) - len(texts)} more volumes")
     volume = found[0]["about"]["name"] if len(found) == 1 else "VOLUME"
     texts.append(f"`gd2 volume kept {volume} purge --all` frees the space")
     return _labelled("Kept:    ", texts, paint)
@@ -117,7 +118,8 @@ def _refills(refills: list[Json], paint: Paint) -> list[str]:
         clean(f"{r['host']}:{r['path']} of {r['volume']}: {r['fraction']:.0%}, {refill_text(r)}")
         for r in refills[:ENTRIES_MAX]
     ]
-    texts += [f"... and {len(refills) - len(texts)} more"] * (len(refills) > len(texts))
+    if len(refills) > len(texts):
+        texts.append(f"... and {len(refills) - len(texts)} more")
     return _labelled("Refill:  ", texts, paint)
 
 
@@ -135,7 +137,8 @@ def _jobs(jobs: list[Json] | None, health: Json, paint: Paint) -> list[str]:
     ]
     walks = [f for f in (*health["findings"], *health["muted"]) if f["code"] == "BRICK_WALK"]
     running += [clean(finding["what"]) for finding in walks[:ENTRIES_MAX]]
-    running += [f"... and {len(walks) - ENTRIES_MAX} more"] * (len(walks) > ENTRIES_MAX)
+    if len(walks) > ENTRIES_MAX:
+        running.append(f"... and {len(walks) - ENTRIES_MAX} more")
     return [] if jobs is None else _labelled("Jobs:    ", running or ["none running"], paint)
 
 

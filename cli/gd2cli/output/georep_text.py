@@ -104,7 +104,9 @@ def schedule_text(report: dict[str, Any]) -> str:
     if not report["next-run"]:
         return "Schedule: off"
     parts = [f"{d} {report[f'{d}-period']}" for d in ("quick", "deep") if report[f"{d}-period"]]
-    parts += [f"at {report['at']} UTC", *["with repair"] * report["repairs"]]
+    parts.append(f"at {report['at']} UTC")
+    if report["repairs"]:
+        parts.append("with repair")
     missed = f". A run is late: {report['missed']}" if report["missed"] else ""
     return f"Schedule: {', '.join(parts)}; the next check is at {report['next-run']}{missed}"
 

@@ -72,7 +72,8 @@ def full_lines(entry: Entry, paint: Paint) -> Iterator[str]:
 def brief_lines(entry: Entry, paint: Paint) -> Iterator[str]:
     """Yield an entry as `gd2 status` shows it."""
     others = len(entry.causes) - 1
-    yield from _finding_lines(entry.causes[0], paint, "  ", f" (and {others} more)" * bool(others))
+    suffix = f" (and {others} more)" if others else ""
+    yield from _finding_lines(entry.causes[0], paint, "  ", suffix)
     if entry.consequences:
         codes = ", ".join(same[0]["code"] for same in _by_code(entry.consequences))
         yield from wrapped(codes, "    As a result: ", "      ", paint.prose_columns)

@@ -21,7 +21,7 @@ def list_text(listing: Json, paint: Paint) -> str:
     if (restore := listing["restore"]) and restore["state"] == "running":
         lines.append(progress_text(restore))
     if not items:
-        where = "the other bricks of " * bool(listing["incomplete"])
+        where = "the other bricks of " if listing["incomplete"] else ""
         return "\n".join([*lines, f"No kept copies were found on {where}volume {name}."])
     heads = ["ID", "Path", "Kept", "Size", "Age", "Expires", "Bricks"]
     lines.append(f"{_total(items)}, counting every brick.")
@@ -39,7 +39,7 @@ def _row(item: Json, now: float) -> list[Any]:
     expires = Cell("never (last copy)", "warn")
     if item["expires"]:
         expires = Cell(f"{datetime.fromisoformat(item['expires']).astimezone():%Y-%m-%d}")
-    what = item["what"] + "*" * bool(item["obstacle"])
+    what = f"{item['what']}*" if item["obstacle"] else item["what"]
     where = ", ".join(bricks[:BRICKS_MAX]) + more
     return [
         item["id"],

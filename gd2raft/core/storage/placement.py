@@ -426,8 +426,9 @@ def _refusal(
         message = f"No space: {what} can't be placed"
     elif not count:
         message = "No space: the pool has no devices"
+    no_devices = ["there are no devices"] if what else []
     return NoSpace(
-        "; ".join([message, *(rejections or ["there are no devices"] * bool(what)), *more]),
+        "; ".join([message, *(rejections or no_devices), *more]),
         hint=_hint(wanted, attempt, bool(rejections)),
         fields={"devices": reasons},
     )

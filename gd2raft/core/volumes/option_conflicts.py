@@ -82,13 +82,11 @@ def conflicts(options: Mapping[str, str], op_version: int) -> Iterator[str]:
 
 def beyond_memory(options: Mapping[str, str], memory_bytes: int) -> list[str]:
     """Return the options that would prevent a client with this much memory from mounting."""
-    read = [
-        *([CACHE, "performance.io-cache-size"] * _on(options, IO_CACHE)),
-        *(
-            [CACHE, "performance.quick-read-cache-size"]
-            * _on(options, "performance.quick-read", True)
-        ),
-    ]
+    read = []
+    if _on(options, IO_CACHE):
+        read += [CACHE, "performance.io-cache-size"]
+    if _on(options, "performance.quick-read", True):
+        read += [CACHE, "performance.quick-read-cache-size"]
     return sorted({name for name in read if _size(options, name) > memory_bytes})
 
 

@@ -176,11 +176,11 @@ def _copies(bricks: Bricks, case: Case) -> Iterator[FileCopy]:
                 continue
             summed = file.sums.get(at)
             notes = (
-                "arbiter, without data" * (at == exam.subvol.shape.arbiter),
-                "directory" * look.entry.is_directory,
-                "link file" * look.entry.is_link_file,
-                f"{look.length} bytes with its shards" * bool(look.shards),
-                "matches its bitrot signature" * bool(summed and summed.matches),
+                "arbiter, without data" if at == exam.subvol.shape.arbiter else "",
+                "directory" if look.entry.is_directory else "",
+                "link file" if look.entry.is_link_file else "",
+                f"{look.length} bytes with its shards" if look.shards else "",
+                "matches its bitrot signature" if summed and summed.matches else "",
                 look.owner,
                 f"gfid {look.entry.gfid or 'missing'}",
             )

@@ -184,7 +184,9 @@ def find(view: model.View, volume: model.Volume) -> Iterator[Damage]:
     repair = f"`gd2 volume repair {name} --wait`" if run.standing.counts else f"`{check}`"
     for damage in (*_recorded(sets, run), *(_recorded(sets, run.earlier) if run.earlier else ())):
         damaged, filled = _affected(damage, sets)
-        example = f"{damage.path!r}{' and more' * (damage.problems > 1)}"
+        example = repr(damage.path)
+        if damage.problems > 1:
+            example += " and more"
         for brick in damaged:
             why = f"may have damaged or missing files, as a check has found ({example})"
             yield Damage(brick, why, f"run {repair}", brick in damage.spreading, damage.holders)

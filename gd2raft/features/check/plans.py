@@ -111,7 +111,10 @@ def shown(
     left = []
     for finding in (f for f in findings if wanted.includes(f.problem.path, f.place)):
         step, problem = steps.get(finding.place), finding.problem
-        if why := made.postponed.get(finding.place) or UNPLANNED * (finding.place not in sites):
+        why = made.postponed.get(finding.place)
+        if not why and finding.place not in sites:
+            why = UNPLANNED
+        if why:
             left.append(
                 replace(
                     problem,

@@ -55,7 +55,9 @@ def _actions(view: View, volume: model.Volume, wanted: CheckScheduleEntry) -> It
         )
         words += [*(word for pair in periods.items() for word in pair), "--at", wanted.at]
         words += ["--rate-limit", f"{wanted.rate_limit_mib}MiB" if wanted.rate_limit_mib else "off"]
-        yield Action(request, (*words, *["--repair"] * wanted.repair))
+        if wanted.repair:
+            words.append("--repair")
+        yield Action(request, tuple(words))
 
 
 SECTION = VolumeSection(

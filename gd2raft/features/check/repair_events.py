@@ -16,7 +16,8 @@ def started(run: Run) -> Event:
 def finished(run: Run) -> Event:
     """Say what a repair has changed. The log of its peer has every action."""
     more = run.changed - len(run.changes)
-    changes = "; ".join([*run.changes, *[f"and {more} more"] * (more > 0)])
+    rest = [f"and {more} more"] if more > 0 else []
+    changes = "; ".join([*run.changes, *rest])
     data = {
         "kind": "automatic repair" if run.cause else "repair",
         "changed": counted(run.changed, "change"),

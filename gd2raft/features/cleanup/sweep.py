@@ -35,7 +35,10 @@ def _remove_run_directories(context: FeatureContext) -> None:
     """Do not yield to the event loop, where a new volume of the same name could start."""
     processes, view = context.processes, context.view()
     used = {Path(processes.pid_file_of(key)).parent.name for key in processes.keys()}
-    for run in (context.mounts.rundir, *[Path(GLUSTER_RUN)] * context.has_glusterd_socket):
+    run_directories = [context.mounts.rundir]
+    if context.has_glusterd_socket:
+        run_directories.append(Path(GLUSTER_RUN))
+    for run in run_directories:
         for directory in (*run.glob("vols/*"), *run.glob("shd/*")):
             if directory.name not in used and view.volume(directory.name) is None:
                 with contextlib.suppress(OSError):  # It is not empty.

@@ -114,7 +114,7 @@ def _slow_calls(own: Seen, partners: list[Seen]) -> Iterator[Fault]:
         expected_s, theirs_s = (
             sorted(alike)[(len(alike) - 1) // 2] if alike else (_ordinary_s(own), 0.0)
         )
-        expected_s = max(expected_s, ORDINARY_S * has_work)
+        expected_s = max(expected_s, ORDINARY_S if has_work else 0.0)
         lost_s = seconds - expected_s
         if seconds >= FACTOR * expected_s and lost_s >= MORE_S and lost_s * calls_s >= LOST_SHARE:
             others = (

@@ -78,7 +78,7 @@ def _of_brick(monitor: Monitor, brick: str) -> Unsent:
     if not seen.synced:
         return Unsent(incomplete=[f"the first copy of {brick} was not finished"])
     changes = list(islice(_changes(brick, seen.oldest - 2), LISTED_MAX + 1)) if seen.oldest else []
-    return Unsent(changes=changes, incomplete=[TOO_MANY] * (len(changes) > LISTED_MAX))
+    return Unsent(changes=changes, incomplete=[TOO_MANY] if len(changes) > LISTED_MAX else [])
 
 
 async def _answer(context: FeatureContext, volume: model.Volume, which: Which) -> Unsent:

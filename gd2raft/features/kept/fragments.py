@@ -17,7 +17,8 @@ MODULUS = 0x11D
 def _times(a: int, b: int) -> int:
     product = 0
     for bit in range(BITS):
-        product ^= a * (b >> bit & 1)
+        if b >> bit & 1:
+            product ^= a
         a = (a << 1) ^ (MODULUS if a & 0x80 else 0)
     return product
 

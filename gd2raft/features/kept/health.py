@@ -68,8 +68,9 @@ def _kept(view: model.View) -> Iterator[Finding]:
     for volume, held in _held(view).items():
         size = shown(sum(usage.size for _, usage in held))
         what = f"kept copies take {size} on {counted(len(held), 'brick')}"
-        last = any(usage.last for _, usage in held)
-        yield _of_volume(KEPT, volume, what + ", including last copies of files" * last)
+        if any(usage.last for _, usage in held):
+            what += ", including last copies of files"
+        yield _of_volume(KEPT, volume, what)
 
 
 def _filling(view: model.View) -> Iterator[Finding]:

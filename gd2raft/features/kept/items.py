@@ -133,8 +133,12 @@ class Item(msgspec.Struct, frozen=True):
         words = [label for kind, label in _LABELS.items() if kind in kinds][:1]
         if shards := {piece.block for piece in self.pieces} - {0}:
             partly = all(piece.kind == "range" for piece in self.pieces if piece.block)
-            words.append("ranges of " * partly + counted(len(shards), "shard"))
-        return " and ".join(words) + " (gfid link)" * all(piece.via_link for piece in self.pieces)
+            count = counted(len(shards), "shard")
+            words.append(f"ranges of {count}" if partly else count)
+        text = " and ".join(words)
+        if all(piece.via_link for piece in self.pieces):
+            text += " (gfid link)"
+        return text
 
     @property
     def detail(self) -> str:

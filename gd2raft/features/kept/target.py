@@ -161,7 +161,8 @@ def names_beside(name: str) -> Iterator[str]:
     stem, extension = posixpath.splitext(name)
     stem, extension = (stem, extension) if len(extension) <= 16 else (name, "")
     for number in range(1, NAMES_MAX):
-        tail = f".restored{f'-{number}' * (number > 1)}{extension}"
+        counter = f"-{number}" if number > 1 else ""
+        tail = f".restored{counter}{extension}"
         short = stem[: NAME_BYTES_MAX - len(tail)]
         while short != stem and 0x80 <= ord(stem[len(short)]) < 0xC0 and len(short) > 1:
             short = short[:-1]  # Do not cut a UTF-8 character.

@@ -220,11 +220,12 @@ def _modules(share: Share, added: tuple[str, ...]) -> list[str]:
     `fileid` gives a file the same identity on all peers. `glusterfs_fuse` would do that too, but it
     ignores the case of ASCII letters only.
     """
-    ours = [
-        *["fruit", "streams_xattr"] * share.streams,
-        *["shadow_copy2"] * share.previous_versions,
-        "fileid",
-    ]
+    ours = []
+    if share.streams:
+        ours += ["fruit", "streams_xattr"]
+    if share.previous_versions:
+        ours.append("shadow_copy2")
+    ours.append("fileid")
     return [*(name for name in added if name not in (*ours, "glusterfs_fuse")), *ours]
 
 

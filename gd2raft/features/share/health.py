@@ -129,7 +129,8 @@ def _unhealthy(view: model.View) -> Iterator[Finding]:
     setup, present = records.setup(view), serving_peers(view)
     if setup and setup.peers != present:
         command = f"gd2 share setup {','.join(setup.addresses)}"
-        command += f" interface {setup.interface}" * bool(setup.interface)
+        if setup.interface:
+            command += f" interface {setup.interface}"
         names = ",".join([*sorted(map(view.host, present)), "NEW_PEER"])
         do = f"Name the peers that should serve with `{command} peers {names}`."
         what = "a peer that served SMB shares has left the pool, and no peer has taken its place"

@@ -113,7 +113,9 @@ def _of_setup(view: View, entry: SmbEntry) -> Iterator[Action]:
         arguments += ["peers", ",".join(request.peers)] if request.peers else []
         arguments += ["interface", request.interface] if request.interface else []
         restarts = "restarts the SMB servers, which disconnects all clients" if old else ""
-        yield Action(request, (*arguments, *["force"] * entry.force), (), restarts)
+        if entry.force:
+            arguments.append("force")
+        yield Action(request, tuple(arguments), (), restarts)
 
 
 def _of_user(view: View, name: str, entry: ShareUserEntry) -> Iterator[Action]:

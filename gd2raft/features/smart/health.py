@@ -60,8 +60,11 @@ def _bricks(view: model.View, peer_id: str, disk: Disk) -> Bricks:
 
 def _held(view: model.View, disk: Disk, bricks: Bricks) -> str:
     names = [f"brick {brick_name(view, brick)} of volume {volume.name}" for volume, brick in bricks]
-    names += [f"{disk.unlisted} more bricks"] * bool(disk.unlisted)
-    return ", ".join(names + ["the state directory"] * disk.has_state)
+    if disk.unlisted:
+        names.append(f"{disk.unlisted} more bricks")
+    if disk.has_state:
+        names.append("the state directory")
+    return ", ".join(names)
 
 
 def _advice(view: model.View, disk: Disk, bricks: Bricks) -> str:
@@ -72,12 +75,14 @@ def _advice(view: model.View, disk: Disk, bricks: Bricks) -> str:
             "`mdadm ARRAY --replace OLD`."
         )
     steps = list(dict.fromkeys(_move(view, volume, brick) for volume, brick in bricks))
-    shown = steps[:ADVISED_MAX] + ["Move the other bricks likewise"] * (len(steps) > ADVISED_MAX)
+    shown = steps[:ADVISED_MAX]
+    if len(steps) > ADVISED_MAX:
+        shown.append("Move the other bricks likewise")
     state = (
         "Save the configuration on another disk with `gd2 cluster export FILE`, and move the state "
         "directory while the daemon is stopped"
     )
-    return ". ".join([state] * disk.has_state + shown)
+    return ". ".join([state, *shown] if disk.has_state else shown)
 
 
 def _move(view: model.View, volume: model.Volume, brick: model.Brick) -> str:

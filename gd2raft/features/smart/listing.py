@@ -52,8 +52,8 @@ class PeerDisks(Shape, frozen=True, kw_only=True):
 
 def _summary(reading: Reading) -> str:
     counts = [f"{kind} sectors: {count}" for kind, count in sorted(reading.sectors.items())]
-    wear = [f"wear: {reading.wear_percent}%"] * bool(reading.wear_percent)
-    errors = [f"uncorrected errors: {reading.errors}"] * (reading.errors is not None)
+    wear = [f"wear: {reading.wear_percent}%"] if reading.wear_percent else []
+    errors = [f"uncorrected errors: {reading.errors}"] if reading.errors is not None else []
     return ", ".join([*wear, *counts, *errors]) or "it passed its own assessment"
 
 

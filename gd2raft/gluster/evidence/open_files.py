@@ -76,7 +76,7 @@ async def survey(
     context: FeatureContext, volume: model.Volume, among: list[str] | None = None
 ) -> Survey:
     """Query all peers of the volume."""
-    timeout_s = SURVEY_S + ALL_FILES_S * bool(among)
+    timeout_s = SURVEY_S + ALL_FILES_S if among else SURVEY_S
     replies = (await QUERY.send(context, volume, OpenFilesQuery(among), timeout_s=timeout_s)).values
     seen = {(peer, path) for peer, found in replies.items() for path in found.bricks}
     silent = [brick for brick in volume.bricks() if (brick.peer_id, brick.path) not in seen]

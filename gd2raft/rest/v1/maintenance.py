@@ -77,7 +77,9 @@ class ClearLocks(Request, frozen=True, kw_only=True):
                 "control characters",
                 code="bad-parameter",
             )
-        key = f"glusterfs.clrlk.t{self.type}.k{self.kind}" + f".{only}" * bool(only)
+        key = f"glusterfs.clrlk.t{self.type}.k{self.kind}"
+        if only:
+            key += f".{only}"
         if len(key.encode()) > KEY_BYTES_MAX:
             raise Refused(
                 f"the basename has {len(only.encode())} bytes, which is too long for GlusterFS; "

@@ -145,7 +145,7 @@ def _remnants(evidence: Evidence) -> BySet:
                 "remove",
                 gfid=file.gfid,
                 loss="remnant",
-                doubt=FULL * _is_full(found),
+                doubt=FULL if _is_full(found) else "",
             )
             for file in found.files
         ]

@@ -121,14 +121,16 @@ class Changes:
             if is_own:
                 links.forget_name(self._tree.handle(gfid), place.parent, name)
             return
-        self._set_aside(place, [name, *[self._tree.handle(gfid)] * is_own])
+        self._set_aside(place, [name, self._tree.handle(gfid)] if is_own else [name])
         if is_own:
             links.unlist(self._tree, gfid)
 
     def _remove_shard(self, place: Place) -> None:
         """Remove a shard of a deleted file. A brick that is too full to keep it gets the space."""
         name, gfid, status = place.name, gfid_of(place.name), os.lstat(place.name)
-        names = [name, *[self._tree.handle(gfid)] * links.leads_to(self._tree, gfid, name)]
+        names = [name]
+        if links.leads_to(self._tree, gfid, name):
+            names.append(self._tree.handle(gfid))
         if stat.S_ISREG(status.st_mode):
             _release_zeros(name)
         try:
@@ -150,7 +152,9 @@ class Changes:
             raise Impossible("the file has hard links whose names are unknown")
         with contextlib.ExitStack() as stack:
             names = [stack.enter_context(tree.located(path))[1] for path in paths]
-            self._set_aside(place, [*names, *[handle] * bool(status_of(handle))])
+            if status_of(handle):
+                names.append(handle)
+            self._set_aside(place, names)
         self._refresh(change.gfid, b"")  # The brick process remembers a mark of bitrot detection.
         return [path for path in paths if path != change.path]
 

@@ -39,7 +39,8 @@ def _shares_of(view: model.View, volume: str) -> str:
     """Name the shares that need a volume, or return "" if there are none."""
     all_need_it = volume == shared_storage.NAME
     names = [each.name for each in records.shares(view) if all_need_it or each.volume == volume]
-    return f"share{'s' * (len(names) > 1)} {listed(names, 5)}" if names else ""
+    noun = "shares" if len(names) > 1 else "share"
+    return f"{noun} {listed(names, 5)}" if names else ""
 
 
 def _pause(view: View, request: VolumeStop, planned: Plan) -> Plan:
