@@ -39,7 +39,8 @@ FIRST_S, RETRY_S, BLOCKED_S = 1.0, 60.0, 600.0
 """The first and the longest pause between passes, and the longest in a set that cannot finish."""
 INTERVAL_S = 10.0
 """The counted passes together must outlast the locks of a dead client, which last up to 42 seconds."""
-DISK_S, JITTER_S = 20.0, 1.0
+DISK_S = 20.0
+JITTER_S = 1.0
 QUERIES_AT_ONCE = 8
 
 
@@ -69,7 +70,8 @@ class Work:
 
 class Healing:
     def __init__(self, context: FeatureContext, local: LocalWatch) -> None:
-        self._context, self._local = context, local
+        self._context = context
+        self._local = local
         self._work: dict[str, Work] = {}  # By a brick's path.
         self._stalled: dict[str, str] = {}
         self._launching = asyncio.Lock()  # A burst of requests could make self-heal seem to hang.
@@ -134,10 +136,13 @@ class Healing:
         can_heal = heal_blockers.can_heal(self._context.view(), volume, volume.subvols[number])
         pending = disk.hidden.union(gfid for gfid, at in disk.due.items() if at <= now)
         if work.pending - pending or (can_heal and pending != work.pending):
-            work.pause_s, work.pass_at = FIRST_S, min(work.pass_at, now + FIRST_S)
+            work.pause_s = FIRST_S
+            work.pass_at = min(work.pass_at, now + FIRST_S)
         work.pending = pending
         if not can_heal:
-            work.progress, work.stalled, work.read_at = Progress(), "", now
+            work.progress = Progress()
+            work.stalled = ""
+            work.read_at = now
         elif now >= work.read_at + INTERVAL_S:
             with contextlib.suppress(OSError):  # Health reports a disk that fails or hangs.
                 await self._count_pass(volume, number, brick, work)
@@ -155,7 +160,8 @@ class Healing:
         self, volume: model.Volume, number: int, brick: model.Brick, work: Work
     ) -> None:
         """Read the index, and count a pass against the entries that have survived it."""
-        since, work.read_at = work.read_at, time.monotonic()
+        since = work.read_at
+        work.read_at = time.monotonic()
         dispersed = volume.kind == "disperse"
         passed = work.launched_at > since and (dispersed or await self._is_idle(volume, number))
         pid = self._context.processes.status(brick.path).pid
@@ -171,7 +177,8 @@ class Healing:
             gfids = work.progress.stalled
             work.stalled = await DISKS.run(brick.path, stalled_files.names, brick.path, gfids)
             # A failure must not leave a search whose marks have already been subtracted.
-            earlier, work.links = work.links, missing_links.Search()
+            earlier = work.links
+            work.links = missing_links.Search()
             work.links = await missing_links.unblock(self._context, volume, brick, earlier)
 
     async def _is_idle(self, volume: model.Volume, number: int) -> bool:

@@ -36,7 +36,9 @@ RECONNECT_S = 3.5
 """A client asks for the port of an offline brick every three seconds."""
 ACTIVE_S, WRITING_S = 5.0, 1.5
 """Clients wait if a file has changed within the first time. The second one covers a delayed mark."""
-QUERY_S, REDIAL_S, RETRY_S = 2.0, 5.0, 0.2
+QUERY_S = 2.0
+REDIAL_S = 5.0
+RETRY_S = 0.2
 BEHIND_S = QUERY_S
 """A copy that is older than another by this much is not merely seen later."""
 DATA_MISSED = (1, 0, 0)
@@ -65,7 +67,9 @@ class Partners:
     """The peers of a brick's set. None may count as online just after a boot or a network failure."""
 
     def __init__(self, ask_peer: AskPeer, volume: model.Volume, brick: model.Brick) -> None:
-        self._ask_peer, self._volume, self._brick = ask_peer, volume, brick
+        self._ask_peer = ask_peer
+        self._volume = volume
+        self._brick = brick
         others = [b for s in volume.subvols if brick in s.bricks for b in s.bricks if b != brick]
         self._peers = sorted({other.peer_id for other in others})
 
@@ -73,7 +77,8 @@ class Partners:
         self, query: Query[Returning, Written], gfids: Iterable[str] = ()
     ) -> list[Written]:
         wanted = msgspec.to_builtins(Returning(self._brick.id, list(gfids)))
-        name, peers = self._volume.name, self._peers
+        name = self._volume.name
+        peers = self._peers
         calls = (self._ask_peer(peer, name, query.name, wanted, QUERY_S) for peer in peers)
         # This peer's own answer has no deadline, and waits if all threads are busy.
         async with asyncio.timeout(QUERY_S + RETRY_S):
@@ -99,7 +104,8 @@ async def record(
     if not _others(volume, brick.id):
         return
     partners = Partners(ask_peer, volume, brick)
-    since, now = context.processes.status(brick.path).since, time.time()
+    since = context.processes.status(brick.path).since
+    now = time.time()
     has_started = since <= now < since + RECONNECT_S
     with contextlib.suppress(OSError):  # Clients must not depend on other daemons, or a hung disk.
         ages_s = (await partners.first_survey()).ages_s
@@ -163,7 +169,8 @@ def _own_sources(
 
 
 def _written_on(brick: str, accused: str, gfids: Iterable[str]) -> Written:
-    ages_s, unrecorded = {}, []
+    ages_s = {}
+    unrecorded = []
     for gfid in gfids:
         with contextlib.suppress(OSError):
             status = os.lstat(file := heal_index.file_of(brick, gfid))

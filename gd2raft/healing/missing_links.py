@@ -117,7 +117,8 @@ def _awaiting_name(brick: str, handle: str) -> Iterator[str]:
     """Yield the replicas on which the heal of a directory is going to create a name of this file."""
     for entry in recorded_entries(os.fsencode(handle)):
         parent, name = os.fsdecode(entry.encode("latin-1")).split("/")
-        directory, record = heal_index.file_of(brick, parent), f"{brick}/{NAME_INDEX}/{parent}"
+        directory = heal_index.file_of(brick, parent)
+        record = f"{brick}/{NAME_INDEX}/{parent}"
         accused = {client for client, counts in marks.read(directory).items() if counts[NAMES]}
         is_left_out = os.path.lexists(record) and not os.path.lexists(f"{record}/{name}")
         yield from accused - marks.lacking_names(directory) if is_left_out else accused

@@ -39,7 +39,9 @@ CLIENT_PID = -4
 """Root squashing does not apply to this client."""
 HEALS_NAMES = "--xlator-option=*-replicate-*.quorum-type=none"
 """Without this option of a mount, a lookup heals no name."""
-DISK_S, MARKS_S, PREPARE_S = 1.0, 5.0, 20.0
+DISK_S = 1.0
+MARKS_S = 5.0
+PREPARE_S = 20.0
 
 log = structlog.get_logger("healing")
 
@@ -80,7 +82,8 @@ async def _is_accused(context: FeatureContext, volume: model.Volume, own: model.
 
 
 async def _root_marks(context: FeatureContext, brick: model.Brick) -> tuple[str, ...] | None:
-    wanted, peer = brick_listing.ListingQuery(brick=brick.path, paths=["/"]), brick.peer_id
+    wanted = brick_listing.ListingQuery(brick=brick.path, paths=["/"])
+    peer = brick.peer_id
     replies = await brick_listing.LIST.send(context, None, wanted, peers=[peer], timeout_s=MARKS_S)
     root = replies.values[peer].entries.get("/") if replies.values else None
     return root.marks if root else None

@@ -15,7 +15,8 @@ RECORD_S = 8.0
 
 class PortHold:
     def __init__(self, context: FeatureContext, ask_peer: AskPeer) -> None:
-        self._context, self._ask_peer = context, ask_peer
+        self._context = context
+        self._ask_peer = ask_peer
         self._running: dict[str, asyncio.Task[None]] = {}
         self._seen: dict[str, float] = {}
         """The time at which each brick came online, by path, once it has been prepared."""
@@ -30,7 +31,8 @@ class PortHold:
         await asyncio.shield(self._running[path])
 
     async def _prepare(self, path: str) -> None:
-        context, status = self._context, self._context.processes.status
+        context = self._context
+        status = self._context.processes.status
         claim = context.view().brick_claims(context.peer_id).get(path)
         volume = context.view().volume(claim.volume) if claim else None
         if volume is None or volume.kind != "replicate":

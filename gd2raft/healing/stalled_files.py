@@ -17,14 +17,18 @@ from gd2raft.core.volumes.heal_progress import Listed, Reading
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.core.wording import some
 
-ENTRIES_MAX, NAMES_MAX, NAME_CHARS_MAX = 1000, 3, 200
+ENTRIES_MAX = 1000
+NAMES_MAX = 3
+NAME_CHARS_MAX = 200
 
 
 def read(volume: model.Volume, brick: model.Brick, pid: int) -> Reading:
     members = heal_index.members_of(volume, brick)
     listed = heal_index.pending(brick.path, members)
-    gfids, opened = list(itertools.islice(listed, ENTRIES_MAX)), _open_gfids(pid)
-    further, files = sum(1 for _ in listed), {}
+    gfids = list(itertools.islice(listed, ENTRIES_MAX))
+    opened = _open_gfids(pid)
+    further = sum(1 for _ in listed)
+    files = {}
     gfids += [gfid for gfid in opened if os.path.lexists(f"{brick.path}/{INDEX}/{gfid}")]
     for gfid in gfids or interrupted_writes.find(brick.path, members, running=True):
         with contextlib.suppress(FileNotFoundError):

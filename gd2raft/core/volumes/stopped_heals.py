@@ -6,7 +6,6 @@ brick lacks has no quorum. This module reads only stored conditions, so alerts s
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
@@ -18,6 +17,8 @@ from gd2raft.core.wording import some
 
 
 class StoppedHeal(NamedTuple):
+    """A set whose running bricks `behind` cannot be healed until the `absent` ones return."""
+
     subvol: model.Subvolume
     absent: list[model.Brick]
     behind: list[model.Brick]
@@ -29,9 +30,8 @@ class StoppedHeal(NamedTuple):
         return sum(brick.type is model.BrickType.BRICK for brick in others)
 
     def describe(self, view: model.View) -> str:
-        behind, absent = (
-            some([brick_name(view, b) for b in s]) for s in (self.behind, self.absent)
-        )
+        behind = some([brick_name(view, brick) for brick in self.behind])
+        absent = some([brick_name(view, brick) for brick in self.absent])
         left = f"only {self.complete} complete bricks are left"
         if self.complete < 2 and self.subvol.type is model.SubvolumeType.REPLICATE:
             left = f"{'only one' if self.complete else 'no'} complete copy is left"
@@ -50,10 +50,13 @@ def bricks_needed(subvol: model.Subvolume) -> int:
 
 def find(view: model.View, volume: model.Volume, absent: AbstractSet[str]) -> Iterator[StoppedHeal]:
     """Yield the stopped heals, given the ids of the bricks that are offline or on offline peers."""
-    for subvol in volume.subvols if absent and volume.kind != "distribute" else ():
+    if not absent or volume.kind == "distribute":
+        return
+    for subvol in volume.subvols:
         gone = [brick for brick in subvol.bricks if brick.id in absent]
-        is_short = len(subvol.bricks) - len(gone) < bricks_needed(subvol)
-        if gone and is_short and (behind := _behind(view, subvol, gone)):
+        if not gone or len(subvol.bricks) - len(gone) >= bricks_needed(subvol):
+            continue
+        if behind := _behind(view, subvol, gone):
             yield StoppedHeal(subvol, gone, behind)
 
 
@@ -69,22 +72,35 @@ def _behind(
     accused = [brick for brick in present if _is_accused(view, subvol, brick)]
     if subvol.type is model.SubvolumeType.REPLICATE and len(subvol.bricks) > 2:
         return accused
-    of_pool = conditions.stored(view, conditions.POOL)
-    since = {
-        (found.code, found.brick or found.name): found.since
-        for brick in subvol.bricks
-        for found in (*of_pool.about(brick.peer_id), *conditions.of_brick(view, brick))
-    }
-    keys = [("PEER_OFFLINE", brick.peer_id) for brick in gone]
-    keys += [(code, brick.id) for brick in gone for code in ("BRICK_OFFLINE", "DISK_FAILED")]
-    outage = min((since[key] for key in keys if key in since), default=0.0)
-    earlier = [b for b in subvol.bricks if since.get(("HEAL_PENDING", b.id), math.inf) < outage]
+    outage = _outage_start(view, gone)
+    pending_since = {}
+    for brick in subvol.bricks:
+        for found in conditions.of_brick(view, brick):
+            if found.code == "HEAL_PENDING":
+                pending_since[brick.id] = found.since
+    earlier_sources = {brick_id for brick_id, since in pending_since.items() if since < outage}
     if subvol.type is model.SubvolumeType.DISPERSE:
-        idle = [brick for brick in present if ("HEAL_PENDING", brick.id) not in since]
-        return idle if len(earlier) >= subvol.data_count else []
-    if len(subvol.bricks) == 2 and gone[0] in earlier:
+        if len(earlier_sources) < subvol.data_count:
+            return []
+        # The complete bricks list a file for healing, and the brick that lacks it does not.
+        return [brick for brick in present if brick.id not in pending_since]
+    if len(subvol.bricks) == 2 and gone[0].id in earlier_sources:
         return present
     return accused
+
+
+def _outage_start(view: model.View, gone: list[model.Brick]) -> float:
+    """Return when the first of these bricks was lost, or 0 if that has not been recorded."""
+    pool_conditions = conditions.stored(view, conditions.POOL)
+    times = []
+    for brick in gone:
+        for found in pool_conditions.about(brick.peer_id):
+            if found.code == "PEER_OFFLINE":
+                times.append(found.since)
+        for found in conditions.of_brick(view, brick):
+            if found.code in ("BRICK_OFFLINE", "DISK_FAILED"):
+                times.append(found.since)
+    return min(times, default=0.0)
 
 
 def _is_accused(view: model.View, subvol: model.Subvolume, brick: model.Brick) -> bool:

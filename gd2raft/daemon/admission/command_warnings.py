@@ -61,7 +61,8 @@ def client_list_entries(reach: Reach) -> list[Admission]:
     async def check(
         context: FeatureContext, request: VolumeCreate | VolumeSet, name: str
     ) -> list[str]:
-        view, given = context.view(), [o for o in (ALLOW, REJECT) if has_option(request, o)]
+        view = context.view()
+        given = [o for o in (ALLOW, REJECT) if has_option(request, o)]
         if not given or (volume := view.volume(name)) is None:
             return []
         hosts = [host for option in given for host in host_names(volume.options.get(option, ""))]
@@ -233,7 +234,8 @@ def _short_timeouts(view: model.View, name: str, given: Collection[str] = ()) ->
 
 def _prices(view: model.View, name: str, request: VolumeCreate | VolumeSet) -> list[str]:
     """State the drawbacks of the groups that the request applies, by name or by their options."""
-    given, volume = {request.group, *request.options}, view.volume(name)
+    given = {request.group, *request.options}
+    volume = view.volume(name)
     found = _short_timeouts(view, name, given)
     chosen = given & {read_mostly.GROUP, *read_mostly.SETTINGS}
     if chosen and volume and read_mostly.in_use(volume.options):

@@ -27,20 +27,24 @@ NAMED_MAX = 3
 async def _check_reused_bricks(
     context: FeatureContext, request: VolumeCreate, review: Review
 ) -> None:
-    volume, warnings = review.after, review.warnings
-    view, reuses = context.view(), request.flags.get("reuse-bricks", False)
+    volume = review.after
+    warnings = review.warnings
+    view = context.view()
+    reuses = request.flags.get("reuse-bricks", False)
     if request.size or not (request.force or reuses):
-        return
+        return  # The bricks are new, or the plan's steps refuse used ones.
     found = await of_bricks(context, TRACES, volume.bricks())
     unread = [b for b in volume.bricks() if b.id not in found or found[b.id].unsampled]
-    if not (any(each.has_names or each.sharded for each in found.values()) or (reuses and unread)):
+    has_shards = any(traces.sharded for traces in found.values())
+    has_files = has_shards or any(traces.has_names for traces in found.values())
+    may_have_files = reuses and unread
+    if not has_files and not may_have_files:
         return
-    sets = [
-        [Reused(brick, brick_name(view, brick), found.get(brick.id, Traces())) for brick in bricks]
-        for bricks in free_space.sets_of(volume)
-    ]
+    sets = []
+    for bricks in free_space.sets_of(volume):
+        sets.append([Reused(b, brick_name(view, b), found.get(b.id, Traces())) for b in bricks])
     warnings += reused_bricks.judge(volume, sets)[:NAMED_MAX]
-    if any(each.sharded for each in found.values()) and not is_on(volume.options, SHARD):
+    if has_shards and not is_on(volume.options, SHARD):
         if SHARD in volume.options:
             what = f"the bricks hold sharded files, but the request turns {SHARD} off"
             raise reused_bricks.misfit(what, "leave that option out")
@@ -61,7 +65,8 @@ async def _check_reused_bricks(
 async def _check_option_change(
     context: FeatureContext, review: Review, *, resets_all: bool = False
 ) -> None:
-    before, after = review.before, review.after
+    before = review.before
+    after = review.after
     if before is None:
         return
     is_upgraded = feature_levels.enabled(context.view(), "kept-formats")
@@ -69,6 +74,7 @@ async def _check_option_change(
         hint = "leave it on, or copy the files through mounts to a volume without sharding"
         await _refuse_shards(context, before, hint)
     elif is_on(before.options, SHARD) and resets_all and not is_upgraded:
+        # An older leader would reset the shard option too.
         hint = "reset the other options by name until the pool's upgrade has finished"
         await _refuse_shards(context, before, hint)
     if resets_all and (kept := sorted(stored_format.kept_by_reset(before.options))):
@@ -89,9 +95,8 @@ async def _refuse_shards(context: FeatureContext, volume: model.Volume, hint: st
             code="format-mismatch",
         )
     silent = {b.id: brick_name(context.view(), b) for b in volume.bricks() if b.id not in found}
-    if volume.state is not model.VolumeState.CREATED and not can_spare(
-        volume, silent.keys(), set()
-    ):
+    was_started = volume.state is not model.VolumeState.CREATED
+    if was_started and not can_spare(volume, silent.keys(), set()):
         names = listed(list(silent.values()), NAMED_MAX)
         raise Refused(
             f"it is unknown whether there are shards on {names}, and {danger}",

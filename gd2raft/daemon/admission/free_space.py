@@ -36,10 +36,12 @@ async def _check(
     keeps: bool = False,
 ) -> None:
     """Warn about the copies that a change starts, or refuse it. With `keeps`, targets keep files."""
-    before, after = review.before, review.after
+    before = review.before
+    after = review.after
     if before is None:
         return
-    view, transfers = context.view(), list(free_space.transfers(before, after))
+    view = context.view()
+    transfers = list(free_space.transfers(before, after))
     bricks = [brick for transfer in transfers for brick in transfer.bricks()]
     usages = await of_bricks(context, USAGE, bricks, before)
     if keeps:
@@ -85,7 +87,8 @@ async def _check_refill(
 
 async def _warn_after_peer_replace(context: FeatureContext, request: PeerReplace) -> list[str]:
     """Check afterwards, because the new peer answers queries only once it has joined."""
-    view, warnings = context.view(), list[str]()
+    view = context.view()
+    warnings = list[str]()
     peer_id = request.found.id if request.found and request.force else ""
     for volume in filter(None, map(view.volume, view.bricks_of(peer_id).volumes)):
         after = volume.with_bricks(lambda b: generations.emptied(b) if b.peer_id == peer_id else b)

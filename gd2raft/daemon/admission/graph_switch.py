@@ -41,7 +41,8 @@ WAIT_S = 10.0
 """Long enough for an upgrade, or for systemd to restart the daemon after a crash."""
 ELECTION_S = 2.0
 """The wait without a quorum. The command will be refused after that, so do not delay it further."""
-SURVEYS_S, SURVEYS_AT_ONCE = 10.0, 16
+SURVEYS_S = 10.0
+SURVEYS_AT_ONCE = 16
 NOT_SURVEYED = Incomplete(OpenFiles(), "the volume could not be examined in time")
 ERRORS = "operations on their files may fail"
 SPLIT_BRAIN = (
@@ -57,7 +58,9 @@ class GraphCheck:
 
     async def admit(self, plan: Plan | None, consent: Consent, timeout_s: float) -> list[str]:
         """Return the warnings for a user's command, or raise Conflict."""
-        found, began, warnings = self._switches(plan), loop_time(), []
+        found = self._switches(plan)
+        began = loop_time()
+        warnings = []
         for switch in found:
             warnings += await self._await_daemons(switch, began, timeout_s)
         warnings += await check_open_files(self._context, found, consent)
@@ -112,7 +115,8 @@ class GraphCheck:
 
     async def _await_daemons(self, switch: Switch, began: float, timeout_s: float) -> list[str]:
         """Wait up to half of the timeout for needed daemons. Return a warning if they stay down."""
-        view, volume = self._context.view(), switch.before
+        view = self._context.view()
+        volume = switch.before
         leaving = {brick.id for brick in switch.leaving}
         lost = [b for b in await self._lost(volume, leaving) if b.id not in switch.moved]
         while not can_spare(volume, ids := {brick.id for brick in lost}, leaving):

@@ -39,8 +39,10 @@ from gd2raft.transaction.results import unavailable
 
 ASKED_AT_ONCE = 16
 """How many addresses of new peers are contacted at the same time."""
-LEAVES_S, LEAVES_EVERY_S = 5.0, 0.1
-ONLINE_S, ONLINE_EVERY_S = 2.0, 0.01
+LEAVES_S = 5.0
+LEAVES_EVERY_S = 0.1
+ONLINE_S = 2.0
+ONLINE_EVERY_S = 0.01
 
 
 class PeerLookup:
@@ -236,7 +238,8 @@ class PeerLookup:
         if self._config.peer_host:
             return
         key = model.peer_key(self._pool.peer_id)
-        item, peer = self._pool.store.get(key), self._pool.view().peer(self._pool.peer_id)
+        item = self._pool.store.get(key)
+        peer = self._pool.view().peer(self._pool.peer_id)
         if item is None or peer is None or len(self._pool.view().peers()) > 1:
             return
         ways = (*other.other_addresses, *self._names.remembered(other.address), other.address)

@@ -49,22 +49,27 @@ class AdmissionRunner:
         """Prepare the request, pass it to `execute`, and add warnings. Raises CommandError."""
         context = self.context
         entries = [entry for entry in self._entries if entry.applies_to(request)]
-        for prepare in (entry.prepare for entry in entries if entry.prepare):
-            request = await prepare(context, request) or request
+        for entry in entries:
+            if entry.prepare:
+                request = await entry.prepare(context, request) or request
         warnings: list[str] = []
-        for wait in (entry.wait for entry in entries if entry.wait):
-            warnings += await wait(context, request, timeout_s)
+        for entry in entries:
+            if entry.wait:
+                warnings += await entry.wait(context, request, timeout_s)
         hosts = self._host_names(context, entries, request)
         try:
             done = await execute(request, await self._resolve(hosts) if hosts else {})
         except Failed as error:
-            for explain in (entry.explain for entry in entries if entry.explain):
-                await _run_final_hook(explain(context, request, error))
+            for entry in entries:
+                if entry.explain:
+                    await _run_final_hook(entry.explain(context, request, error))
             raise
-        for finish in (entry.finish for entry in entries if entry.finish):
-            warnings += await _run_final_hook(finish(context, request))
-        for warn in (entry.warnings for entry in entries if entry.warnings and shows_warnings):
-            warnings += await _run_final_hook(warn(context, request))
+        for entry in entries:
+            if entry.finish:
+                warnings += await _run_final_hook(entry.finish(context, request))
+        for entry in entries:
+            if entry.warnings and shows_warnings:
+                warnings += await _run_final_hook(entry.warnings(context, request))
         warnings += await _run_final_hook(self.cautions(context.view(), request))
         return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
 
@@ -78,7 +83,8 @@ class AdmissionRunner:
         warnings: list[str] = []
         changes = (*plan.changes, *plan.last) if plan else ()
         stored = {c.key: c.record for c in changes if c.key.startswith(model.VOLUMES) and c.record}
-        for hook in [e.review for e in self._entries if e.review and e.applies_to(request)]:
+        hooks = [each.review for each in self._entries if each.review and each.applies_to(request)]
+        for hook in hooks:
             for key, record in stored.items():
                 after = msgspec.convert(record, model.Volume)
                 # A volume that exists only in a simulation has no bricks yet.
@@ -96,8 +102,9 @@ class AdmissionRunner:
     async def preview(self, context: FeatureContext, request: Request) -> tuple[Request, Resolved]:
         """Prepare the request for a dry run on the state that `context` shows."""
         entries = [entry for entry in self._entries if entry.applies_to(request)]
-        for prepare in filter(None, (entry.preview or entry.prepare for entry in entries)):
-            request = await prepare(context, request) or request
+        for entry in entries:
+            if prepare := entry.preview or entry.prepare:
+                request = await prepare(context, request) or request
         hosts = self._host_names(context, entries, request)
         return request, await self._resolve(hosts) if hosts else {}
 
@@ -109,8 +116,8 @@ class AdmissionRunner:
     def _host_names(
         self, context: FeatureContext, entries: Iterable[Admission], request: Request
     ) -> Sequence[str]:
-        for choose in (entry.host_names for entry in entries if entry.host_names):
-            if (hosts := choose(context, request)) is not None:
+        for entry in entries:
+            if entry.host_names and (hosts := entry.host_names(context, request)) is not None:
                 return hosts[:HOSTS_MAX]
         return unknown_hosts(context.view(), lookup.hosts_in(request))
 

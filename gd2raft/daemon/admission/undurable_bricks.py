@@ -14,7 +14,8 @@ from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import DiskQuery
 
-QUERY_S, NAMED_MAX = 2.0, 3
+QUERY_S = 2.0
+NAMED_MAX = 3
 
 
 class Bricks(msgspec.Struct, frozen=True):
@@ -39,13 +40,13 @@ async def _warnings(context: FeatureContext, request: VolumeCreate) -> list[str]
     if request.size or (volume := view.volume(request.name)) is None:
         return []  # gd2raft mounts the bricks of its own devices with the right options.
 
-    async def of_peer(peer_id: str) -> list[str]:
+    async def ask_peer(peer_id: str) -> list[str]:
         bricks = Bricks([brick.path for brick in volume.bricks() if brick.peer_id == peer_id])
         replies = await QUERY.send(context, None, bricks, peers=[peer_id], timeout_s=QUERY_S)
         texts = (text for reply in replies.values.values() for text in reply.texts)
         return [f"on peer {view.host(peer_id)}, {text}" for text in texts]
 
-    answers = await asyncio.gather(*map(of_peer, volume.peer_ids()))
+    answers = await asyncio.gather(*map(ask_peer, volume.peer_ids()))
     if not (found := [text for texts in answers for text in texts]):
         return []
     return [

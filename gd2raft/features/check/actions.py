@@ -35,9 +35,13 @@ class Actor:
     def __init__(
         self, bricks: Bricks, exam: FileExam, kept: str, owner: str, *, fills: bool
     ) -> None:
-        self._bricks, self._exam, self._kept = bricks, exam, kept
-        self._owner, self._fills = owner, fills
-        self._subvol, self._shape = exam.subvol, exam.subvol.shape
+        self._bricks = bricks
+        self._exam = exam
+        self._kept = kept
+        self._owner = owner
+        self._fills = fills
+        self._subvol = exam.subvol
+        self._shape = exam.subvol.shape
 
     async def keep_ranges(self, action: Verdict) -> None:
         """Save the ranges that an action overwrites. This needs no lock."""
@@ -155,7 +159,8 @@ class Actor:
 
     async def _create(self, action: Verdict, bricks: tuple[int, ...]) -> None:
         """Create empty copies. A replica is marked first, so it never looks complete."""
-        wanted, shape = await self._describe(file := self._file(action), action), self._shape
+        wanted = await self._describe(file := self._file(action), action)
+        shape = self._shape
         stale = self._fills if file.is_directory else file.is_regular and wanted.size > 0
         # With granular entry heal, only the data counter makes self-heal read a whole directory.
         counters = (DATA, METADATA, NAMES) if file.is_directory else (DATA,)

@@ -23,7 +23,8 @@ from gd2raft.features.check import automatic, commands, due_checks, records
 from gd2raft.gluster import crash_note
 from gd2raft.gluster.crash_note import Note
 
-RETRY_S, RENEW_S = 1.0, 600.0
+RETRY_S = 1.0
+RENEW_S = 600.0
 SPREAD_S = 1.0
 """Health shows the note until the other peers have had this long to receive the report."""
 
@@ -34,7 +35,9 @@ class AfterCrash:
         self._note: Note | None = None
 
     async def reconcile(self) -> float | None:
-        context, note, crashed = self._context, self._note or Note(), False
+        context = self._context
+        note = self._note or Note()
+        crashed = False
         if self._note is None:
             note, crashed = await asyncio.to_thread(crash_note.read, context.state_dir)
             if not crashed and not context.view().bricks_of(context.peer_id).volumes:
@@ -52,7 +55,9 @@ class AfterCrash:
 
     async def is_unreported(self, volume: model.Volume) -> bool:
         """Return whether a check could take this peer's bricks for ones that kept running."""
-        context, note, crashed = self._context, self._note or Note(), False
+        context = self._context
+        note = self._note or Note()
+        crashed = False
         if not feature_levels.enabled(context.view(), "first-heals"):
             return False
         if self._note is None:
@@ -66,7 +71,8 @@ class AfterCrash:
 
     async def _report(self, volume: model.Volume, note: Note) -> bool:
         """Return False if the report has to be repeated."""
-        context, view = self._context, self._context.view()
+        context = self._context
+        view = self._context.view()
         if feature_levels.enabled(view, "automatic-checks"):
             compares = volume.kind == "disperse" and feature_levels.enabled(view, "recent-contents")
             since = note.changed_since if compares else 0.0

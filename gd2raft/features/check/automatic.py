@@ -16,7 +16,10 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import commands, due_checks, records
 from gd2raft.features.check.records import Cause, Due
 
-COMMAND_S, COMMIT_S, RETRY_S, LOOK_S = 60.0, 10.0, 1.0, 10.0
+COMMAND_S = 60.0
+COMMIT_S = 10.0
+RETRY_S = 1.0
+LOOK_S = 10.0
 
 
 async def request(
@@ -61,15 +64,18 @@ class Starter:
         self._quiet_since: dict[str, float] = {}
 
     async def reconcile(self) -> float | None:
-        view, delays = self._context.view(), []
+        view = self._context.view()
+        delays = []
         if not feature_levels.enabled(view, "automatic-checks"):
             return None
         for name, cause in dict(due_checks.disturbed(view)).items():
-            due, run = records.due_of(view, name), records.run_of(view, name)
+            due = records.due_of(view, name)
+            run = records.run_of(view, name)
             awaited = due is not None and not due.limited and (run is None or run.due != due.id)
             if not awaited and not await request(self._context, name, cause):
                 delays.append(RETRY_S)
-        dues, now = records.all_due(self._context.view()), time.time()
+        dues = records.all_due(self._context.view())
+        now = time.time()
         self._quiet_since = {due.id: self._quiet_since.get(due.id, now) for due in dues}
         delays += [await self._start(due) for due in dues]
         return min(delays, default=None)
@@ -77,7 +83,8 @@ class Starter:
     async def _start(self, due: Due) -> float:
         """Start the check if its time has come, and return the seconds until the next look."""
         view = self._context.view()
-        volume, run = view.volume(due.volume), records.run_of(view, due.volume)
+        volume = view.volume(due.volume)
+        run = records.run_of(view, due.volume)
         if not volume or due_checks.reason_to_wait(view, volume, due) or (run and run.is_running):
             del self._quiet_since[due.id]
             return LOOK_S

@@ -92,7 +92,9 @@ class Bricks:
     """
 
     def __init__(self, context: FeatureContext, volume: model.Volume, run: Run) -> None:
-        self.context, self.volume, self._run = context, volume, run
+        self.context = context
+        self.volume = volume
+        self._run = run
         self.sets = sets_of(volume, run.absent)
         self.online = [each.bricks[at] for each in self.sets for at in each.online]
         self.is_whole = all(each.is_whole for each in self.sets)
@@ -160,7 +162,8 @@ class Bricks:
         self, items: Sequence[T], work: Callable[[T], Awaitable[R]], is_small: Callable[[T], bool]
     ) -> list[R]:
         """Work on small files in batches. Reading a large file would delay the others' locks."""
-        small, results = [n for n, item in enumerate(items) if is_small(item)], dict[int, R]()
+        small = [n for n, item in enumerate(items) if is_small(item)]
+        results = dict[int, R]()
         for first in range(0, len(small), self.at_once):
             some = small[first : first + self.at_once]
             results.update(zip(some, await all_of(work(items[n]) for n in some), strict=True))
@@ -244,7 +247,8 @@ class Bricks:
 
     async def resolve(self, gfids: list[str]) -> dict[str, dict[int, requests.Resolved]]:
         """Return what each brick knows about these gfids, by gfid and the brick's number."""
-        request, found = requests.Resolve(gfids=gfids), dict[str, Any]()
+        request = requests.Resolve(gfids=gfids)
+        found = dict[str, Any]()
         answers = await all_of(
             self.ask(b, request, dict[str, requests.Resolved]) for b in self.online
         )

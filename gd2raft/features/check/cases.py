@@ -58,7 +58,8 @@ class Case(msgspec.Struct, kw_only=True):
         """Whether the copies are sound, and lacking only because their directory is lacking."""
         if self.evidence is None or self.healing or self.judgement.is_open:
             return False
-        looks, actions = self.evidence.looks, self.judgement.actions
+        looks = self.evidence.looks
+        actions = self.judgement.actions
         return all(
             action.remedy in ("create", "spread") and not action.chosen and not looks[brick].parent
             for action in actions
@@ -87,7 +88,8 @@ def findings(
 
     `merged` means that it is in a directory that is merged, so that every name there is kept.
     """
-    site, verdicts = _site(case, path, bricks.crashed_at(case.place)), case.judgement.verdicts
+    site = _site(case, path, bricks.crashed_at(case.place))
+    verdicts = case.judgement.verdicts
     if merged and not (site := site.kept()).is_open:
         verdicts = site.actions
     likely = suggest(case.evidence, site.options) if case.evidence and site.is_open else None
@@ -96,7 +98,8 @@ def findings(
     for verdict in verdicts:
         groups.setdefault(verdict.kind, []).append(verdict)
     for number, (kind, group) in enumerate(groups.items()):
-        repairable, names = all(verdict.remedy for verdict in group), bricks.names
+        repairable = all(verdict.remedy for verdict in group)
+        names = bricks.names
         plans = (explanations.of_action(verdict, names) for verdict in group)
         problem = CheckProblem(
             kind=explanations.public_kind(kind),
@@ -148,7 +151,8 @@ def _damaged(case: Case, kind: str, group: Iterable[Verdict], width: int) -> lis
     if kind in HARMLESS or case.evidence is None:
         return []
     if kind == "foreign":
-        looks, sets = case.evidence.looks, {brick // width for brick in bad}
+        looks = case.evidence.looks
+        sets = {brick // width for brick in bad}
         return [b for b, look in looks.items() if b // width in sets and look.entry is None]
     return sorted(bad)
 
@@ -170,7 +174,8 @@ def _sizes(bricks: Bricks, case: Case) -> Iterator[str]:
 def _copies(bricks: Bricks, case: Case) -> Iterator[FileCopy]:
     for exam in (exam for exam in case.exams if exam.found.files):
         for at, look in exam.found.looks.items():
-            name, file = bricks.name(exam.subvol.bricks[at]), exam.found.named_at(at)
+            name = bricks.name(exam.subvol.bricks[at])
+            file = exam.found.named_at(at)
             if look.entry is None or file is None:
                 yield FileCopy(brick=name, exists=False)
                 continue

@@ -21,7 +21,8 @@ from gd2raft.features.check.scan import requests, workers
 from gd2raft.features.check.scan.requests import BATCH_BYTES_MAX, Busy, Impossible, Reply
 
 T = TypeVar("T")
-QUERY_S, CLOSE_S = workers.ANSWER_S + 10, 10.0
+QUERY_S = workers.ANSWER_S + 10
+CLOSE_S = 10.0
 _decoder: Any = functools.cache(msgspec.json.Decoder)
 
 
@@ -30,7 +31,8 @@ class Unavailable(Exception):
 
     def __init__(self, brick: model.Brick, why: str, *, peer_answers: bool) -> None:
         super().__init__(why)
-        self.brick, self.peer_answers = brick, peer_answers
+        self.brick = brick
+        self.peer_answers = peer_answers
 
 
 class Channel:
@@ -39,7 +41,10 @@ class Channel:
     def __init__(
         self, context: FeatureContext, volume: model.Volume, brick: model.Brick, run: str
     ) -> None:
-        self._context, self._volume, self._brick, self._run = context, volume, brick, run
+        self._context = context
+        self._volume = volume
+        self._brick = brick
+        self._run = run
         self._batches = Batches(self._exchange)
 
     async def ask(self, request: requests.Request, type_: type[T]) -> T:

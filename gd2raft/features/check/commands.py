@@ -23,8 +23,10 @@ from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.features.check import default_schedule, due_checks, records
 from gd2raft.features.check.records import DEFAULT_RATE, Run, Schedule
 
-PATHS_MAX, ALL_PATHS_BYTES_MAX = 200, 32 << 10
-RATE_MIN, RATE_MAX = 1 << 20, 1 << 50
+PATHS_MAX = 200
+ALL_PATHS_BYTES_MAX = 32 << 10
+RATE_MIN = 1 << 20
+RATE_MAX = 1 << 50
 STOPPED = "it was stopped"
 GFID_PATH = re.compile(r"<?gfid:([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})>?")
 
@@ -214,7 +216,8 @@ def _new_run(
     absent = [brick for brick in volume.bricks() if brick.peer_id not in online]
     for brick in absent:
         progress = progress.with_gap(f"brick {brick_name(view, brick)}: its peer is offline")
-    due, earlier = records.due_of(view, volume.name), None
+    due = records.due_of(view, volume.name)
+    earlier = None
     if old is not None:  # An automatic run that gives way leaves what was known before it.
         earlier = old.earlier if old.is_running else old.as_earlier()
     return Run(

@@ -102,7 +102,8 @@ def _merged(parts: Iterable[SetDamage]) -> tuple[SetDamage, ...]:
 
 def _recorded(sets: _Sets, run: Run | Earlier) -> tuple[SetDamage, ...]:
     """Return a run's damage. If an older daemon has stored the run, use the stored problems."""
-    summary, progress = records.summary_of(run), run.progress
+    summary = records.summary_of(run)
+    progress = run.progress
     if summary.problems == progress.problem_count:
         return summary.sets
     found = _merged(d for problem in progress.problems for d in sets.damage_of(_Stored(problem)))
@@ -179,7 +180,8 @@ def find(view: model.View, volume: model.Volume) -> Iterator[Damage]:
     run = records.run_of(view, volume.name)
     if run is None or not (run.standing.counts or run.damage or run.earlier):
         return
-    sets, name = _Sets(view, volume), volume.name
+    sets = _Sets(view, volume)
+    name = volume.name
     check = f"gd2 volume check {name} --deep --wait"
     repair = f"`gd2 volume repair {name} --wait`" if run.standing.counts else f"`{check}`"
     for damage in (*_recorded(sets, run), *(_recorded(sets, run.earlier) if run.earlier else ())):
@@ -202,7 +204,8 @@ def find(view: model.View, volume: model.Volume) -> Iterator[Damage]:
 
 def problem_count(view: model.View, run: Run) -> int:
     """Return the number of known problems, or 0 if they have all left with their bricks."""
-    count, volume = run.standing.problem_count, view.volume(run.volume)
+    count = run.standing.problem_count
+    volume = view.volume(run.volume)
     if not count or volume is None or volume.kind == "distribute":
         return count
     sets = _Sets(view, volume)

@@ -11,7 +11,8 @@ from gd2raft.core import model
 from gd2raft.core.volumes import schedules
 from gd2raft.features.check.records import Schedule
 
-QUICK, DEEP = "weekly", "monthly"
+QUICK = "weekly"
+DEEP = "monthly"
 SPREAD_MINUTES = 28 * 24 * 60
 """Every month has these days, and they cover each day of the week equally."""
 

@@ -45,7 +45,8 @@ class Examiner:
     """
 
     def __init__(self, bricks: Bricks, skipped: Callable[[str, str], None]) -> None:
-        self.bricks, self._skipped = bricks, skipped
+        self.bricks = bricks
+        self._skipped = skipped
         self.merged: set[str] = set()
 
     def probe(self, place: str, options: Options) -> Probe:
@@ -72,7 +73,8 @@ class Examiner:
     ) -> list[Case]:
         """Return the cases that last. Damage that a lock has proven only needs to stay untouched."""
         proven = [pair for pair in found if _is_plain(pair[1]) and pair[1].stamp not in known]
-        places, end = {case.place for _, case in proven}, time.monotonic() + sum(SETTLE_S)
+        places = {case.place for _, case in proven}
+        end = time.monotonic() + sum(SETTLE_S)
         left = await self._repeated([p for p in found if p[1].place not in places], known)
         await asyncio.sleep(end - time.monotonic() if proven else 0)
         same = await self.bricks.each([case for _, case in proven], _is_untouched, _is_plain)
@@ -161,7 +163,8 @@ class Examiner:
 
     async def _nameless(self, gfid: str) -> Case | None:
         """Find a file that has no name on any brick of a set."""
-        known, width = (await self.bricks.resolve([gfid])).get(gfid, {}), self.bricks.width
+        known = (await self.bricks.resolve([gfid])).get(gfid, {})
+        width = self.bricks.width
         verdicts = []
         for subvol in (each for each in self.bricks.sets if each.is_whole):
             own = {brick: each for brick, each in known.items() if brick // width == subvol.number}
@@ -206,13 +209,16 @@ class Examiner:
 
         The problem of a shard names the user's file.
         """
-        path, prefix, verdicts = case.place, "", case.judgement.verdicts
+        path = case.place
+        prefix = ""
+        verdicts = case.judgement.verdicts
         if (
             verdicts
             and (shard := shard_of(path))
             and (whole := await self.bricks.path_of(shard[0]))
         ):
-            path, prefix = whole, f"shard {shard[1]}: "
+            path = whole
+            prefix = f"shard {shard[1]}: "
         if any(verdict.remedy == "merge" for verdict in verdicts):
             self.merged.add(case.place)
         merged = any(is_within(case.place, top) and top != case.place for top in self.merged)

@@ -151,12 +151,11 @@ def advice(
         text = RESTORE
     elif likely:
         doubts[likely.reason.format(brick=names[likely.brick])] = None
-        text, source = (
-            FOLLOW_LACKING if likely.removes else FOLLOW,
-            shlex.quote(names[likely.brick]),
-        )
+        text = FOLLOW_LACKING if likely.removes else FOLLOW
+        source = shlex.quote(names[likely.brick])
     elif all(len(option.choice.bricks) > 1 for option in site.options):
-        text, source = CHOOSE_FRAGMENTS, ",".join(["BRICK"] * len(site.options[0].choice.bricks))
+        text = CHOOSE_FRAGMENTS
+        source = ",".join(["BRICK"] * len(site.options[0].choice.bricks))
     elif len(effects) > 1:
         text = KEEP_OR_NOT if removals and any(o.is_additive for o in site.options) else CHOOSE
     else:

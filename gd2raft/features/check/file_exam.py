@@ -33,7 +33,8 @@ from gd2raft.features.check.scan.merge import all_of
 from gd2raft.features.check.scan.requests import CHANGED, Busy
 
 T = TypeVar("T")
-RANGES_AT_ONCE, LIMITED_RANGES_AT_ONCE = 64, 4
+RANGES_AT_ONCE = 64
+LIMITED_RANGES_AT_ONCE = 4
 SHARDS_AT_ONCE, SHARDS_MAX = 256, 4096
 """The search for a file's shards runs under its lock, so a longer file needs a choice instead."""
 CHOICE_SUM_BYTES_MAX = 1 << 30
@@ -59,7 +60,10 @@ class FileExam:
     """`offsets` has the start of every range in which the copies of a file differ."""
 
     def __init__(self, bricks: Bricks, subvol: BrickSet, path: str, options: Options) -> None:
-        self._bricks, self.subvol, self.path, self._options = bricks, subvol, path, options
+        self._bricks = bricks
+        self.subvol = subvol
+        self.path = path
+        self._options = options
         self.found = SetEvidence(shape=subvol.shape, looks={})
         self.outcome, self._judged = Outcome(), self.found
         self.offsets: dict[Identity, set[int]] = {}
@@ -72,7 +76,8 @@ class FileExam:
         """Examine the path. `looks` is what the bricks have just answered, if they were asked."""
         looks = looks or await self._bricks.look(self.subvol, self.path, deep=self._options.deep)
         awaited = await self._bricks.awaited(self.subvol, self.path, looks)
-        site, members = self._bricks.earlier.get(self.path), enumerate(self.subvol.bricks)
+        site = self._bricks.earlier.get(self.path)
+        members = enumerate(self.subvol.bricks)
         self.found = replace(
             self.found,
             awaited=awaited,
@@ -149,7 +154,8 @@ class FileExam:
         self._judge()
 
     async def _is_shardless(self, file: File) -> bool:
-        bricks, count = self._bricks, max(look.shards for look in file.copies.values())
+        bricks = self._bricks
+        count = max(look.shards for look in file.copies.values())
         if not (0 < count <= SHARDS_MAX and file.gfid and bricks.is_whole):
             return False
         paths = [f"/.shard/{file.gfid}.{number + 1}" for number in range(count)]
@@ -206,7 +212,8 @@ class FileExam:
         self._judge()
 
     def _needs_sums(self, file: File) -> bool:
-        verdicts, looks = self.outcome.verdicts, file.copies.values()
+        verdicts = self.outcome.verdicts
+        looks = file.copies.values()
         if len(self.found.files) > 1:
             return True
         if all(verdict.remedy in within_set.INDEPENDENT for verdict in verdicts):
@@ -219,7 +226,8 @@ class FileExam:
     async def _compare(self, identity: Identity, copies: frozenset[int]) -> None:
         self._contents[identity], file = Contents(compared=copies), self._file(identity)
         count = LIMITED_RANGES_AT_ONCE if self._bricks.is_limited else RANGES_AT_ONCE
-        offset, size = 0 if self.outcome.verdicts else self._options.offset, _size(file)
+        offset = 0 if self.outcome.verdicts else self._options.offset
+        size = _size(file)
         if size <= RANGE_BYTES and self._agree_at_a_glance(file, copies):
             offset = size
         while offset < size and copies and not self.outcome.healing:
@@ -267,7 +275,9 @@ class FileExam:
         type_: type[T],
     ) -> dict[int, T]:
         """Ask each brick about its copy, which may have another gfid on it."""
-        bricks, entries, copies = self.subvol.bricks, file.entries, sorted(copies)
+        bricks = self.subvol.bricks
+        entries = file.entries
+        copies = sorted(copies)
         request = replace(request, locked=request.locked and self.subvol.has_locks)
         asked = (
             self._bricks.ask(bricks[at], replace(request, gfid=entries[at].gfid), type_)
@@ -312,7 +322,8 @@ class FileExam:
         )
 
     async def _sum(self, file: File, at: int) -> Summed:
-        brick, restart = self.subvol.bricks[at], True
+        brick = self.subvol.bricks[at]
+        restart = True
         while True:
             request = requests.Sum(gfid=file.entries[at].gfid, path=self.path, restart=restart)
             if (summed := await self._bricks.ask(brick, request, Summed)).digest:

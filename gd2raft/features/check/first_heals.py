@@ -20,7 +20,8 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import due_checks, records
 from gd2raft.features.check.records import FILLING, Filling
 
-LOOK_S, COMMIT_S = 10.0, 10.0
+LOOK_S = 10.0
+COMMIT_S = 10.0
 COMMANDS = (
     *("volume-expand", "volume-replace-brick", "peer-replace"),
     *("volume-reset-brick-commit", "volume-reset-brick-refill"),
@@ -54,7 +55,8 @@ def _added(old: model.Volume, new: model.Volume) -> list[int]:
 
 def is_healed(view: model.View, volume: model.Volume) -> bool:
     """Return whether self-heal is idle, and no crash can have hidden work from it."""
-    due, run = records.due_of(view, volume.name), records.run_of(view, volume.name)
+    due = records.due_of(view, volume.name)
+    run = records.run_of(view, volume.name)
     return not (
         volume.joining
         or heal_blockers.disabling_option(volume)
@@ -71,7 +73,8 @@ class Watch:
         self._healed_since: dict[Key, float] = {}
 
     async def reconcile(self, key: Key) -> float:
-        context, now = self._context, time.monotonic()
+        context = self._context
+        now = time.monotonic()
         view = plan.View(context.view().reader, context.view().cache)
         if (volume := view.volume(key.subject)) is None or not is_healed(view, volume):
             self.forget(key)

@@ -20,7 +20,9 @@ from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import commands, records
 
-SETTLE_S, COMMAND_S, DISK_S = 30.0, 60.0, 30.0
+SETTLE_S = 30.0
+COMMAND_S = 60.0
+DISK_S = 30.0
 NAMES_MAX = 1000
 
 
@@ -32,7 +34,8 @@ class FirstStart:
         self._starting = asyncio.Lock()
 
     async def reconcile(self, key: Key) -> float | None:
-        context, now = self._context, time.monotonic()
+        context = self._context
+        now = time.monotonic()
         if key in self._done:
             return None
         if (left_s := self._due.setdefault(key, now + SETTLE_S) - now) > 0:

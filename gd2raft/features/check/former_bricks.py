@@ -146,7 +146,8 @@ class Watch:
         self._absent_at: dict[Key, float] = {}
 
     async def reconcile(self, key: Key) -> float | None:
-        context, now = self._context, time.time()
+        context = self._context
+        now = time.time()
         volume = context.view().volume(key.subject)
         former = _own(context, key.subject).get(key.part)
         if volume is None or former is None:
@@ -176,7 +177,8 @@ class Watch:
         self._absent_at.pop(key, None)
 
     async def _look(self, volume: model.Volume, former: FormerBrick) -> Sighting:
-        context, view = self._context, self._context.view()
+        context = self._context
+        view = self._context.view()
         (bricks,) = (s.bricks for s in volume.subvols if former.index in _indices(s.bricks))
         peers = sorted({brick.peer_id for brick in bricks})
         clients = (await CLIENTS.send(context, volume, Nothing(), peers=peers)).merged()

@@ -33,7 +33,8 @@ class Healer:
 
     def __init__(self, examiner: Examiner, unsettled: Iterable[str]) -> None:
         self._blocked = {path for place in unsettled for path in ancestors(place)}
-        self._examiner, self._bricks = examiner, examiner.bricks
+        self._examiner = examiner
+        self._bricks = examiner.bricks
         self.owes_lookup: set[str] = set()
         self._lookups, self._passes = Batches(self._look_up_all), Batches(self._hurry)
 
@@ -82,7 +83,8 @@ class Healer:
     async def _until_healed(self, exam: FileExam, patience_s: float) -> bool:
         size = max((k.entry.size for k in exam.found.looks.values() if k.entry), default=0)
         patience_s = min(patience_s, BLOCKED_S) if exam.path in self._blocked else patience_s
-        deadline, pause_s = time.monotonic() + patience_s + size / HEAL_BYTES_PER_S, POLL_S[0]
+        deadline = time.monotonic() + patience_s + size / HEAL_BYTES_PER_S
+        pause_s = POLL_S[0]
         while time.monotonic() < deadline:
             await self._start(exam.subvol, [exam.path])
             await asyncio.sleep(pause_s)
@@ -97,7 +99,8 @@ class Healer:
         """Wait while self-heal makes progress with the contents of a directory."""
         walk = Walk(self._examiner, deep=False, offsets={}, unreadable=lambda text: None)
         before: set[str] = set()
-        changed_at, pause_s = time.monotonic(), POLL_S[0]
+        changed_at = time.monotonic()
+        pause_s = POLL_S[0]
         while time.monotonic() < changed_at + (BLOCKED_S if top in self._blocked else HEAL_S):
             healing: set[str] = set()
             async for subvol, paths in walk.healing(top):
@@ -106,5 +109,6 @@ class Healer:
             if not healing:
                 return
             if healing != before:
-                before, changed_at = healing, time.monotonic()
+                before = healing
+                changed_at = time.monotonic()
             await asyncio.sleep(pause_s := min(2 * pause_s, POLL_S[1]))

@@ -97,7 +97,8 @@ async def _copy(bricks: Bricks, brick: model.Brick, path: str, target: str) -> N
 def _write(file: int, data: bytes, offset: int) -> None:
     while data:
         written = os.pwrite(file, data, offset)
-        data, offset = data[written:], offset + written
+        data = data[written:]
+        offset = offset + written
 
 
 def _finish(file: int, wanted: Attributes) -> None:

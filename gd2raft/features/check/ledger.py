@@ -15,7 +15,8 @@ from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.records import Run
 
-HEALING_MAX, HEALING_BYTES_MAX = 200, 16 << 10
+HEALING_MAX = 200
+HEALING_BYTES_MAX = 16 << 10
 CHANGES_CHARS_MAX = VALUE_CHARS_MAX - 50
 
 log = structlog.get_logger("check")
@@ -25,7 +26,8 @@ class Ledger:
     """`earlier` has the problems of the previous run, grouped by place."""
 
     def __init__(self, run: Run, findings: list[Finding], earlier: list[Finding]) -> None:
-        self.run, self.findings = run, findings
+        self.run = run
+        self.findings = findings
         self.offsets = dict(run.offsets)
         self.places = {finding.place for finding in findings}
         self.skipped: set[str] = set()
@@ -54,7 +56,8 @@ class Ledger:
 
     def add(self, findings: Iterable[Finding], cases: Iterable[Case] = (), **fields: Any) -> None:
         """Record the outcome of a step together with the point after it."""
-        findings, run = list(findings), self.run
+        findings = list(findings)
+        run = self.run
         healing = [c.place for c in cases if c.healing and c.place not in run.healing_places]
         places = (*run.healing_places, *healing)[:HEALING_MAX]
         self.findings += findings
@@ -79,7 +82,8 @@ class Ledger:
 
     def keep_earlier(self) -> None:
         """Take over the earlier problems that a run has not reached, because it ends early."""
-        run, first = self.run, 0
+        run = self.run
+        first = 0
         if run.stage == "earlier" or (run.stage == "repair" and run.phase):
             first = run.item if run.phase <= 1 else len(self.earlier)
         groups = (group for group in self.earlier[first:] if group[0].place not in self.places)

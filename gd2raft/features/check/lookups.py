@@ -21,7 +21,9 @@ from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
 
 PREFIX = "gd2-repair/"
-MOUNT_S, NAME_HEAL_S, PAUSE_S = 20.0, 5.0, 0.1
+MOUNT_S = 20.0
+NAME_HEAL_S = 5.0
+PAUSE_S = 0.1
 TRUSTED_CLIENT = -4
 """The client pid that GlusterFS exempts from root squashing, without any other privilege."""
 OPTIONS = ("--attribute-timeout=0", "--entry-timeout=0")
@@ -95,7 +97,8 @@ def _render(context: FeatureContext, key: str, is_local: bool) -> str | None:
 def graph_below(volfile: str, top: str) -> str:
     """Return the blocks of a volfile that `top` consists of."""
     blocks = re.findall(r"^(volume (\S+)\n.*?^end-volume\n)", volfile, re.MULTILINE | re.DOTALL)
-    needed, kept = {top}, []
+    needed = {top}
+    kept = []
     for block, name in reversed(blocks):
         if name in needed:
             kept.append(block)

@@ -84,7 +84,8 @@ def _missed(view: model.View) -> Iterator[Finding]:
 def _left_unknown(view: model.View) -> Iterator[Finding]:
     """Report what the last run after a crash, or an automatic repair, could not examine."""
     for run in records.all_runs(view):
-        name, progress = run.volume, run.progress
+        name = run.volume
+        progress = run.progress
         matters = (
             run.cause and (run.crashed or run.changed) and not (run.is_running or run.stopping)
         )
@@ -98,7 +99,8 @@ def _left_unknown(view: model.View) -> Iterator[Finding]:
 
 def _missed_schedules(view: model.View) -> Iterator[Finding]:
     for schedule in records.all_schedules(view):
-        name, run = schedule.volume, records.run_of(view, schedule.volume)
+        name = schedule.volume
+        run = records.run_of(view, schedule.volume)
         checked = run.checked if run else 0.0
         gaps = run.progress.incomplete if run and not run.is_running and not run.paths else ()
         if schedule.default and (not _has_been_due(schedule) or (run and run.is_running)):
@@ -134,7 +136,8 @@ def _never_checked(view: model.View) -> Iterator[Finding]:
 
 def _pending(view: model.View) -> Iterator[Finding]:
     for due in records.all_due(view):
-        name, volume = due.volume, view.volume(due.volume)
+        name = due.volume
+        volume = view.volume(due.volume)
         if not volume or volume.state is not model.VolumeState.STARTED:
             continue
         if cause := due_checks.urgent_cause(view, volume, due):

@@ -25,7 +25,9 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import automatic, due_checks, records
 from gd2raft.features.check.records import PENDING_FILES_MAX, PENDING_MAX, Due
 
-LOOK_S, FULL_LOOK_S, DISK_S = 2.0, 60.0, 30.0
+LOOK_S = 2.0
+FULL_LOOK_S = 60.0
+DISK_S = 30.0
 
 
 def _healing_bricks(context: FeatureContext) -> list[Key]:
@@ -49,7 +51,8 @@ def unnoted(path: str, members: frozenset[str], noted: Sequence[str]) -> list[st
 
 async def _note(context: FeatureContext, key: Key) -> float:
     view = context.view()
-    volume, due = view.volume(key.subject), records.due_of(view, key.subject)
+    volume = view.volume(key.subject)
+    due = records.due_of(view, key.subject)
     noted = due.pending if due else ()
     if not volume or not feature_levels.enabled(view, "pending-checks"):
         return FULL_LOOK_S
@@ -63,7 +66,8 @@ async def _note(context: FeatureContext, key: Key) -> float:
 
 
 async def _store(context: FeatureContext, volume: model.Volume, gfids: list[str]) -> None:
-    view, name = plan.View(context.view().reader, context.view().cache), volume.name
+    view = plan.View(context.view().reader, context.view().cache)
+    name = volume.name
     if gfids and view.volume(name):
         due = records.due_of(view, name) or Due(
             volume=name, id=str(uuid.uuid4()), cause="outage", since=time.time(), limited=True

@@ -110,7 +110,8 @@ def shown(
     steps = {step.site.place: step for step in made.steps}
     left = []
     for finding in (f for f in findings if wanted.includes(f.problem.path, f.place)):
-        step, problem = steps.get(finding.place), finding.problem
+        step = steps.get(finding.place)
+        problem = finding.problem
         why = made.postponed.get(finding.place)
         if not why and finding.place not in sites:
             why = UNPLANNED

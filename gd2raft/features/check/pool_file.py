@@ -39,7 +39,8 @@ def _export(view: View, volume: model.Volume) -> CheckScheduleEntry | None:
 def _actions(view: View, volume: model.Volume, wanted: CheckScheduleEntry) -> Iterator[Action]:
     with located("at"):
         wanted = replace(wanted, at=time_of(offset_of(wanted.at)))
-    current, words = _export(view, volume), ["volume", "check", volume.name, "schedule"]
+    current = _export(view, volume)
+    words = ["volume", "check", volume.name, "schedule"]
     periods = {d: p for d, p in (("quick", wanted.quick), ("deep", wanted.deep)) if p != "never"}
     if not periods:
         if current is not None:

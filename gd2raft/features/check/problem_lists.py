@@ -20,7 +20,8 @@ from gd2raft.features.check.cases import Finding
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.queries.kind import Sender
 
-PAGE_MAX, PAGE_BYTES_MAX = 1000, 2 << 20
+PAGE_MAX = 1000
+PAGE_BYTES_MAX = 2 << 20
 
 
 class ProblemPageQuery(msgspec.Struct, frozen=True):

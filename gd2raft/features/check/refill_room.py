@@ -51,7 +51,8 @@ class FragmentLengths:
 
     def take(self) -> tuple[int, ...]:
         """Return the sums since the last call."""
-        sums, self._sums = tuple(self._sums), [0] * len(self._sets)
+        sums = tuple(self._sums)
+        self._sums = [0] * len(self._sets)
         return sums
 
 

@@ -33,7 +33,9 @@ HEAL_PATIENCE_S = 15.0
 
 class RepairStage:
     def __init__(self, ledger: Ledger, examiner: Examiner) -> None:
-        self._ledger, self._examiner, run = ledger, examiner, ledger.run
+        self._ledger = ledger
+        self._examiner = examiner
+        run = ledger.run
         assert run.earlier is not None
         self._earlier = run.earlier
         self._wish = plans.wish_of(examiner.bricks.volume, run)
@@ -62,7 +64,8 @@ class RepairStage:
             await self._healer.close()
 
     async def _carry_out(self) -> None:
-        ledger, steps = self._ledger, self._plan.steps
+        ledger = self._ledger
+        steps = self._plan.steps
         # The pass that heals the first file would guess the source of every dirty file on its list.
         for step in steps[ledger.run.item :]:
             if step.site.endangered and await self._is_reachable(step.site.place):
@@ -115,7 +118,9 @@ class RepairStage:
         return group[0].place in self._steps or (wanted and (bool(self._steps) or site is None))
 
     async def _left_of(self, group: list[Finding]) -> tuple[list[Finding], list[Case]]:
-        place, examiner, failure = group[0].place, self._examiner, ""
+        place = group[0].place
+        examiner = self._examiner
+        failure = ""
         if not (self._may_have_changed(group) and await self._is_reachable(place)):
             return group, []
         for number in (n for n in self._steps.get(place, ()) if n not in self._succeeded):
@@ -143,7 +148,8 @@ class RepairStage:
 
     async def _look_behind(self) -> None:
         """Examine the directories that were restored, and the files that waited for self-heal."""
-        ledger, examiner = self._ledger, self._examiner
+        ledger = self._ledger
+        examiner = self._examiner
         tops = dict(pair for step in self._plan.steps for pair in _uncovered(step))
         # The check skips both names of a misnamed directory, and the old one can still be in use.
         tops |= {path: True for step in self._plan.steps for a in step.actions for path in a.paths}
@@ -165,7 +171,9 @@ class RepairStage:
 
     async def _open_names(self) -> None:
         """A lookup lets self-heal act, so this leaves out whatever lies below an open problem."""
-        ledger, bricks, paths = self._ledger, self._examiner.bricks, []
+        ledger = self._ledger
+        bricks = self._examiner.bricks
+        paths = []
         for step in self._plan.steps if len(bricks.sets) > 1 and bricks.is_whole else ():
             place = step.site.place
             settled = place[0] == "/" and ledger.places.isdisjoint((place, *plan.ancestors(place)))

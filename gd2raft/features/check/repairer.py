@@ -33,7 +33,8 @@ from gd2raft.features.check.scan.requests import Busy, Impossible
 from gd2raft.features.check.walk import Walk
 from gd2raft.sunrpc.brick_access import Lock
 
-ROUNDS, BUSY_PAUSE_S = 10, 0.5
+ROUNDS = 10
+BUSY_PAUSE_S = 0.5
 SKIPPED = "the repair skipped it, because it has changed since the check"
 PREPARING = ("unprotect", "merge", "adopt", "label", "link", "relink", "name", "import", "align")
 """After one of these, the path is examined again. Without its link, a copy cannot be locked."""
@@ -44,7 +45,9 @@ class Repairer:
     """`sound` has the places that were found without any problem after their step."""
 
     def __init__(self, examiner: Examiner, healer: Healer, ledger: Ledger) -> None:
-        self._examiner, self._bricks, self._healer = examiner, examiner.bricks, healer
+        self._examiner = examiner
+        self._bricks = examiner.bricks
+        self._healer = healer
         self._kept = self._bricks.kept_directory
         self._ledger = ledger
         self._listed = {group[0].place for group in ledger.earlier}
@@ -70,38 +73,47 @@ class Repairer:
 
     async def recount(self, steps: Collection[Step]) -> None:
         """Correct quota's counts of the directories that these steps concern, from the bottom up."""
-        places = {pair for step in steps if self._bricks.has_quota for pair in _counted_in(step)}
+        places = set[tuple[str, int]]()
+        if self._bricks.has_quota:
+            for step in steps:
+                places.update(_counted_in(step))
         for path, brick in sorted(places, key=lambda pair: position(pair[0]), reverse=True):
             with contextlib.suppress(Busy, Impossible):  # What is still wrong is listed afterwards.
                 await self._bricks.ask(
                     self._bricks.all[brick], requests.Count(path=path, correct=True), str
                 )
         for step in steps:
-            for action in (action for action in step.actions if action.remedy == "recount"):
-                self._note(step.site.place, action)
+            for action in step.actions:
+                if action.remedy == "recount":
+                    self._note(step.site.place, action)
 
     async def _rounds(self, step: Step, *, fills: bool, waits: bool = True) -> str:
-        failure, done = "", list[tuple[Verdict, ...]]()
+        """Examine the place and act on it, until it is sound. Return the reason of a failure."""
+        failure = ""
+        done = list[tuple[Verdict, ...]]()
         for number in range(ROUNDS):
             try:
-                case = None if number else await self._as_planned(step)
+                case = await self._examine_if_unchanged(step) if number == 0 else None
                 case = case or await self._examiner.examine(step.site.place, DEEP)
-                choice, actions = _actions(case, step) if case else (Choice(), ())
-                if case and case.healing and waits and all(a.remedy == "spread" for a in actions):
+                if case is None:
+                    if step.does("import") and not done:
+                        # An earlier repair may have stopped after it had set the original aside.
+                        await importing.resume(self._bricks, step.site.place)
+                    self.sound.add(step.site.place)
+                    return ""
+                choice, actions = _actions(case, step)
+                if case.healing and waits and all(a.remedy == "spread" for a in actions):
                     if await self._healer.until_healed(case.exams):
                         continue
                     return ""
-                if case is None and step.does("import") and not done:
-                    await importing.resume(self._bricks, step.site.place)
-                if case is None:
-                    self.sound.add(step.site.place)
-                if case is None or not actions or not covers(step.actions, actions):
-                    changed = case and not done and _is_different(case, step, actions)
+                # A client may have changed the file since the plan was shown.
+                if not actions or not covers(step.actions, actions):
+                    changed = not done and _is_different(case, step, actions)
                     return SKIPPED if changed else ""
                 if not self._are_cleared(actions):
                     return SKIPPED
                 if done.count(actions) > 1:
-                    break
+                    break  # The same actions have not helped twice.
                 await self._perform(case, step, choice, actions, fills=fills)
                 done.append(actions)
                 failure = "the damage was still there afterwards"
@@ -113,14 +125,14 @@ class Repairer:
                 break
         return f"the repair did not succeed ({failure})"
 
-    async def _as_planned(self, step: Step) -> Case | None:
+    async def _examine_if_unchanged(self, step: Step) -> Case | None:
         """Return the case of a small file if it looks as the plan says, which saves one lock."""
         if not step.site.small or step.does("spread", "remove", *PREPARING):
             return None
         case = await self._examiner.examine(step.site.place, replace(DEEP, tentative=True))
-        return (
-            case if case and not case.healing and case.judgement.actions == step.actions else None
-        )
+        if case and not case.healing and case.judgement.actions == step.actions:
+            return case
+        return None
 
     def _are_cleared(self, actions: Iterable[Verdict]) -> bool:
         return all(action.cleared in self._clearances for action in actions)
@@ -138,37 +150,45 @@ class Repairer:
                 self._note(case.place, action)
                 await self._refresh(action)
             return
-        width, path = self._bricks.width, case.place
+        width = self._bricks.width
+        path = case.place
         direct = [action for action in actions if action.remedy != "spread"]
         for number, group in itertools.groupby(direct, lambda action: action.bad[0] // width):
-            exam, own = case.exams[number], [action.within_set(width) for action in group]
+            exam = case.exams[number]
+            own = [action.within_set(width) for action in group]
             actor = Actor(self._bricks, exam, self._kept, step.site.owner, fills=fills)
-            await self._in_set(case, exam, actor, choice, own)
+            await self._perform_in_set(case, exam, actor, choice, own)
         if not direct:  # A lookup lets self-heal act, so the sets must agree with themselves first.
             await self._healer.spread(path)
             self._note(path, actions[0])
         elif len(direct) < len(actions) and any(a.remedy in ("remove", "adopt") for a in direct):
             self._healer.owes_lookup.add(path)
 
-    async def _in_set(
+    async def _perform_in_set(
         self, case: Case, exam: FileExam, actor: Actor, choice: Choice, actions: list[Verdict]
     ) -> None:
         if any(action.remedy in PREPARING for action in actions):
             actions = [a for a in actions if a.remedy in (*PREPARING, "remove")]
-        for action in (action for action in actions if action.remedy == "data"):
-            await actor.keep_ranges(action)
+        # Copying can take long, so it happens before the lock makes clients wait.
+        for action in actions:
+            if action.remedy == "data":
+                await actor.keep_ranges(action)
         async with contextlib.AsyncExitStack() as stack:
-            for action in (action for action in actions if action.remedy == "import"):
-                brick = exam.subvol.bricks[_imported(action, choice, self._bricks.width)]
-                await stack.enter_async_context(importing.staged(self._bricks, brick, exam.path))
+            for action in actions:
+                if action.remedy == "import":
+                    brick = exam.subvol.bricks[_imported(action, choice, self._bricks.width)]
+                    staging = importing.staged(self._bricks, brick, exam.path)
+                    await stack.enter_async_context(staging)
             before = exam.found
             await stack.enter_async_context(exam.locked())
+            # A client may have written or renamed the file until now, so judge it once more.
             await exam.confirm(before)
             await self._require_same(case, exam, choice, actions)
             for action in actions:
-                await actor.act(
-                    replace(action, remedy="remove") if action.remedy == "import" else action
-                )
+                if action.remedy == "import":  # The staged copy takes the name afterwards.
+                    await actor.act(replace(action, remedy="remove"))
+                else:
+                    await actor.act(action)
                 self._note(exam.path, action, exam.subvol.number * self._bricks.width)
 
     async def _require_same(
@@ -176,16 +196,19 @@ class Repairer:
     ) -> None:
         """Raise Busy unless the evidence under the lock leads to the same actions."""
         evidence, _ = await self._examiner.evidence(case.place, case.exams)
-        width, number = self._bricks.width, exam.subvol.number
-        own = (a for a in judge(evidence, choice).actions if a.bad[0] // width == number)
-        now = [action.within_set(width) for action in own]
+        width = self._bricks.width
+        number = exam.subvol.number
+        now = []
+        for action in judge(evidence, choice).actions:
+            if action.bad[0] // width == number:
+                now.append(action.within_set(width))
         other_sources = {a.good for a in actions} - {a.good for a in now}
         if other_sources or not (covers(now, actions) and self._are_cleared(now)):
             raise Busy("clients kept changing the file")
 
     async def _outside(self, case: Case, action: Verdict) -> None:
         """Act on something that is known by its gfid: a misnamed directory or a nameless file."""
-        verb = {"remove": "remove-nameless"}.get(action.remedy, action.remedy)
+        verb = "remove-nameless" if action.remedy == "remove" else action.remedy
         width = self._bricks.width
         for number, bricks in itertools.groupby(action.bad, lambda brick: brick // width):
             subvol = self._bricks.sets[number]
@@ -221,7 +244,9 @@ class Repairer:
         It copies each file from any brick, which would give a wrong copy the majority. It also
         does not stop when the disk is full.
         """
-        top, doubts, size = step.site.place, list[str](), 0
+        top = step.site.place
+        doubts = list[str]()
+        size = 0
         has_problems = any(place != top and is_within(place, top) for place in self._listed)
         if has_problems or step.does("adopt", "merge", "remove"):
             return False
@@ -263,7 +288,9 @@ def _actions(case: Case, step: Step) -> tuple[Choice, tuple[Verdict, ...]]:
     def due(found: Judgement) -> tuple[Verdict, ...]:
         return tuple(action for action in found.actions if not _is_for_later(action, step))
 
-    for shown in step.actions if judgement.is_open else ():
+    if not judgement.is_open:
+        return step.choice, due(judgement)
+    for shown in step.actions:
         relabelled = shown.remedy == "attributes" and step.does("merge", "label")
         if (relabelled or shown.remedy in ("create", "name")) and shown.good:
             choice = Choice(frozenset(shown.good[:1]))
@@ -292,4 +319,8 @@ def _counted_in(step: Step) -> Iterator[tuple[str, int]]:
 
 
 def _imported(action: Verdict, choice: Choice, width: int) -> int:
-    return next((b % width for b in choice.bricks if b % width in action.bad), action.bad[0])
+    """Return the position of the copy to import, which is the chosen one if there is a choice."""
+    for brick in choice.bricks:
+        if brick % width in action.bad:
+            return brick % width
+    return action.bad[0]

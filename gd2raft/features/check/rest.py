@@ -84,7 +84,8 @@ class RepairPlanRequest(Request, frozen=True, kw_only=True):
 def report(
     view: model.View, name: str, problems: Sequence[CheckProblem] | None = None
 ) -> VolumeCheckReport:
-    run, schedule = records.run_of(view, name), records.schedule_of(view, name)
+    run = records.run_of(view, name)
+    schedule = records.schedule_of(view, name)
     return VolumeCheckReport(
         **report_fields(run.progress if run else None, problems),
         volume=name,
@@ -119,7 +120,8 @@ async def get_check(call: Call) -> Reply:
     """Show the progress and the problems of a volume's latest check or repair."""
     volume = lookup.volume(view := call.view(), call.fields["volume"])
     offset = call.number("offset", call.query.get("offset", "0"), 0, OFFSET_MAX)
-    run, body = records.run_of(view, volume.name), report(view, volume.name)
+    run = records.run_of(view, volume.name)
+    body = report(view, volume.name)
     if run is None:
         return Reply(body=body)
     body = replace(body, size=body.size + sum(run.offsets.values()) * volume.subvols[0].data_count)
@@ -130,7 +132,8 @@ async def get_check(call: Call) -> Reply:
 
 async def _problems(call: Call, volume: model.Volume, run: Run, offset: int) -> list[CheckProblem]:
     """Return a page of the full list, or of the summary if the run's peer cannot be reached."""
-    summary, count = list(run.progress.problems[offset:]), run.progress.problem_count - offset
+    summary = list(run.progress.problems[offset:])
+    count = run.progress.problem_count - offset
     if len(summary) >= count or (run.is_running and not offset):
         return summary
     wanted = problem_lists.ProblemPageQuery(run.id, offset, count)

@@ -36,7 +36,10 @@ from gd2raft.observe import journal
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks
 
-WATCH_S, SAVE_S, COMMIT_S, RETRY_S = 0.2, 3.0, 5.0, 1.0
+WATCH_S = 0.2
+SAVE_S = 3.0
+COMMIT_S = 5.0
+RETRY_S = 1.0
 NEW_RUN_S, BRICK_PATIENCE_S, PEER_PATIENCE_S = 5.0, 30.0, 180.0
 """How long a run waits for a brick that is offline at its start, for one that goes offline later,
 and for a peer, before it continues without the brick. It waits at least as long as it has already
@@ -49,21 +52,25 @@ log = structlog.get_logger("check")
 
 def _keys(context: FeatureContext, name: str) -> list[Key]:
     """Keep a volume's key after its run has ended or was replaced, because a run stops by itself."""
-    view, me = context.view(), context.peer_id
+    view = context.view()
+    me = context.peer_id
     run = records.run_of(view, name)
     return [Key(name)] if run and (run.peer_id == me or name in view.bricks_of(me).volumes) else []
 
 
 async def _carry_out(context: FeatureContext, key: Key) -> None:
-    run, volume = records.run_of(context.view(), key.subject), context.view().volume(key.subject)
+    run = records.run_of(context.view(), key.subject)
+    volume = context.view().volume(key.subject)
     if run is None or volume is None or run.peer_id != context.peer_id or not run.is_running:
         return
-    count, earlier = run.progress.problem_count, []
+    count = run.progress.problem_count
+    earlier = []
     findings = await asyncio.to_thread(problem_lists.read, context, run.id, 0, count)
     if len(findings) < count:  # The list is lost, for example with a restored state directory.
         blank = replace(run.progress, counts={}, problems=(), repairable=0, files=0, size=0)
         stage = "repair" if run.stage == "repair" else "files"
-        run, findings = replace(run, progress=blank, stage=stage, phase=0, item=0, after=""), []
+        run = replace(run, progress=blank, stage=stage, phase=0, item=0, after="")
+        findings = []
     if (old := run.earlier) is not None:
         earlier = await problem_lists.fetch(context, volume, old.peer_id, old.id, old.progress)
     tally = Tally(context.view(), volume, run, earlier)
@@ -75,13 +82,17 @@ class Execution:
         self, context: FeatureContext, volume: model.Volume, stages: Stages, tally: Tally
     ) -> None:
         self._tally = tally
-        self._context, self._volume, self._stages = context, volume, stages
+        self._context = context
+        self._volume = volume
+        self._stages = stages
         self._bricks = Bricks(context, volume, stages.run)
-        self._written = self._written_bytes = 0
+        self._written = 0
+        self._written_bytes = 0
         self._saving = asyncio.Lock()
 
     async def run(self) -> None:
-        stages, saved_at = self._stages, time.monotonic()
+        stages = self._stages
+        saved_at = time.monotonic()
         work = None if self._reason_to_stop() else asyncio.create_task(self._work())
         try:
             while work and not (work.done() or self._reason_to_stop()):
@@ -102,7 +113,8 @@ class Execution:
 
     async def _work(self) -> str:
         """Run the stages, and return the reason if they cannot finish."""
-        stages, failing = self._stages, dict[str, float]()
+        stages = self._stages
+        failing = dict[str, float]()
         while True:
             before = stages.run
             try:
@@ -117,7 +129,8 @@ class Execution:
                 await self._wait_for(error, time.monotonic() - since)
 
     async def _wait_for(self, error: Unavailable, waited_s: float) -> None:
-        stages, name = self._stages, self._bricks.name(error.brick)
+        stages = self._stages
+        name = self._bricks.name(error.brick)
         patience_s = BRICK_PATIENCE_S if error.peer_answers else PEER_PATIENCE_S
         worked_s = time.time() - waited_s - stages.run.progress.started
         if error.peer_answers and worked_s < RETRY_S and not stages.run.progress.files:
@@ -133,8 +146,10 @@ class Execution:
         stages.update(waiting="")
 
     def _reason_to_stop(self) -> str:
-        view, own = self._context.view(), self._stages.run
-        run, volume = records.run_of(view, own.volume), view.volume(own.volume)
+        view = self._context.view()
+        own = self._stages.run
+        run = records.run_of(view, own.volume)
+        volume = view.volume(own.volume)
         if run is None or volume is None or run.id != own.id:
             return commands.STOPPED
         if volume.state is not model.VolumeState.STARTED:
@@ -213,7 +228,8 @@ def _settled(view: model.View, run: Run) -> list[plan.Change]:
 
 
 def _ended(run: Run, now: float, *, stalled: bool) -> Run:
-    progress, heal_gap = run.progress, ""
+    progress = run.progress
+    heal_gap = ""
     if run.healing:
         advice = f"wait for it with `gd2 volume heal {run.volume} --wait`"
         if stalled:

@@ -33,7 +33,8 @@ class _Holder:
 
 class SetLocks:
     def __init__(self, channels: Sequence[Channel]) -> None:
-        self._channels, self._turn = channels, asyncio.Lock()
+        self._channels = channels
+        self._turn = asyncio.Lock()
         self._groups = Batches(self._serve)
 
     @contextlib.asynccontextmanager

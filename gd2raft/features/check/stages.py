@@ -74,7 +74,9 @@ class Stages(Ledger):
 
     async def _pending(self, examiner: Examiner, walk: Walk) -> None:
         """Examine the files that waited for self-heal, and compare the names in such directories."""
-        bricks, places, counted = examiner.bricks, self.run.paths, set[str]()
+        bricks = examiner.bricks
+        places = self.run.paths
+        counted = set[str]()
         if len(places) >= PENDING_FILES_MAX:
             self.note_gap(
                 f"only {len(places)} of the files that waited for self-heal were examined; "
@@ -94,7 +96,8 @@ class Stages(Ledger):
             self.update(fraction=self.run.item / len(places))
 
     async def _stretches(self, examiner: Examiner, walk: Walk, top: str) -> AsyncIterator[Stretch]:
-        path, bricks = exchanged(top), examiner.bricks
+        path = exchanged(top)
+        bricks = examiner.bricks
         if (match := GFID_PATH.fullmatch(top)) and not (path := await bricks.path_of(match[1])):
             yield Stretch(await examiner.lasting([examiner.probe(top, Options(deep=False))]), "", 1)
             return

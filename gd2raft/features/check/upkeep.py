@@ -12,12 +12,16 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import commands, due_checks, problem_lists, records
 from gd2raft.features.check.records import Schedule
 
-COMMAND_S, EXPIRE_EVERY_S = 60.0, 3600.0
+COMMAND_S = 60.0
+EXPIRE_EVERY_S = 3600.0
 
 
 async def _start(context: FeatureContext, schedule: Schedule, due: dict[str, float]) -> None:
-    name, deep, view = schedule.volume, schedule.deep in due, context.view()
-    run, volume = records.run_of(view, name), view.volume(name)
+    name = schedule.volume
+    deep = schedule.deep in due
+    view = context.view()
+    run = records.run_of(view, name)
+    volume = view.volume(name)
     if run and run.is_running and not (run.paths or run.cause) and run.progress.deep >= deep:
         return  # The running check serves this period too.
     if (

@@ -71,8 +71,11 @@ class Walk:
         offsets: dict[str, int],
         unreadable: Callable[[str], None],
     ) -> None:
-        self._examiner, self._bricks, self._deep = examiner, examiner.bricks, deep
-        self._offsets, self._unreadable = offsets, unreadable
+        self._examiner = examiner
+        self._bricks = examiner.bricks
+        self._deep = deep
+        self._offsets = offsets
+        self._unreadable = unreadable
         self._lengths = FragmentLengths(self._bricks.sets)
         self._moves: set[tuple[tuple[int, ...], str]] = set()
         self._recent: set[str] = set()  # Even a quick check compares these files' contents.
@@ -81,17 +84,24 @@ class Walk:
         self, top: str, after: str = "", *, below: bool = False
     ) -> AsyncGenerator[Stretch, None]:
         """Examine a path and its contents, or with `below` only its contents."""
-        found, files, size, deadline = list[tuple[Probe, Case]](), 0, 0, 0.0
+        found = list[tuple[Probe, Case]]()
+        files = 0
+        size = 0
+        deadline = 0.0
         async for window, triage in self._windows(top, top if below else after):
             deadline = deadline if found else time.monotonic() + SUSPECT_S
             found += await self._suspects(triage)
-            files, size = files + triage.files, size + triage.size
+            files = files + triage.files
+            size = size + triage.size
             self._lengths.add(window.entries)
             can_wait = 0 < len(found) < SUSPECTS_MAX and all(case.is_small for _, case in found)
             if not (can_wait and window.end and time.monotonic() < deadline):
-                cases, lengths = await self._confirmed(found), self._lengths.take()
+                cases = await self._confirmed(found)
+                lengths = self._lengths.take()
                 yield Stretch(cases, window.end, files, size, window.fraction, lengths)
-                found, files, size = [], 0, 0
+                found = []
+                files = 0
+                size = 0
 
     async def only(self, paths: Collection[str]) -> Stretch:
         """Examine these paths, but nothing in them."""
@@ -135,7 +145,8 @@ class Walk:
     async def _windows(
         self, top: str, after: str = ""
     ) -> AsyncIterator[tuple[Window[model.Brick], Triage]]:
-        start, sets = requests.ListPage(top=top, after=after, deep=self._deep), self._bricks.sets
+        start = requests.ListPage(top=top, after=after, deep=self._deep)
+        sets = self._bricks.sets
         async for window in windows(self._page, self._bricks.online, start):
             listed = window.entries
             yield window, await asyncio.to_thread(sort_out, sets, listed, self._deep, self._recent)

@@ -41,7 +41,8 @@ def is_visible(xattr: str) -> bool:
 
 
 def _xattrs(file: bytes | int) -> dict[str, bytes]:
-    follow, found = isinstance(file, int), {}
+    follow = isinstance(file, int)
+    found = {}
     for name in os.listxattr(file, follow_symlinks=follow):
         try:
             value = os.getxattr(file, name, follow_symlinks=follow)
@@ -55,12 +56,14 @@ def _xattrs(file: bytes | int) -> dict[str, bytes]:
 
 def node_of(file: bytes | int, shelf: Shelf | None = None, path: str = "") -> Node:
     """Describe a file on a brick, or without `shelf` an open file in a mount."""
-    status, xattrs = os.fstat(file) if isinstance(file, int) else os.lstat(file), _xattrs(file)
+    status = os.fstat(file) if isinstance(file, int) else os.lstat(file)
+    xattrs = _xattrs(file)
 
     def number(name: str) -> int:
         return int.from_bytes(xattrs.get(f"trusted.{name}", b"")[:8])
 
-    kind, gfid = _kind(status, xattrs, shelf), xattrs.get("trusted.gfid", b"")
+    kind = _kind(status, xattrs, shelf)
+    gfid = xattrs.get("trusted.gfid", b"")
     target = os.readlink(file) if kind == "symlink" and isinstance(file, bytes) else b""
     return Node(
         path=path,
@@ -118,7 +121,8 @@ def _entry(shelf: Shelf, path: str) -> Iterator[bytes]:
 
 def walk(shelf: Shelf, top: str, after: str = "") -> Iterator[Node]:
     """Yield a kept file or tree with parents first, and continue after the node `after`."""
-    waiting, passed = [top], after.split("/")
+    waiting = [top]
+    passed = after.split("/")
     while waiting:
         parts = (path := waiting.pop()).split("/")
         if parts < passed and parts != passed[: len(parts)]:
@@ -162,7 +166,8 @@ def read(shelf: Shelf, path: str, offset: int, size: int) -> bytes | int:
 
 def extents(shelf: Shelf, path: str) -> list[tuple[int, int]]:
     """Return the start and the end of each part of a sparse file that has data."""
-    found, end = [], 0
+    found = []
+    end = 0
     with _opened(shelf, path) as descriptor:
         while (start := _next_data(descriptor, end)) is not None:
             found.append((start, end := os.lseek(descriptor, start, os.SEEK_HOLE)))

@@ -22,7 +22,8 @@ from gd2raft.features.kept import brick_files
 from gd2raft.features.kept.brick_files import Shelf
 from gd2raft.features.kept.items import Kind, Node, Piece, item_id
 
-INDEX, RANGES = "index", ".ranges"
+INDEX = "index"
+RANGES = ".ranges"
 RANGE_BYTES = 1 << 20
 """0.9.0 kept ranges of this size and no length. A shorter range is therefore the copy's end."""
 _GFID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
@@ -89,7 +90,9 @@ def _is_directory(path: bytes) -> bool:
 
 class _Run:
     def __init__(self, shelf: Shelf, name: str) -> None:
-        self._shelf, self._name, self._damaged = shelf, name, False
+        self._shelf = shelf
+        self._name = name
+        self._damaged = False
         started = re.match(r"[0-9]{1,10}(?=-)", name)
         self._started = float(started[0]) if started else 0.0
 
@@ -132,7 +135,8 @@ class _Run:
             self._damaged = True
 
     def _piece(self, kind: Kind, line: Line, gfid: str, *, via_link: bool = False) -> Piece:
-        path, block = line.path, 0
+        path = line.path
+        block = 0
         if shard := shard_of(path):
             gfid, block = shard
             path = line.owner if line.owner.startswith("/") else f"<gfid:{gfid}>"
@@ -156,7 +160,8 @@ class _Run:
         return Found(replace(piece, attributes=attributes), (), tuple(lines))
 
     def _ranges(self, name: str, lines: Lines) -> Found:
-        known, gfid = list(lines.values()), name.removesuffix(RANGES)
+        known = list(lines.values())
+        gfid = name.removesuffix(RANGES)
         line = known[0] if known else Line(f"<gfid:{readable(gfid)}>", "range", gfid, last=True)
         piece = self._piece("range", line, line.gfid)
         spans = [(each.offset, each.offset + each.size) for each in known if each.size]
@@ -173,7 +178,8 @@ class _Run:
 
     def _files(self, place: str, lines: Lines) -> Iterator[Found]:
         """Yield the file in a directory, and its gfid link if that is a different file."""
-        line, kept = next(iter(lines.values()), None), os.lstat(self._at(place))
+        line = next(iter(lines.values()), None)
+        kept = os.lstat(self._at(place))
         names = [f"{place}/{name}" for name in names_in(self._at(place))]
         if not stat.S_ISDIR(kept.st_mode):
             names = [place]
@@ -190,7 +196,8 @@ class _Run:
             yield Found(piece, tuple(own))
 
     def _whole(self, place: str, line: Line | None) -> Piece:
-        node, name = brick_files.node_of(self._at(place), self._shelf), _base(place)
+        node = brick_files.node_of(self._at(place), self._shelf)
+        name = _base(place)
         if line is None:
             shard = f"/.shard/{name}"
             unknown = f"<gfid:{name}>" if _GFID.fullmatch(name) else f"<unknown>/{readable(name)}"
@@ -217,7 +224,8 @@ def _rank(place: str, status: os.stat_result, wanted: str) -> tuple[bool, ...]:
 
 def _size(path: bytes, status: os.stat_result) -> int:
     """Return the bytes that a tree takes. The names of a file share its bytes equally."""
-    total, waiting = 0, [(path, status)]
+    total = 0
+    waiting = [(path, status)]
     while waiting:
         path, status = waiting.pop()
         if not stat.S_ISDIR(status.st_mode):
@@ -237,7 +245,8 @@ def _merged(spans: Iterable[tuple[int, int]]) -> tuple[tuple[int, int], ...]:
     found: list[tuple[int, int]] = []
     for start, end in sorted(spans):
         if found and start <= found[-1][1]:
-            start, end = found[-1][0], max(end, found.pop()[1])
+            start = found[-1][0]
+            end = max(end, found.pop()[1])
         found.append((start, end))
     return tuple(found)
 

@@ -47,7 +47,8 @@ async def gather(sender: Sender, volume: model.Volume) -> Catalog:
     busy: list[str] = []
 
     async def read(brick: model.Brick) -> None:
-        after, more = "", True
+        after = ""
+        more = True
         while more:
             wanted = queries.Listing(brick.id, after)
             replies = await queries.LIST.send(sender, volume, wanted, peers=[brick.peer_id])
@@ -58,7 +59,8 @@ async def gather(sender: Sender, volume: model.Volume) -> Catalog:
                 unread[brick.id] = BUSY
                 busy.append(brick.id)
             pieces.extend(page.pieces)
-            after, more = page.pieces[-1].key if page.pieces else "", page.more
+            after = page.pieces[-1].key if page.pieces else ""
+            more = page.more
 
     await asyncio.gather(*map(read, volume.bricks()))
     found = sorted(items.grouped(pieces), key=lambda item: (item.path, item.id))

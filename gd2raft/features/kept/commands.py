@@ -19,7 +19,8 @@ from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.features.kept import records
 
 PATH = "/v1/volumes/{volume}/kept"
-PATH_BYTES_MAX, NAME_BYTES_MAX = 4095, 255
+PATH_BYTES_MAX = 4095
+NAME_BYTES_MAX = 255
 _VIRTUAL = (".shard", ".gfid", ".meta", ".snaps")
 
 
@@ -65,7 +66,8 @@ def restorable_volume(view: View, request: KeptRestore) -> model.Volume:
 def _target(text: str) -> str:
     if not text:
         return ""
-    names, path = text.split("/"), posixpath.normpath("/" + text.lstrip("/"))
+    names = text.split("/")
+    path = posixpath.normpath("/" + text.lstrip("/"))
     too_long = len(text.encode()) > PATH_BYTES_MAX or any(
         len(name.encode()) > NAME_BYTES_MAX for name in names
     )

@@ -10,7 +10,9 @@ from __future__ import annotations
 import functools
 from collections.abc import Mapping
 
-CHUNK_BYTES, PLANE_BYTES, BITS = 512, 64, 8
+CHUNK_BYTES = 512
+PLANE_BYTES = 64
+BITS = 8
 MODULUS = 0x11D
 
 
@@ -56,7 +58,8 @@ def _planes(data: bytes) -> list[int]:
 def decode(fragments: Mapping[int, bytes]) -> bytes:
     """Return the data of K equally long runs of whole chunks, given by their bricks' positions."""
     length = len(next(iter(fragments.values()))) // BITS
-    sources, decoded = [_planes(data) for data in fragments.values()], list[bytes]()
+    sources = [_planes(data) for data in fragments.values()]
+    decoded = list[bytes]()
     for factors in _inverse(tuple(fragments)):
         planes = [0] * BITS
         for factor, source in zip(factors, sources, strict=True):

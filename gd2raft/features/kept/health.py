@@ -86,7 +86,8 @@ def _filling(view: model.View) -> Iterator[Finding]:
 
 def _shards(view: model.View) -> Iterator[Finding]:
     for name in (key.removeprefix(checks.RUNS) for key, _ in view.reader.list(checks.RUNS)):
-        check, volume = checks.run_of(view, name), view.volume(name)
+        check = checks.run_of(view, name)
+        volume = view.volume(name)
         count = check.progress.counts.get("shard", 0) if check else 0
         if count and volume and any(_is_full(view, brick) for brick in volume.bricks()):
             what = f"a brick is full, and the last check found {counted(count, 'orphaned shard')}"

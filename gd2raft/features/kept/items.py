@@ -164,7 +164,8 @@ def obstacle(volume: model.Volume, pieces: Sequence[Piece]) -> str:
         return ""
     if "fragment" in kinds:
         counts = Counter(b for b, _ in {(p.block, p.brick) for p in pieces if p.kind == "fragment"})
-        kept, needed = max(counts.values()), volume.subvols[0].data_count
+        kept = max(counts.values())
+        needed = volume.subvols[0].data_count
         return "" if kept >= needed else too_few_fragments(kept, needed)
     if "range" in kinds and volume.kind == "disperse":
         return "only ranges of a wrong fragment were kept, and they are not the file's data"

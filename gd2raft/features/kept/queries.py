@@ -24,7 +24,8 @@ from gd2raft.observe import journal
 from gd2raft.store.interface import StoreError
 
 T = TypeVar("T")
-DISK_S, READ_S = 10.0, 100.0
+DISK_S = 10.0
+READ_S = 100.0
 PAGE_BYTES = CHUNK_BYTES = 1 << 20
 
 
@@ -88,7 +89,8 @@ def _brick(context: FeatureContext, volume: model.Volume, wanted: str) -> model.
 
 def _page(values: Iterable[T]) -> tuple[list[T], bool]:
     """Return the first values that fit into a reply, and whether there may be more."""
-    page, size = [], 0
+    page = []
+    size = 0
     for value in values:
         page.append(value)
         if (size := size + len(msgspec.json.encode(value))) > PAGE_BYTES:
@@ -97,7 +99,8 @@ def _page(values: Iterable[T]) -> tuple[list[T], bool]:
 
 
 async def _list(context: FeatureContext, volume: model.Volume, wanted: Listing) -> Pieces:
-    brick, shelves = _brick(context, volume, wanted.brick), context.instance(Shelves)
+    brick = _brick(context, volume, wanted.brick)
+    shelves = context.instance(Shelves)
     try:
         found = await shelves.scan(volume, brick, DISK_S, recent=bool(wanted.after))
     except Slow:
@@ -136,8 +139,10 @@ async def _read(context: FeatureContext, volume: model.Volume, at: Reading) -> C
 
 
 async def _purge(context: FeatureContext, volume: model.Volume, wanted: Purging) -> Purged:
-    brick, shelves = _brick(context, volume, wanted.brick), context.instance(Shelves)
-    items, doomed = set(wanted.items), None
+    brick = _brick(context, volume, wanted.brick)
+    shelves = context.instance(Shelves)
+    items = set(wanted.items)
+    doomed = None
     try:
         doomed = [f for f in await shelves.scan(volume, brick, DISK_S) if f.piece.item in items]
         return Purged(await shelves.remove(volume, brick, doomed, DISK_S))

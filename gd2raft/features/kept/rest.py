@@ -34,7 +34,9 @@ from gd2raft.rest.schemas import Shape
 from gd2raft.rest.v1.check_schemas import moment
 
 ROUTES = Routes(errors=(404,))
-LIMIT_MAX, OFFSET_MAX, NAMED_MAX = 10_000, 100_000_000, 20
+LIMIT_MAX = 10_000
+OFFSET_MAX = 100_000_000
+NAMED_MAX = 20
 PURGE_S = 25.0
 PAGING = (
     Parameter("offset", "Skip this many items.", "integer", {"minimum": 0, "maximum": OFFSET_MAX}),
@@ -161,10 +163,8 @@ def restore_info(call: Call, view: model.View, volume: str) -> KeptRestoreInfo |
 
 
 def _in_use(view: model.View, volume: str, found: list[Item]) -> set[str]:
-    repair, restored = (
-        records.running_repair(view, volume),
-        records.item_being_restored(view, volume),
-    )
+    repair = records.running_repair(view, volume)
+    restored = records.item_being_restored(view, volume)
     return {item.id for item in found if item.pieces[0].run == repair or item.id == restored}
 
 
@@ -195,7 +195,8 @@ async def list_kept(call: Call) -> Reply:
     volume = lookup.volume(call.view(), call.fields["volume"])
     offset = call.number("offset", call.query.get("offset", "0"), 0, OFFSET_MAX)
     limit = call.number("limit", call.query.get("limit", "1000"), 1, LIMIT_MAX)
-    found, view = await catalog.gather(call, volume), call.view()
+    found = await catalog.gather(call, volume)
+    view = call.view()
     everything = list(found.items.values())
     last = [item for item in everything if item.last]
     body = KeptList(
@@ -238,14 +239,17 @@ async def get_restore(call: Call) -> Reply:
 )
 async def purge(call: Call) -> Reply:
     """Delete copies that repairs have kept, and free their space."""
-    request, previews = await call.parsed(KeptPurge), is_dry_run(call)
+    request = await call.parsed(KeptPurge)
+    previews = is_dry_run(call)
     volume = lookup.volume(call.view(), request.volume)
     if request.all == bool(request.ids):
         raise Refused("a purge needs either `ids` or `all`, and not both", code="bad-parameter")
-    found, view = await catalog.gather(call, volume), call.view()
+    found = await catalog.gather(call, volume)
+    view = call.view()
     wanted = [found.find(view, volume, each) for each in dict.fromkeys(request.ids or found.items)]
     wanted = [item for item in wanted if not (item.last and request.keep_last)]
-    gaps, used = found.gaps(view, volume), _in_use(view, volume.name, wanted)
+    gaps = found.gaps(view, volume)
+    used = _in_use(view, volume.name, wanted)
     if used:
         gaps.append(f"a repair or a restore that is running uses {counted(len(used), 'item')}")
     doomed = [item for item in wanted if item.id not in used]
@@ -276,7 +280,8 @@ async def _purge_brick(
     own = [item.id for item in doomed if any(piece.brick == brick.id for piece in item.pieces)]
     if not own:
         return _Outcome()
-    name, wanted = brick_name(call.view(), brick), queries.Purging(brick.id, own)
+    name = brick_name(call.view(), brick)
+    wanted = queries.Purging(brick.id, own)
     replies = await queries.PURGE.send(
         call, volume, wanted, peers=[brick.peer_id], timeout_s=PURGE_S
     )

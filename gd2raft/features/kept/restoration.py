@@ -19,8 +19,12 @@ class Restoration:
     """`done` and `size` show the progress in bytes."""
 
     def __init__(self, item: Item, sources: Sources, versions: Versions, root: Path) -> None:
-        self._item, self._sources, self._versions, self._root = item, sources, versions, root
-        self.done = self.size = 0
+        self._item = item
+        self._sources = sources
+        self._versions = versions
+        self._root = root
+        self.done = 0
+        self.size = 0
 
     def run(self, to: str) -> str:
         """Return the item's new path. Raises OSError, NotRestorable or Interrupted."""
@@ -72,7 +76,8 @@ class Restoration:
         return posixpath.join(path, posixpath.basename(original)) if into else path
 
     def _original(self) -> str:
-        path, pieces = self._item.path, self._item.pieces
+        path = self._item.path
+        pieces = self._item.pieces
         if not path.startswith("/") and pieces[0].gfid:
             path = readable(self._versions.current_path(pieces[0].gfid)) or path
         names = path.split("/")

@@ -33,10 +33,15 @@ from gd2raft.observe import journal
 from gd2raft.process.mount import UNCACHED, MountFailed
 from gd2raft.store.interface import StoreError
 
-MOUNT_S, COMMIT_S, PROGRESS_S, STOP_S, RETRY_S = 30.0, 10.0, 3.0, 5.0, 2.0
+MOUNT_S = 30.0
+COMMIT_S = 10.0
+PROGRESS_S = 3.0
+STOP_S = 5.0
+RETRY_S = 2.0
 STALL_S = 300.0
 """The longest time for one call to the mount, such as flushing a large file."""
-NOTES_MAX, TEXT_CHARS_MAX = 20, 1500
+NOTES_MAX = 20
+TEXT_CHARS_MAX = 1500
 ORDINARY, SHARDS_APART, UNSQUASHED = 0, -1, -4
 """Client pids. The second sees shards as files, and the third is exempt from root squashing."""
 WRITE_THROUGH = "--xlator-option=*-write-behind.pass-through=true"
@@ -53,7 +58,8 @@ async def _reconcile(context: FeatureContext) -> float | None:
             restore = replace(restore, error=str(error)[:TEXT_CHARS_MAX])
         except OSError as error:
             restore = replace(restore, error=error.strerror or str(error))
-        restore, pause_s = replace(restore, ended=time.time()), 0.01
+        restore = replace(restore, ended=time.time())
+        pause_s = 0.01
         while not await _save(context, restore):
             await asyncio.sleep(pause_s)
             pause_s = min(2 * pause_s, RETRY_S)
@@ -63,7 +69,8 @@ async def _reconcile(context: FeatureContext) -> float | None:
 def _volume(context: FeatureContext, restore: Restore) -> model.Volume:
     """Return the volume of a restore that should continue. Raises Interrupted."""
     view = context.view()
-    volume, stored = view.volume(restore.volume), records.restore_of(view, restore.volume)
+    volume = view.volume(restore.volume)
+    stored = records.restore_of(view, restore.volume)
     if volume is None or volume.state is not model.VolumeState.STARTED:
         raise Interrupted("the volume was stopped")
     if stored is None or stored.id != restore.id:
@@ -101,7 +108,8 @@ async def _restore(context: FeatureContext, restore: Restore) -> Restore:
 @contextlib.asynccontextmanager
 async def _worker() -> AsyncIterator[asyncio.subprocess.Process]:
     """Start a worker. If it hangs in the mount, the end of the mount's client releases it."""
-    pipe, command = asyncio.subprocess.PIPE, (sys.executable, "-m", "gd2raft.features.kept.worker")
+    pipe = asyncio.subprocess.PIPE
+    command = (sys.executable, "-m", "gd2raft.features.kept.worker")
     process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, limit=1 << 22)
     try:
         yield process
@@ -170,8 +178,10 @@ async def _mounted(
 
 async def _save(context: FeatureContext, restore: Restore) -> bool:
     """Store a restore's progress or its end, and return False if that must be retried."""
-    view, key = context.view(), records.RESTORES + restore.volume
-    item, stored = view.reader.get(key), records.restore_of(view, restore.volume)
+    view = context.view()
+    key = records.RESTORES + restore.volume
+    item = view.reader.get(key)
+    stored = records.restore_of(view, restore.volume)
     if (
         item is None
         or stored is None

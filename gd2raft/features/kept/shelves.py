@@ -86,7 +86,8 @@ class Shelves:
             loop.call_later(CACHE_S, lambda: self._scans.pop(shelf, None))
 
         def job(shelf: Shelf) -> list[Found]:
-            known, runs = self._scans.get(shelf), brick_index.runs_of(shelf)
+            known = self._scans.get(shelf)
+            runs = brick_index.runs_of(shelf)
             fingerprint = brick_index.fingerprint(shelf, runs)
             if known is None or not (recent or known.fingerprint == fingerprint):
                 found = sorted(brick_index.scan(shelf, runs), key=lambda each: each.piece.key)

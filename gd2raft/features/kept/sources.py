@@ -50,8 +50,11 @@ class Sources:
     def __init__(
         self, daemon: Daemon, volume: model.Volume, names: dict[str, str], preferred: str
     ) -> None:
-        self.volume, self.names, self.preferred = volume, names, preferred
-        self.check_wanted, self._ask = daemon.check_wanted, daemon.ask
+        self.volume = volume
+        self.names = names
+        self.preferred = preferred
+        self.check_wanted = daemon.check_wanted
+        self._ask = daemon.ask
         self._places = {
             brick.id: (number, position)
             for number, subvol in enumerate(volume.subvols)
@@ -60,11 +63,14 @@ class Sources:
 
     def walk(self, piece: Piece) -> Iterator[Copy]:
         """Yield a whole piece, and everything below it if it is a directory."""
-        top, after, more = f"{piece.run}/{piece.place}", "", True
+        top = f"{piece.run}/{piece.place}"
+        after = ""
+        more = True
         while more:
             page = self._ask(Walking(piece.brick, top, after), Nodes)
             yield from (Copy(piece.brick, node) for node in page.nodes)
-            after, more = page.nodes[-1].path if page.nodes else "", page.more
+            after = page.nodes[-1].path if page.nodes else ""
+            more = page.more
 
     def reader(self, brick: str, path: str) -> Reader:
         def read(offset: int, size: int) -> bytes | int:
@@ -95,7 +101,8 @@ class Sources:
             number, position = self._places[copy.brick]
             version = number, copy.node.version, copy.node.length
             versions.setdefault(version, {}).setdefault(position, copy)
-        best, needed = max(versions.values(), key=len), self.volume.subvols[0].data_count
+        best = max(versions.values(), key=len)
+        needed = self.volume.subvols[0].data_count
         if len(best) < needed:
             raise NotRestorable(items.too_few_fragments(len(best), needed))
         used = list(best.items())[:needed]

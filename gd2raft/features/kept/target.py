@@ -93,11 +93,13 @@ def _copy(segment: Segment, file: int, progress: Progress) -> None:
     while offset < segment.end:
         size = min(CHUNK_BYTES, segment.end - offset)
         if isinstance(data := segment.read(offset, size), int):
-            size, data = min(data, segment.end - offset), b""
+            size = min(data, segment.end - offset)
+            data = b""
         for start, part in _without_holes(data):
             while part:
                 written = os.pwrite(file, part, segment.origin + offset + start)
-                start, part = start + written, part[written:]
+                start = start + written
+                part = part[written:]
         offset += size
         progress(size)
 

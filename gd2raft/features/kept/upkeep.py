@@ -27,8 +27,10 @@ from gd2raft.observe import journal
 
 NAME = "upkeep of kept copies"
 BRICKS_AT_ONCE = 8
-DISK_S, COMMIT_S = 30.0, 10.0
-RETRY_S, LOOK_S = 60.0, 3600.0
+DISK_S = 30.0
+COMMIT_S = 10.0
+RETRY_S = 60.0
+LOOK_S = 3600.0
 DEPARTED_S = 30.0
 """The usage of a removed brick stays stored this long, so that the command can warn about it."""
 
@@ -191,7 +193,8 @@ def _volumes_of(context: FeatureContext, event: Event) -> list[str]:
     """Ignore the progress of a repair, and the checks of other peers' volumes."""
     if not event.key.startswith(checks.RUNS):
         return [event.key.removeprefix(model.VOLUMES)]
-    view, name = context.view(), event.key.removeprefix(checks.RUNS)
+    view = context.view()
+    name = event.key.removeprefix(checks.RUNS)
     is_own = name in view.bricks_of(context.peer_id).volumes
     return [name] if is_own and not records.running_repair(view, name) else []
 

@@ -47,7 +47,9 @@ class Versions:
     """
 
     def __init__(self, sources: Sources, current: Path, shards: dict[str, list[Piece]]) -> None:
-        self._sources, self._current, self._shards = sources, current, shards
+        self._sources = sources
+        self._current = current
+        self._shards = shards
         self.notes: dict[str, None] = {}
 
     def note(self, text: str) -> None:
@@ -77,7 +79,8 @@ class Versions:
         return chosen
 
     def _note_rivals(self, used: str, rivals: Sequence[str]) -> None:
-        names, preferred = self._sources.names, self._sources.preferred
+        names = self._sources.names
+        preferred = self._sources.preferred
         others = sorted({names[brick] for brick in rivals if brick != used})
         if preferred and used != preferred:
             self.note("what the chosen brick has not kept was taken from other bricks")
@@ -175,7 +178,8 @@ class Versions:
         step = node.block_size or node.length or 1
         for block, origin in enumerate(range(0, node.length, step)):
             self._sources.check_wanted()
-            pieces, room = blocks.get(block, []), min(step, node.length - origin)
+            pieces = blocks.get(block, [])
+            room = min(step, node.length - origin)
             try:
                 whole = self._whole(pieces) if block else first
             except NotRestorable as error:
@@ -184,7 +188,8 @@ class Versions:
             if whole is not None:
                 yield Segment(origin, 0, min(room, whole.copy.node.length), whole.read)
                 continue
-            kept, position = self._ranges(pieces), 0
+            kept = self._ranges(pieces)
+            position = 0
             room = room if kept is None or kept.length is None else min(room, kept.length)
             for start, end in (*(kept.ranges if kept else ()), (room, room)):
                 if position < min(start, room):

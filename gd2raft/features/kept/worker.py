@@ -54,7 +54,8 @@ class Message(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 class Worker:
     def __init__(self, job: Job) -> None:
-        self._job, self._reported_at = job, 0.0
+        self._job = job
+        self._reported_at = 0.0
         sources = Sources(self, job.volume, job.names, job.preferred)
         self._versions = Versions(sources, Path(job.current), job.shards)
         self._restoration = Restoration(job.item, sources, self._versions, Path(job.root))
@@ -70,7 +71,8 @@ class Worker:
         self._send(result)
 
     def _send(self, message: Message) -> None:
-        done, size = self._restoration.done, self._restoration.size
+        done = self._restoration.done
+        size = self._restoration.size
         message = msgspec.structs.replace(message, done=done, size=size)
         sys.stdout.buffer.write(msgspec.json.encode(message) + b"\n")
         sys.stdout.buffer.flush()

@@ -21,8 +21,11 @@ from gd2raft.brick.heal_index import file_of
 from gd2raft.brick.tree import GFID, GONE, gfid_of, handle_directories
 from gd2raft.core.volumes.volume_paths import Gfid
 
-PAGE_S, PAGE_FILES, INODES_AT_ONCE = 1.0, 1000, 1024
-XFS_IOC_BULKSTAT, XFS_HANDLE_TYPE = 0x8040587F, 0x81
+PAGE_S = 1.0
+PAGE_FILES = 1000
+INODES_AT_ONCE = 1024
+XFS_IOC_BULKSTAT = 0x8040587F
+XFS_HANDLE_TYPE = 0x81
 _REQUEST = struct.Struct("=Q4xII44x")
 """struct xfs_bulk_ireq: the next inode, and the numbers of inodes wanted and returned."""
 _INODE = struct.Struct("=Q40xq8xI124x")
@@ -48,7 +51,8 @@ def page(brick: str, since: float, position: str = "") -> Page:
 
 
 def _collect(parts: Iterator[Page]) -> Page:
-    gfids, deadline = [], time.monotonic() + PAGE_S
+    gfids = []
+    deadline = time.monotonic() + PAGE_S
     for part in parts:
         gfids += part.gfids
         if len(gfids) >= PAGE_FILES or time.monotonic() > deadline:

@@ -33,23 +33,28 @@ from gd2raft.gluster.fragments.verdicts import State, Verdict
 from gd2raft.tasks import loop_time
 
 T = TypeVar("T")
-SEARCH_S, CRASH_SEARCH_S = 5.0, 600.0
+SEARCH_S = 5.0
+CRASH_SEARCH_S = 600.0
 COMPARE_S = 300.0
 """The files that have not been compared by then, which are the largest, are left to the check."""
-FILES_AT_ONCE, RANGES_AT_ONCE = 200, 64
+FILES_AT_ONCE = 200
+RANGES_AT_ONCE = 64
 
 
 class Examination:
     """The methods raise TooFew or OSError. `listed` and `outdated` count what has been changed."""
 
     def __init__(self, context: FeatureContext, path: str, survivors: Survivors) -> None:
-        self._context, self._path, self._survivors = context, path, survivors
+        self._context = context
+        self._path = path
+        self._survivors = survivors
         self._doubtful: dict[str, tuple[int, list[int]]] = {}  # The length and the sources.
         self._holes_end: dict[str, int] = {}  # All bricks have a hole up to this offset.
         self._left_to_check = False
-        self._indispensable: set[str] = set()
+        self._indispensable: set[str] = set()  # A pending heal needs this brick's fragment.
         self._directories: set[str] = set()  # They lack a mark after a crash.
-        self.listed = self.outdated = 0
+        self.listed = 0
+        self.outdated = 0
 
     async def examine_after_stop(self, since: float) -> None:
         await self._survivors.find()
@@ -61,7 +66,7 @@ class Examination:
         complete = await self._search(since, crashed=True)
         await self.list_directories()
         await self._compare()
-        if self.outdated:
+        if self.outdated:  # Another power cut must not make those fragments current again.
             await self._context.disks.run(self._path, sync_file_system, self._path)
         return complete and not self._doubtful and not self._left_to_check
 
@@ -78,17 +83,21 @@ class Examination:
         return True
 
     async def _search(self, since: float, *, crashed: bool) -> bool:
-        searching = [self._survivors.own, *(self._survivors.bricks if crashed else ())]
-        positions = dict.fromkeys(searching, "")
+        """Judge the files that have changed. Return False if the time ran out first."""
+        positions = {self._survivors.own: ""}
+        if crashed:  # The crash may have undone the change times on this brick.
+            positions |= dict.fromkeys(self._survivors.bricks, "")
         deadline = loop_time() + (CRASH_SEARCH_S if crashed else SEARCH_S)
         while positions and loop_time() < deadline:
-            answers = await self._ask(
-                FragmentQuery(since=since, age_s=time.time() - since), positions
-            )
-            pages = {at: answer.changed for at, answer in answers.items()}
-            positions = {at: page.position for at, page in pages.items() if page.position}
-            changed = {g for page in pages.values() for g in page.gfids if g not in self._doubtful}
-            for gfids in _batches(changed, FILES_AT_ONCE):
+            query = FragmentQuery(since=since, age_s=time.time() - since)
+            answers = await self._ask(query, positions)
+            positions = {}
+            changed = set[str]()
+            for brick_index, answer in answers.items():
+                if answer.changed.position:
+                    positions[brick_index] = answer.changed.position
+                changed.update(answer.changed.gfids)
+            for gfids in _batches(changed.difference(self._doubtful), FILES_AT_ONCE):
                 found = await self._judge(gfids, crashed=crashed)
                 if crashed:
                     await self._outdate([gfid for gfid in found if found[gfid] is Verdict.OUTDATE])
@@ -96,25 +105,37 @@ class Examination:
 
     async def _judge(self, gfids: list[str], *, crashed: bool) -> dict[str, Verdict]:
         """List the entries that are behind, and return what a crash would mean for each."""
-        found, unmarked, needed = {}, set[str](), self._survivors.needed
+        found = {}
+        unmarked = set[str]()
+        needed = self._survivors.needed
         for gfid, own, others in await self._states(gfids):
             found[gfid] = verdicts.judge_crash(own, others, needed)
             if found[gfid] is Verdict.COMPARE and own.length:
                 self._doubtful[gfid] = own.length, verdicts.sources(own, others, needed)
             if verdicts.is_indispensable(own, others, needed):
                 self._indispensable.add(gfid)
-            if verdicts.lacks_mark(own, others, needed):
-                (self._directories if crashed and own.kind == "directory" else unmarked).add(gfid)
+            if not verdicts.lacks_mark(own, others, needed):
+                continue
+            if crashed and own.kind == "directory":
+                # Healing it now could delete a fragment that another brick's heal still needs.
+                self._directories.add(gfid)
+            else:
+                unmarked.add(gfid)
         await self._list(unmarked)
         return found
 
     async def _states(self, gfids: list[str]) -> list[tuple[str, State, dict[int, State]]]:
         """Return each gfid that this brick has, with its own state and those of the others."""
         answers = await self._ask(FragmentQuery(states=gfids))
-        return [
-            (gfid, own, {at: a.states[gfid] for at, a in answers.items() if gfid in a.states})
-            for gfid, own in answers.pop(self._survivors.own).states.items()
-        ]
+        own_answer = answers.pop(self._survivors.own)
+        found = []
+        for gfid, own in own_answer.states.items():
+            others = {}
+            for brick_index, answer in answers.items():
+                if gfid in answer.states:
+                    others[brick_index] = answer.states[gfid]
+            found.append((gfid, own, others))
+        return found
 
     async def _list(self, unmarked: set[str]) -> None:
         for gfids in _batches(unmarked, FILES_AT_ONCE):
@@ -122,36 +143,54 @@ class Examination:
             self.listed += len(gfids)
 
     async def _compare(self) -> None:
-        own, needed, deadline = self._survivors.own, self._survivors.needed, loop_time() + COMPARE_S
+        """Verify the doubtful fragments by parity, range by range, until the deadline."""
+        deadline = loop_time() + COMPARE_S
         for ranges in _batches(self._ranges(), RANGES_AT_ONCE):
             if loop_time() >= deadline:
                 return
-            answers, stale = await self._ask(FragmentQuery(sums=ranges)), set()
+            answers = await self._ask(FragmentQuery(sums=ranges))
+            stale = set()
             for number, (gfid, offset) in enumerate(ranges):
-                length, sources = self._doubtful[gfid]
-                sums = {at: answers[at].sums[number] for at in (own, *sources) if at in answers}
-                self._left_to_check |= sum(bool(sums.get(at)) for at in sources) < needed
-                if verdicts.is_contradicted(own, sums, needed):
+                if self._compare_range(gfid, offset, number, answers):
                     stale.add(gfid)
-                self._holes_end[gfid] = min(
-                    answers[at].next_data[number] if answers[at].next_data else 0 for at in sums
-                )
-                if offset + on_disk.RANGE_BYTES >= length:
-                    del self._doubtful[gfid], self._holes_end[gfid]
             await self._outdate(sorted(stale))
+
+    def _compare_range(
+        self, gfid: str, offset: int, number: int, answers: dict[int, FragmentReport]
+    ) -> bool:
+        """Return whether the others contradict this range, which was at `number` in the query."""
+        own = self._survivors.own
+        needed = self._survivors.needed
+        length, sources = self._doubtful[gfid]
+        sums = {}
+        hole_ends = []
+        for brick_index in (own, *sources):
+            if answer := answers.get(brick_index):
+                sums[brick_index] = answer.sums[number]
+                hole_ends.append(answer.next_data[number] if answer.next_data else 0)
+        readable_sources = [brick_index for brick_index in sources if sums.get(brick_index)]
+        if len(readable_sources) < needed:
+            self._left_to_check = True  # Nothing contradicts the range, but nothing confirms it.
+        self._holes_end[gfid] = min(hole_ends)
+        if offset + on_disk.RANGE_BYTES >= length:
+            del self._doubtful[gfid]
+            del self._holes_end[gfid]
+        return verdicts.is_contradicted(own, sums, needed)
 
     def _ranges(self) -> Iterator[tuple[str, int]]:
         """Skip the holes that earlier answers have shown, but end each file with its last range."""
         size = on_disk.RANGE_BYTES
         for gfid in sorted(self._doubtful, key=self._doubtful.__getitem__):
-            offset, last = 0, self._doubtful[gfid][0] - 1
+            offset = 0
+            last = self._doubtful[gfid][0] - 1
             while offset <= last and gfid in self._doubtful:
-                offset = max(offset, min(self._holes_end.get(gfid, 0), last) // size * size)
+                first_data = min(self._holes_end.get(gfid, 0), last)
+                offset = max(offset, first_data // size * size)
                 yield gfid, offset
                 offset += size
 
     async def _outdate(self, contradicted: list[str]) -> None:
-        """The marks on the other bricks make `ok-to-stop` protect their fragments."""
+        """Let self-heal overwrite these fragments, if enough sound ones can rebuild them."""
         if not contradicted:
             return
         for gfid in contradicted:
@@ -159,26 +198,31 @@ class Examination:
         answers = await self._survivors.ask(
             lambda _: FragmentQuery(states=contradicted, verify=contradicted)
         )
-        suspect = {g for each in answers.values() for g in each.suspect if g in each.states}
-        usable = Counter(gfid for each in answers.values() for gfid in each.states)
+        # If a source has rotted or has gone, this brick's fragment may be the last sound one.
+        suspect = set[str]()
+        usable = Counter[str]()
+        for answer in answers.values():
+            suspect.update(answer.states.keys() & answer.suspect)
+            usable.update(answer.states.keys())
         suspect.update(gfid for gfid in contradicted if usable[gfid] < self._survivors.needed)
         self._left_to_check |= bool(suspect)
         gfids = [gfid for gfid in contradicted if gfid not in suspect]
+        # The marks come first, because they make `ok-to-stop` protect the other fragments.
         await self._ask(FragmentQuery(mark=gfids))
         await self._context.disks.run(self._path, on_disk.outdate, self._path, gfids)
         self.outdated += len(gfids)
 
     async def _ask(
-        self, question: FragmentQuery, positions: dict[int, str] | None = None
+        self, query: FragmentQuery, positions: dict[int, str] | None = None
     ) -> dict[int, FragmentReport]:
         """Return the answers of the survivors and of the returning brick, which read in parallel."""
 
-        def of(at: int) -> FragmentQuery:
-            return replace(question, position=(positions or {}).get(at))
+        def query_for(brick_index: int) -> FragmentQuery:
+            return replace(query, position=(positions or {}).get(brick_index))
 
         own = self._survivors.own
         found, others = await asyncio.gather(
-            reports.read(self._context, self._path, of(own)), self._survivors.ask(of)
+            reports.read(self._context, self._path, query_for(own)), self._survivors.ask(query_for)
         )
         return others | {own: found}
 

@@ -37,8 +37,10 @@ def is_needed(own: Fragment, others: Sequence[Fragment]) -> bool:
     """Return whether a hold must stay. The fragment of a silent brick is given as missing."""
     if not own.named:  # Self-heal will give it its new name, unless the file has been deleted.
         return any(other.named for other in others)
+    # Self-heal deletes a name that the others lack, and the fragment with its last name.
     keeps_a_name = all(set(own.names) & set(other.names) for other in others if other.named)
-    return not keeps_a_name and any(not o.named or o.version < own.version for o in others)
+    another_lacks_data = any(not other.named or other.version < own.version for other in others)
+    return not keeps_a_name and another_lacks_data
 
 
 def held(brick: str) -> Iterator[str]:
@@ -56,7 +58,8 @@ def read(brick: str, gfids: Iterable[str]) -> list[Fragment]:
 def release(brick: str, gfids: Iterable[str]) -> None:
     """Remove the holds, and finish the deletion of files that only a hold has kept."""
     for gfid in gfids:
-        hold, handle = Path(brick, HELD, gfid), Path(brick, handle_of(gfid))
+        hold = Path(brick, HELD, gfid)
+        handle = Path(brick, handle_of(gfid))
         if not _fragment(brick, gfid).named:
             handle.unlink(missing_ok=True)
             Path(brick, INDEX, gfid).unlink(missing_ok=True)
@@ -65,10 +68,17 @@ def release(brick: str, gfids: Iterable[str]) -> None:
 
 def _fragment(brick: str, gfid: str) -> Fragment:
     try:
-        status = os.lstat(handle := f"{brick}/{handle_of(gfid)}")
+        handle = f"{brick}/{handle_of(gfid)}"
+        status = os.lstat(handle)
         hold = status_of(f"{brick}/{HELD}/{gfid}")
-        version, recorded = marks.fragment_version(handle)[0], recorded_entries(os.fsencode(handle))
+        version = marks.fragment_version(handle)[0]
+        recorded = recorded_entries(os.fsencode(handle))
     except FileNotFoundError:
         return Fragment()
-    names = hold.st_nlink - 2 if hold and hold.st_ino == status.st_ino else status.st_nlink - 1
-    return Fragment(names > 0, 0 if version & marks.BEING_HEALED else version, recorded)
+    # The handle and the hold are hard links too, but they are not names in the volume.
+    names = status.st_nlink - 1
+    if hold and hold.st_ino == status.st_ino:
+        names = hold.st_nlink - 2
+    if version & marks.BEING_HEALED:
+        version = 0
+    return Fragment(names > 0, version, recorded)

@@ -28,7 +28,8 @@ def states(brick: str, gfids: Iterable[str]) -> dict[str, State]:
     found = {}
     for gfid in gfids:
         with contextlib.suppress(OSError):
-            state = _state(file := heal_index.file_of(brick, gfid))
+            file = heal_index.file_of(brick, gfid)
+            state = _state(file)
             if not (state.version[0] & marks.BEING_HEALED or attribute(file, bitrot.BAD_FILE)):
                 found[gfid] = state
     return found
@@ -62,7 +63,8 @@ def outdate(brick: str, gfids: Iterable[str]) -> None:
     interruption leaves an outdated fragment that is not listed for self-heal.
     """
     for gfid in gfids:
-        state = _state(file := f"{brick}/{handle_of(gfid)}")
+        file = f"{brick}/{handle_of(gfid)}"
+        state = _state(file)
         heal_index.add(brick, gfid)
         dirty = max(state.dirty[0], NEEDS_HEAL), state.dirty[1]
         os.setxattr(file, marks.EC_DIRTY, struct.pack(">qq", *dirty), follow_symlinks=False)
@@ -71,7 +73,8 @@ def outdate(brick: str, gfids: Iterable[str]) -> None:
 
 
 def _state(file: str) -> State:
-    status, counters = os.lstat(file), (marks.fragment_version(file), marks.fragment_dirty(file))
+    status = os.lstat(file)
+    counters = (marks.fragment_version(file), marks.fragment_dirty(file))
     if not stat.S_ISREG(status.st_mode):
         return State("directory" if stat.S_ISDIR(status.st_mode) else "other", *counters)
     return State("file", *counters, int.from_bytes(attribute(file, marks.EC_SIZE)), status.st_size)
@@ -88,7 +91,8 @@ def _opened(handle: str) -> Iterator[int]:
 
 def _is_as_signed(handle: str, deadline: float) -> bool:
     with contextlib.suppress(OSError), _opened(handle) as file:
-        signed, found = bitrot.signature(file), hashlib.sha256()
+        signed = bitrot.signature(file)
+        found = hashlib.sha256()
         while signed and time.monotonic() < deadline and (data := os.read(file, RANGE_BYTES)):
             found.update(data)
         return signed in (None, found.digest())

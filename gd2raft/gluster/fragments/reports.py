@@ -24,7 +24,9 @@ from gd2raft.gluster.generations.local_brick import LocalBrick
 from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brick_locks import BrickLocks
 
-DISK_S, MARK_S, LOCK_S = 15.0, 10.0, 1.0
+DISK_S = 15.0
+MARK_S = 10.0
+LOCK_S = 1.0
 
 
 class FragmentQuery(msgspec.Struct, frozen=True, kw_only=True):
@@ -72,26 +74,27 @@ async def lost_since(context: FeatureContext, stamp: Stamp) -> float | None:
     return crash_note.lost_since(note, stamp.ended)
 
 
-async def read(context: FeatureContext, path: str, question: FragmentQuery) -> FragmentReport:
+async def read(context: FeatureContext, path: str, query: FragmentQuery) -> FragmentReport:
     """Answer from a brick's disk alone. Raises OSError."""
 
     def work() -> FragmentReport:
-        since, position = min(question.since, time.time() - question.age_s), question.position
+        since = min(query.since, time.time() - query.age_s)
+        position = query.position
         return FragmentReport(
             changed=Page() if position is None else changed_files.page(path, since, position),
-            states=on_disk.states(path, question.states),
-            sums=on_disk.sums(path, question.sums),
-            next_data=on_disk.next_data(path, question.sums),
-            suspect=on_disk.suspect(path, question.verify),
+            states=on_disk.states(path, query.states),
+            sums=on_disk.sums(path, query.sums),
+            next_data=on_disk.next_data(path, query.sums),
+            suspect=on_disk.suspect(path, query.verify),
         )
 
     return await context.disks.run(path, work, timeout_s=DISK_S)
 
 
 async def _answer(
-    context: FeatureContext, volume: model.Volume, question: FragmentQuery
+    context: FeatureContext, volume: model.Volume, query: FragmentQuery
 ) -> FragmentReport:
-    paths = (brick.path for brick in context.bricks(volume) if brick.id == question.brick)
+    paths = (brick.path for brick in context.bricks(volume) if brick.id == query.brick)
     local = context.instance(Gate).bricks.at(next(paths, ""))
     if local is None or local.held or (stamp := local.stamp) is None:
         return FragmentReport()
@@ -99,9 +102,9 @@ async def _answer(
         if not context.processes.status(local.brick.path).online:
             crashed = await lost_since(context, stamp) is not None
             return FragmentReport(crashed=crashed, unverified=stamp.unverified)
-        await _mark(context, local, question.mark)
-        await _end_delayed_updates(context, local, question.states)
-        found = await read(context, local.brick.path, question)
+        await _mark(context, local, query.mark)
+        await _end_delayed_updates(context, local, query.states)
+        found = await read(context, local.brick.path, query)
     except TimeoutError as error:  # It may well be serving clients, so it is worth waiting for.
         raise QueryFailed(f"brick {local.brick.path} is slow; check its peer's load") from error
     except OSError:  # Health reports a disk that fails.
@@ -124,12 +127,14 @@ async def _end_delayed_updates(
 ) -> None:
     """Make clients store the versions of directories, which they do when another wants the lock."""
     states = (await read(context, local.brick.path, FragmentQuery(states=gfids))).states
-    unmarked = [
-        g for g, state in states.items() if state.kind == "directory" and not any(state.dirty)
-    ]
+    unmarked = []
+    for gfid, state in states.items():
+        if state.kind == "directory" and not any(state.dirty):
+            unmarked.append(gfid)
 
     async def contend(link: BrickLocks, gfid: str) -> None:
-        await link.lock(lock := Lock(link.login.subvolume, gfid))
+        lock = Lock(link.login.subvolume, gfid)
+        await link.lock(lock)
         await link.unlock(lock)
 
     await _call_for_each(context, local, unmarked, contend, LOCK_S)

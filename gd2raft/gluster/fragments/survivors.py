@@ -17,7 +17,9 @@ from gd2raft.gluster.fragments.reports import QUERY, FragmentQuery, FragmentRepo
 from gd2raft.gluster.generations.exchange import AskPeer
 from gd2raft.tasks import loop_time
 
-GREETING_S, QUERY_S, AGAIN_S = 3.0, 20.0, 0.3
+GREETING_S = 3.0
+QUERY_S = 20.0
+AGAIN_S = 0.3
 SLOW_FACTOR = 6
 """Daemons that are online get this much more patience, because their bricks probably still serve."""
 
@@ -40,47 +42,66 @@ class Survivors:
     ) -> None:
         self._online = online
         self._silent: dict[int, bool] = {}  # Whether the last query got no reply from the daemon.
-        self._ask_peer, self._volume, self._stamp = ask_peer, volume, stamp
-        self._patience_s, self.needed = patience_s, subvol.data_count
+        self._ask_peer = ask_peer
+        self._volume = volume
+        self._stamp = stamp
+        self._patience_s = patience_s
+        self.needed = subvol.data_count
         self.own = [brick.id for brick in subvol.bricks].index(stamp.brick)
-        self.bricks = {at: brick for at, brick in enumerate(subvol.bricks) if at != self.own}
+        self.bricks = {
+            brick_index: brick
+            for brick_index, brick in enumerate(subvol.bricks)
+            if brick_index != self.own
+        }
 
     async def find(self) -> None:
         await self.ask(lambda _: FragmentQuery(), GREETING_S)
 
     async def ask(
-        self, question: Callable[[int], FragmentQuery], timeout_s: float = QUERY_S
+        self, query: Callable[[int], FragmentQuery], timeout_s: float = QUERY_S
     ) -> dict[int, FragmentReport]:
         """Return the answers of enough bricks, or raise TooFew."""
-        found, began = dict[int, FragmentReport](), loop_time()
+        found = dict[int, FragmentReport]()
+        began = loop_time()
         while True:
             asked = sorted(self.bricks.keys() - found.keys())
             answers = await asyncio.gather(
-                *(self._one(at, question(at), timeout_s) for at in asked)
+                *(
+                    self._ask_brick(brick_index, query(brick_index), timeout_s)
+                    for brick_index in asked
+                )
             )
-            for at, answer in zip(asked, answers, strict=True):
+            for brick_index, answer in zip(asked, answers, strict=True):
                 if answer is None:
-                    del self.bricks[at]
+                    del self.bricks[brick_index]
                 elif answer.online:
-                    found[at] = answer
+                    found[brick_index] = answer
             if len(found) >= self.needed:
-                self.bricks = {at: self.bricks[at] for at in found}
+                self.bricks = {brick_index: self.bricks[brick_index] for brick_index in found}
                 return found
-            online = self._online()
-            slow = sum(self._silent[at] and b.peer_id in online for at, b in self.bricks.items())
+            slow = self._count_slow_bricks()
             factor = SLOW_FACTOR if len(found) + slow >= self.needed else 1
             if len(self.bricks) < self.needed or loop_time() >= began + factor * self._patience_s:
                 raise TooFew(f"{len(found)} of {self.needed} bricks answered, and {slow} were slow")
             await asyncio.sleep(AGAIN_S)
 
-    async def _one(
-        self, at: int, question: FragmentQuery, timeout_s: float
+    def _count_slow_bricks(self) -> int:
+        """Count the bricks whose daemon has not replied although its peer is online."""
+        online = self._online()
+        return sum(
+            self._silent[brick_index] and brick.peer_id in online
+            for brick_index, brick in self.bricks.items()
+        )
+
+    async def _ask_brick(
+        self, brick_index: int, query: FragmentQuery, timeout_s: float
     ) -> FragmentReport | None:
         """Return None if it is pointless to wait for the brick."""
-        brick = self.bricks[at]
-        sent = msgspec.to_builtins(replace(question, brick=brick.id))
+        brick = self.bricks[brick_index]
+        sent = msgspec.to_builtins(replace(query, brick=brick.id))
         answer = await self._ask_peer(brick.peer_id, self._volume, QUERY.name, sent, timeout_s)
-        self._silent[at] = bool(answer.error)
+        self._silent[brick_index] = bool(answer.error)
         found = QUERY.decode({brick.peer_id: answer}).values.get(brick.peer_id, FragmentReport())
+        # A brick that lost writes in the same power cut cannot show what this one has lost.
         survived = not found.crashed and self._stamp.outlived(brick.id, found.unverified)
         return found if survived and not answer.unsupported else None

@@ -43,20 +43,34 @@ def sources(own: State, others: Mapping[int, State], needed: int) -> list[int]:
     """
     for data, count in Counter(state.data for state in others.values()).items():
         if count >= needed and data[0] == own.version[0]:
-            return [at for at, state in others.items() if state.data == data]
+            return [brick_index for brick_index, state in others.items() if state.data == data]
     return []
 
 
 def judge_crash(own: State, others: Mapping[int, State], needed: int) -> Verdict:
-    if own.kind != "file" or not (good := sources(own, others, needed)):
+    """Decide what a crash of its brick means for a fragment."""
+    if own.kind != "file":
         return Verdict.LEAVE
-    return Verdict.COMPARE if others[good[0]].data == own.data else Verdict.OUTDATE
+    good = sources(own, others, needed)
+    if not good:
+        return Verdict.LEAVE  # Nothing could rebuild the fragment, so it must not be given up.
+    has_same_size = others[good[0]].data == own.data
+    return Verdict.COMPARE if has_same_size else Verdict.OUTDATE
 
 
 def lacks_mark(own: State, others: Mapping[int, State], needed: int) -> bool:
     """Return whether the fragment is behind, and self-heal may never learn of that."""
-    behind = any(state.version[n] > own.version[n] for state in others.values() for n in (0, 1))
-    return behind and len(others) >= needed and not any(any(s.dirty) for s in others.values())
+    behind = any(_is_behind(own, other) for other in others.values())
+    return behind and len(others) >= needed and not _is_listed_for_heal(others)
+
+
+def _is_behind(one: State, other: State) -> bool:
+    """Return whether `other` has newer data or newer metadata."""
+    return other.version[0] > one.version[0] or other.version[1] > one.version[1]
+
+
+def _is_listed_for_heal(states: Mapping[int, State]) -> bool:
+    return any(any(state.dirty) for state in states.values())
 
 
 def is_indispensable(own: State, others: Mapping[int, State], needed: int) -> bool:
@@ -64,17 +78,17 @@ def is_indispensable(own: State, others: Mapping[int, State], needed: int) -> bo
 
     Self-heal creates a name without versions, and then copies the data and the metadata.
     """
-    current = sum(
-        any(state.version) and all(state.version[n] >= own.version[n] for n in (0, 1))
-        for state in others.values()
-    )
-    return current < needed and any(any(state.dirty) for state in others.values())
+    current = 0
+    for other in others.values():
+        if any(other.version) and not _is_behind(other, own):
+            current += 1
+    return current < needed and _is_listed_for_heal(others)
 
 
 def is_contradicted(own: int, sums: Mapping[int, str], needed: int) -> bool:
     """Return whether the others agree on data that `own` lacks. An unreadable range has no sum."""
-    values = {at: int(text, 16) for at, text in sums.items() if text}
+    values = {brick_index: int(text, 16) for brick_index, text in sums.items() if text}
     others = sorted(values.keys() - {own})
     if len(others) < needed or not parity.fit(others, values, needed):
-        return False
+        return False  # The others are too few, or one of them is wrong itself.
     return own not in values or not parity.fit([*others, own], values, needed)

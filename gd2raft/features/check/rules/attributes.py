@@ -32,7 +32,9 @@ def _stale(shape: SetShape, file: File) -> set[int]:
 
 
 def rule(found: SetEvidence, file: File, chosen: Collection[int] = ()) -> Ruling:
-    shape, values, stale = found.shape, _values(file), _stale(found.shape, file)
+    shape = found.shape
+    values = _values(file)
+    stale = _stale(found.shape, file)
 
     def like(source: int) -> frozenset[int]:
         return frozenset(at for at, value in values.items() if value == values[source])
@@ -78,7 +80,8 @@ def _with_usual_owner(file: File) -> set[int]:
 
 
 def actions(shape: SetShape, file: File, ruling: Ruling) -> Iterator[Verdict]:
-    kind, detail = "metadata", "the extended attributes differ"
+    kind = "metadata"
+    detail = "the extended attributes differ"
     if len(owners := dict.fromkeys(look.owner for look in file.copies.values())) > 1:
         detail = f"the mode or owner differs ({' and '.join(owners)})"
     elif len(lengths := dict.fromkeys(str(look.length) for look in file.copies.values())) > 1:

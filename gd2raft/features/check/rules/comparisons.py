@@ -13,7 +13,8 @@ def holders(shape: SetShape, file: File) -> dict[int, Entry]:
 
 def equal_to(shape: SetShape, file: File, source: int) -> frozenset[int]:
     """Return the readable replicas that have the same data as `source`."""
-    entries, vote = holders(shape, file), file.vote
+    entries = holders(shape, file)
+    vote = file.vote
     own = entries[source]
     return frozenset(
         at
@@ -42,7 +43,8 @@ def same_data(shape: SetShape, one: File, other: File) -> bool:
         has_shards and not (other.shardless and same_length)
     ):
         return False
-    own, theirs = _fingerprints(shape, one), _fingerprints(shape, other)
+    own = _fingerprints(shape, one)
+    theirs = _fingerprints(shape, other)
     if not theirs or None in theirs.values():
         return False
     if shape.is_dispersed and one.is_regular:  # Only fragments of the same brick can be compared.

@@ -16,7 +16,8 @@ BEHIND = "a crash has undone its last changes there"
 
 def longest(found: SetEvidence, file: File, copies: Collection[int]) -> int | None:
     """Return the longest of these replicas if each other one is a crashed brick's beginning of it."""
-    sizes, vote = {at: file.entries[at].size for at in copies}, file.vote
+    sizes = {at: file.entries[at].size for at in copies}
+    vote = file.vote
     if not (file.is_regular and file.contents and file.contents.compared >= sizes.keys()):
         return None
     source = max(sizes, key=sizes.__getitem__)

@@ -41,7 +41,8 @@ class Ruling(msgspec.Struct, frozen=True):
 
 def comparable(found: SetEvidence, file: File) -> frozenset[int]:
     """Return the copies whose contents must be compared. This can change once `sums` is known."""
-    shape, entries = found.shape, holders(found.shape, file)
+    shape = found.shape
+    entries = holders(found.shape, file)
     if not file.is_regular:
         return frozenset()
     if not shape.is_dispersed:
@@ -105,12 +106,15 @@ def _holds(found: SetEvidence, file: File, at: int) -> bool:
 
 
 def _replicas(found: SetEvidence, file: File, source: int | None) -> Ruling:
-    shape, vote, quorum = found.shape, file.vote, found.shape.quorum(data=file.is_regular)
+    shape = found.shape
+    vote = file.vote
+    quorum = found.shape.quorum(data=file.is_regular)
     readable = holders(shape, file).keys() - vote.unreadable
     if source is not None and source in readable:
         return Ruling(equal_to(shape, file, source), CHOSEN)
     groups = {equal_to(shape, file, at) for at in readable}
-    outdated, unsigned = stale(shape, file), _unsigned(found, file)
+    outdated = stale(shape, file)
+    unsigned = _unsigned(found, file)
     if len(groups) == 1 and outdated >= readable:  # The marks are about changes that all have.
         outdated = set()
     left = readable - outdated - unsigned - _condemned(found, file)
@@ -158,10 +162,12 @@ def unproven(found: SetEvidence) -> Iterator[str]:
 
 
 def _fragments(found: SetEvidence, file: File, chosen: frozenset[int]) -> Ruling:
-    shape, vote = found.shape, file.vote
+    shape = found.shape
+    vote = file.vote
     if (usual := _current_fragment(shape, file)) is None:
         return _of_mixed_versions(shape, file, chosen)
-    entries, compared = file.entries, comparable(found, file) - vote.unreadable
+    entries = file.entries
+    compared = comparable(found, file) - vote.unreadable
     size = fragment_size(shape, usual)
     if len({entry.size for entry in entries.values()}) == 1 and not usual.version:
         size = usual.size
@@ -199,7 +205,8 @@ def _same_size(shape: SetShape, file: File) -> frozenset[int]:
 
 def _of_mixed_versions(shape: SetShape, file: File, chosen: frozenset[int]) -> Ruling:
     """Judge fragments of which too few have the same version. Their data may fit nevertheless."""
-    whole, vote = _same_size(shape, file) - file.vote.unreadable, file.vote
+    whole = _same_size(shape, file) - file.vote.unreadable
+    vote = file.vote
     if len(chosen) == shape.fragments and chosen <= whole - vote.wrong:
         return Ruling(chosen, CHOSEN, IRREVERSIBLE)
     if vote.undecided or len(good := whole - vote.wrong) < shape.fragments:
@@ -221,9 +228,13 @@ def fragment_size(shape: SetShape, entry: Entry) -> int:
 
 def actions(found: SetEvidence, file: File, ruling: Ruling) -> Iterator[Verdict]:
     """Yield what gives every copy the data of the good ones, or the problem if there are none."""
-    shape, entries, marked = found.shape, holders(found.shape, file), marked_bad(file)
-    good, outdated = ruling.good, stale(shape, file)
-    usable, needed = good - marked, shape.fragments if file.is_regular else 1
+    shape = found.shape
+    entries = holders(found.shape, file)
+    marked = marked_bad(file)
+    good = ruling.good
+    outdated = stale(shape, file)
+    usable = good - marked
+    needed = shape.fragments if file.is_regular else 1
     if len(usable) < needed and ruling.proof == CHOSEN:
         usable = good
     if len(usable) < needed:
@@ -270,25 +281,30 @@ FAULTS = {
 
 def _problem(found: SetEvidence, file: File, bad: Collection[int], doubt: str = "") -> Verdict:
     """Name the damage of the copies `bad`."""
-    shape, entries = found.shape, holders(found.shape, file)
+    shape = found.shape
+    entries = holders(found.shape, file)
     faulty = {"unreadable": file.vote.unreadable, "bad-file": marked_bad(file)}
     kind = next((kind for kind, bricks in faulty.items() if not bricks.isdisjoint(bad)), "")
     if kind:
         detail = FAULTS[kind]
     elif len(entries) < shape.fragments:
-        kind, detail = "missing", "too few fragments are left to read it"
+        kind = "missing"
+        detail = "too few fragments are left to read it"
     elif marks.is_split(shape, file, DATA):
         kind = "split-brain"
         detail = "clients changed the contents of each copy while the other was unreachable"
         detail = "too few fragments have the same version" if shape.is_dispersed else detail
     elif stale(shape, file) >= set(bad):
-        kind, detail = "unhealed", "it is marked for self-heal, but is not on self-heal's list"
+        kind = "unhealed"
+        detail = "it is marked for self-heal, but is not on self-heal's list"
     elif not file.is_regular:
-        kind, detail = "contents", "the link has different targets"
+        kind = "contents"
+        detail = "the link has different targets"
     elif len({entry.size for entry in entries.values()}) > 1 or not (
         file.contents and file.contents.ranges
     ):
-        kind, detail = "size", "the copies have different sizes"
+        kind = "size"
+        detail = "the copies have different sizes"
     else:
         kind = "fragment" if shape.is_dispersed else "contents"
         detail = f"the contents differ, first in the MiB at offset {file.contents.offset}"

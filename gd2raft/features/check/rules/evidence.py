@@ -32,7 +32,7 @@ class File(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def entries(self) -> dict[int, Entry]:
-        return {at: look.entry for at, look in self.copies.items() if look.entry}
+        return {position: look.entry for position, look in self.copies.items() if look.entry}
 
     @property
     def gfid(self) -> str:
@@ -75,7 +75,7 @@ class File(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def backers(self) -> frozenset[int]:
         """The bricks that vouch for the name. A client's deletion leaves no copy without a name."""
-        return self.named | {at for at, look in self.copies.items() if not look.names}
+        return self.named | {position for position, look in self.copies.items() if not look.names}
 
     @property
     def vote(self) -> Vote:
@@ -110,8 +110,8 @@ class SetEvidence(msgspec.Struct, frozen=True, kw_only=True):
     def is_whole(self) -> bool:
         return len(self.looks) + len(self.awaited) == len(self.shape.clients)
 
-    def named_at(self, at: int | None) -> File | None:
-        return next((file for file in self.files if at in file.named), None)
+    def named_at(self, position: int | None) -> File | None:
+        return next((file for file in self.files if position in file.named), None)
 
 
 class Home(msgspec.Struct, frozen=True):
@@ -147,11 +147,11 @@ class Evidence(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def looks(self) -> dict[int, Look]:
-        return {
-            number * self.width + at: look
-            for number, each in enumerate(self.sets)
-            for at, look in each.looks.items()
-        }
+        found = {}
+        for set_index, each in enumerate(self.sets):
+            for position, look in each.looks.items():
+                found[set_index * self.width + position] = look
+        return found
 
 
 def holds_data(look: Look) -> bool:
@@ -160,13 +160,15 @@ def holds_data(look: Look) -> bool:
 
 def without_stray_twins(shape: SetShape, looks: Mapping[int, Look]) -> dict[int, Look]:
     """Treat an empty second name of a directory as a copy, unless a client can have created it."""
-    stray = sum(bool(look.twin) for look in looks.values()) < max(2, shape.quorum())
-    return {
-        at: replace(look, entry=replace(look.entry, gfid="", fault=""), former_gfid=look.entry.gfid)
-        if stray and look.entry and look.twin == "empty"
-        else look
-        for at, look in looks.items()
-    }
+    found = dict(looks)
+    twins = [look for look in looks.values() if look.twin]
+    if len(twins) >= max(2, shape.quorum()):
+        return found
+    for position, look in looks.items():
+        if look.entry and look.twin == "empty":
+            entry = replace(look.entry, gfid="", fault="")
+            found[position] = replace(look, entry=entry, former_gfid=look.entry.gfid)
+    return found
 
 
 def gfids_to_find(looks: Mapping[int, Look]) -> list[str]:
@@ -181,46 +183,54 @@ def files_of(
     shape: SetShape, looks: Mapping[int, Look], by_gfid: Mapping[str, Mapping[int, Look]]
 ) -> tuple[File, ...]:
     """Group the copies by file. `by_gfid` has what the bricks found for gfids_to_find()."""
-    found = {
-        gfid: {at: look for at, look in each.items() if look.by_gfid and look.entry}
-        for gfid, each in by_gfid.items()
-    }
+    found = {}
+    for gfid, each in by_gfid.items():
+        found[gfid] = {
+            position: look for position, look in each.items() if look.by_gfid and look.entry
+        }
     named: dict[Identity, dict[int, Look]] = {}
-    for at, look in looks.items():
+    for position, look in looks.items():
         if look.entry is not None:
-            named.setdefault(_identity(shape, at, looks, found), {})[at] = look
-    return tuple(
-        File(
-            identity=identity,
-            named=frozenset(copies),
-            copies={
-                at: look
-                for at, look in sorted({**found.get(identity[1], {}), **copies}.items())
-                if look.entry and look.entry.identity[0] == identity[0]
-            },
-        )
-        for identity, copies in sorted(named.items())
-    )
+            named.setdefault(_identity(shape, position, looks, found), {})[position] = look
+    files = []
+    for identity, named_copies in sorted(named.items()):
+        file_type, gfid = identity
+        candidates = found.get(gfid, {}) | named_copies
+        copies = {}
+        for position, look in sorted(candidates.items()):
+            if look.entry and look.entry.identity[0] == file_type:
+                copies[position] = look
+        files.append(File(identity=identity, named=frozenset(named_copies), copies=copies))
+    return tuple(files)
 
 
 def _identity(
-    shape: SetShape, at: int, looks: Mapping[int, Look], found: Mapping[str, Mapping[int, Look]]
+    shape: SetShape,
+    position: int,
+    looks: Mapping[int, Look],
+    found: Mapping[str, Mapping[int, Look]],
 ) -> Identity:
     """Return which file a name stands for, even if the gfid on it is wrong or lost."""
-    look, entry = looks[at], looks[at].entry
+    look = looks[position]
+    entry = looks[position].entry
     assert entry is not None
     if entry.is_directory:
         return stat.S_IFDIR, ""
     if entry.gfid and not entry.fault:
         return entry.identity
     for gfid, copies in found.items():
-        if at in copies and copies[at].inode == look.inode:
+        if position in copies and copies[position].inode == look.inode:
             return entry.identity[0], gfid
     if entry.gfid and entry.fault != "no-handle":
         return entry.identity
-    for other in (each.entry for each in looks.values() if each.entry and shape.is_dispersed):
-        linked = other.gfid and other.fault != "no-handle"
-        if linked and at not in found.get(other.gfid, {}) and _may_be_fragment(entry, other):
+    if not shape.is_dispersed:
+        return entry.identity
+    # A fragment that has lost its gfid is no file of its own, if it fits the others' file.
+    for each in looks.values():
+        other = each.entry
+        if other is None or not other.gfid or other.fault == "no-handle":
+            continue
+        if position not in found.get(other.gfid, {}) and _may_be_fragment(entry, other):
             return other.identity
     return entry.identity
 

@@ -240,7 +240,8 @@ def _keeper(
         if (keeper := holder if holder in sound else min(sound, default=None)) is None:
             return None
         labels = {(k.entry.mode, k.entry.attributes) for k in looks if k.entry}
-    own, shape = files[keeper], evidence.sets[0].shape
+    own = files[keeper]
+    shape = evidence.sets[0].shape
     others = (
         file for number in spread.bad if number != keeper for file in evidence.sets[number].files
     )
@@ -275,7 +276,8 @@ def _by_choice(
     holder: int,
 ) -> BySet | None:
     """Keep what the chosen set has, or return None if that settles nothing."""
-    own, real = entries.get(holder), [n for n, e in entries.items() if not e.is_link_file]
+    own = entries.get(holder)
+    real = [n for n, e in entries.items() if not e.is_link_file]
     keeps = own is not None and (holder in real or holder in filled)
     has_directory = any(entry.is_directory for entry in entries.values())
     if (real and not keeps) or has_directory != bool(own and own.is_directory):
@@ -296,7 +298,8 @@ def _removals(
     removals: BySet = {}
     loss: Loss = "remnant" if spread.kind == "lost" else ""
     for number in sets:
-        found, own = evidence.sets[number], removals.setdefault(number, [])
+        found = evidence.sets[number]
+        own = removals.setdefault(number, [])
         for file in found.files:
             about: dict[str, Any] = {"proof": proof, "question": "sets", "gfid": file.gfid}
             removal = verdict(spread.kind, spread.detail, file.named, "remove", **about)

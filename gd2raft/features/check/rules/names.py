@@ -44,13 +44,15 @@ class Naming(msgspec.Struct, frozen=True):
 
 def by_proof(found: SetEvidence, around: Around) -> Naming:
     """Bricks that lack a file do not prove that it was deleted, so they never win alone."""
-    shape, files = found.shape, sorted(found.files, key=_rank, reverse=True)
+    shape = found.shape
+    files = sorted(found.files, key=_rank, reverse=True)
     for file in files:
         equal = (other.backers for other in files if other is file or same_data(shape, file, other))
         backers = frozenset[int]().union(*equal)
         if len(backers) >= shape.quorum() or backers == found.looks.keys():
             return Naming(file, majority(shape, len(backers)))
-    lacking, stale = found.looks.keys() - files[0].named, marks.stale_names(shape, found.looks)
+    lacking = found.looks.keys() - files[0].named
+    stale = marks.stale_names(shape, found.looks)
     if (
         len(files) == 1
         and stale
@@ -111,7 +113,8 @@ def problem(found: SetEvidence) -> Verdict:
 
 def actions(found: SetEvidence, naming: Naming, around: Around) -> Iterator[Verdict]:
     """Yield what makes the name lead to the file on every brick. `create` has no source yet."""
-    file, about = naming.file, problem(found)
+    file = naming.file
+    about = problem(found)
     act = partial(verdict, about.kind, about.detail, proof=naming.proof, question="names")
     for other in found.files:
         if other is not file:

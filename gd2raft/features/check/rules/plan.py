@@ -74,7 +74,8 @@ class Plan(msgspec.Struct, frozen=True):
 def make(sites: Sequence[Site], wish: Wish) -> Plan:
     wanted = [site for site in sites if wish.includes(site.path, site.place)]
     undecided = {site.path for site in sites if site.is_open}
-    steps, postponed = dict[str, Step](), dict[str, str]()
+    steps = dict[str, Step]()
+    postponed = dict[str, str]()
     for site in sorted(wanted, key=lambda each: position(each.place)):
         above = steps.get(posixpath.dirname(site.place))
         emptied = above is not None and above.does("remove", directory=True)
@@ -87,7 +88,8 @@ def make(sites: Sequence[Site], wish: Wish) -> Plan:
             postponed[site.place] = why
     steps |= _directories_above(sites, steps, wish)
     for place, why in _waiting(sites, steps, wish):
-        step, postponed[place] = steps.pop(place), why
+        step = steps.pop(place)
+        postponed[place] = why
         if why == AFTER_CONTENTS and len(parts := _parts(step)) > 1:
             steps[place] = parts[0]
     return Plan(_in_order(part for step in steps.values() for part in _parts(step)), postponed)

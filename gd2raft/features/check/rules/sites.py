@@ -135,10 +135,12 @@ def is_endangered(evidence: Evidence) -> bool:
 
 def options_of(evidence: Evidence) -> tuple[Option, ...]:
     """Judge a path with every possible choice, and return those that change the actions."""
-    plain, options = judge(evidence), []
+    plain = judge(evidence)
+    options = []
     for bricks in _choices(evidence, plain.verdicts):
         choice = Choice(bricks, overrides=not plain.is_open)
-        chosen, first = judge(evidence, choice), min(bricks) // evidence.width * evidence.width
+        chosen = judge(evidence, choice)
+        first = min(bricks) // evidence.width * evidence.width
         own = range(first, first + evidence.width)
         settles = not any(not v.remedy and v.bad and v.bad[0] in own for v in chosen.verdicts)
         if settles and _effect(chosen.actions) != _effect(plain.actions):
@@ -147,7 +149,8 @@ def options_of(evidence: Evidence) -> tuple[Option, ...]:
 
 
 def _choices(evidence: Evidence, verdicts: Collection[Verdict]) -> Iterator[frozenset[int]]:
-    width, shape = evidence.width, evidence.sets[0].shape
+    width = evidence.width
+    shape = evidence.sets[0].shape
     undecided = any(not v.remedy and v.question == "data" for v in verdicts)
     anywhere = any(v.question == "sets" for v in verdicts) and len(evidence.looks) <= CHOICES_MAX
     for number, found in enumerate(evidence.sets):

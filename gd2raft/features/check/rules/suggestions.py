@@ -45,7 +45,8 @@ def suggest(evidence: Evidence, options: Sequence[Option]) -> Suggestion | None:
 
 def _candidates(found: SetEvidence) -> Iterator[tuple[int, str, bool]]:
     """Yield bricks with their reasons, and whether the reason suffices to give a name up."""
-    filled, running = found.looks.keys() - found.unfilled, found.witnesses & found.looks.keys()
+    filled = found.looks.keys() - found.unfilled
+    running = found.witnesses & found.looks.keys()
     if found.unfilled and len(filled) == 1:
         yield min(filled), UNFILLED, False
     elif found.crashed and _agree(found, running):

@@ -77,7 +77,8 @@ class Verdict(msgspec.Struct, frozen=True, omit_defaults=True):
 
     def within_set(self, width: int) -> Verdict:
         """Number the bricks by their positions in their set."""
-        bad, good = (tuple(brick % width for brick in each) for each in (self.bad, self.good))
+        bad = tuple(brick % width for brick in self.bad)
+        good = tuple(brick % width for brick in self.good)
         return replace(self, bad=bad, good=good)
 
     @property
@@ -107,9 +108,8 @@ def verdict(
     good: Iterable[int] = (),
     **more: Any,
 ) -> Verdict:
-    chosen = more.get("proof") == CHOSEN
-    bricks = tuple(sorted(bad)), tuple(sorted(good))
-    return Verdict(kind, detail, bricks[0], remedy, bricks[1], **{"chosen": chosen, **more})
+    more.setdefault("chosen", more.get("proof") == CHOSEN)
+    return Verdict(kind, detail, tuple(sorted(bad)), remedy, tuple(sorted(good)), **more)
 
 
 def withheld(action: Verdict) -> Verdict:

@@ -68,14 +68,16 @@ def _judge(
         naming = names.by_choice(found, around, min(bricks))
     if not naming.proof:
         return Outcome(verdicts=(names.problem(found),), decided=False)
-    file, proposed = naming.file, list(names.actions(found, naming, around))
+    file = naming.file
+    proposed = list(names.actions(found, naming, around))
     if file is not None and not names.needs_import(found.shape, file):
         if not proposed and _self_heal_continues(found, file):
             return _left_to_self_heal(found, file)
         proposed = _with_copies(found, naming, proposed, chosen("data"), chosen("attributes"))
         if _self_heal_guesses(found, file, proposed):
             return _left_to_self_heal(found, file)
-    gfid, directory = file.gfid if file else "", bool(file and file.is_directory)
+    gfid = file.gfid if file else ""
+    directory = bool(file and file.is_directory)
     verdicts = [
         v if v.remedy == "remove" else replace(v, gfid=v.gfid or gfid, directory=directory)
         for v in proposed
@@ -104,10 +106,12 @@ def _with_copies(
     for_attributes: frozenset[int],
 ) -> list[Verdict]:
     """Add the verdicts about the copies of the file that keeps the name."""
-    shape, file = found.shape, naming.file
+    shape = found.shape
+    file = naming.file
     assert file is not None
     of_attributes = attributes.rule(found, file, for_attributes)
-    of_data, more = data.Ruling(frozenset(file.copies)), list[Verdict]()
+    of_data = data.Ruling(frozenset(file.copies))
+    more = list[Verdict]()
     if not file.is_directory and (file.is_regular or any(e.size for e in file.entries.values())):
         of_data = data.rule(found, file, for_data)
         more += data.actions(found, file, of_data)

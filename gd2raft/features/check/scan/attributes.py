@@ -13,7 +13,8 @@ from gd2raft.features.check.scan import usage_counts
 from gd2raft.features.check.scan.requests import Attributes
 
 LAYOUT = "trusted.glusterfs.dht"
-SHARD, BIT_ROT = "trusted.glusterfs.shard.", "trusted.bit-rot."
+SHARD = "trusted.glusterfs.shard."
+BIT_ROT = "trusted.bit-rot."
 _USERS = ("user.", "system.posix_acl_", "security.capability", "security.NTACL", "trusted.")
 _PRIVATE = (
     *("trusted.gfid", "trusted.pgfid.", "trusted.glusterfs.", AFR, EC, BIT_ROT),

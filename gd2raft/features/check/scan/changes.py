@@ -53,7 +53,10 @@ class Place(msgspec.Struct, frozen=True):
 
 class Changes:
     def __init__(self, tree: Tree, reader: Reader, brick_pid: int, refresh: Refresh) -> None:
-        self._tree, self._reader, self._pid, self._refresh = tree, reader, brick_pid, refresh
+        self._tree = tree
+        self._reader = reader
+        self._pid = brick_pid
+        self._refresh = refresh
         self._at_name: dict[str, Callable[[Place], list[str] | None]] = {
             "unprotect": self._unprotect,
             "remove": self._remove,
@@ -110,8 +113,11 @@ class Changes:
 
     def _remove(self, place: Place) -> None:
         """Remove a name. Its file goes too, unless it has another name here or is `wanted` elsewhere."""
-        name, status, gfid = place.name, os.lstat(place.name), gfid_of(place.name)
-        is_directory, is_own = stat.S_ISDIR(status.st_mode), links.leads_to(self._tree, gfid, name)
+        name = place.name
+        status = os.lstat(place.name)
+        gfid = gfid_of(place.name)
+        is_directory = stat.S_ISDIR(status.st_mode)
+        is_own = links.leads_to(self._tree, gfid, name)
         if is_directory and os.listdir(name):
             raise Impossible("the directory is not empty; repair what is in it first")
         count = self._tree.link_count(name)
@@ -127,7 +133,9 @@ class Changes:
 
     def _remove_shard(self, place: Place) -> None:
         """Remove a shard of a deleted file. A brick that is too full to keep it gets the space."""
-        name, gfid, status = place.name, gfid_of(place.name), os.lstat(place.name)
+        name = place.name
+        gfid = gfid_of(place.name)
+        status = os.lstat(place.name)
         names = [name]
         if links.leads_to(self._tree, gfid, name):
             names.append(self._tree.handle(gfid))
@@ -144,8 +152,10 @@ class Changes:
 
     def _remove_copy(self, place: Place) -> list[str]:
         """Remove a copy with all its names, so that it can be created again. Return those names."""
-        change, tree = place.change, self._tree
-        count, handle = tree.link_count(place.name), tree.handle(change.gfid)
+        change = place.change
+        tree = self._tree
+        count = tree.link_count(place.name)
+        handle = tree.handle(change.gfid)
         recorded = [p for p in tree.names_of(place.name) if tree.gfid_at(p) == change.gfid]
         paths = sorted({change.path, *recorded})
         if count > len(paths) + links.leads_to(tree, change.gfid, place.name):
@@ -174,7 +184,9 @@ class Changes:
 
     def _label(self, place: Place) -> None:
         """Give a file or a directory a gfid, whether it has none or a wrong one."""
-        name, gfid, old = place.name, place.change.gfid, gfid_of(place.name)
+        name = place.name
+        gfid = place.change.gfid
+        old = gfid_of(place.name)
         if not place.parent:
             raise Impossible(PARENT_FIRST)
         is_own = links.leads_to(self._tree, old, name)
@@ -195,7 +207,8 @@ class Changes:
             self._refresh(old, b"")
 
     def _link(self, place: Place) -> None:
-        name, gfid = place.name, gfid_of(place.name)
+        name = place.name
+        gfid = gfid_of(place.name)
         handle = links.free_handle(self._tree, gfid)
         if stat.S_ISDIR(os.lstat(name).st_mode):
             if (other := self._tree.home_of(gfid)) not in ("", place.change.path):
@@ -231,7 +244,9 @@ class Changes:
 
     def _create(self, place: Place) -> None:
         """Create a copy without data. It gets its name last, so no client sees it half made."""
-        change, wanted, tree = place.change, place.change.attributes, self._tree
+        change = place.change
+        wanted = place.change.attributes
+        tree = self._tree
         assert wanted is not None
         if stat.S_ISDIR(wanted.mode):
             if other := tree.home_of(change.gfid):
@@ -263,7 +278,8 @@ class Changes:
 
     def _unmark(self, place: Place) -> None:
         """Clear the mark of bitrot detection. The brick process forgets it once the file is gone."""
-        name, gfid = place.name, place.change.gfid
+        name = place.name
+        gfid = place.change.gfid
         self._require_closed([place.change.inode])
         place.keeper.attributes(name)
         attributes.remove(name, (key for key in attributes.keys(name) if key.startswith(BIT_ROT)))

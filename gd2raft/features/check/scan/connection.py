@@ -17,7 +17,8 @@ class Connection:
     """Pass each call of `brick` to `wait`. Raises OSError."""
 
     def __init__(self, login: Login, timeout_s: float) -> None:
-        self._loop, self._timeout_s = asyncio.new_event_loop(), timeout_s
+        self._loop = asyncio.new_event_loop()
+        self._timeout_s = timeout_s
         try:
             self.brick = self.wait(_log_in(login))
         except OSError:

@@ -94,7 +94,8 @@ class WholeFile:
     """The SHA-256 of a file, which is computed in several calls."""
 
     def __init__(self) -> None:
-        self._hash, self._offset = hashlib.sha256(), 0
+        self._hash = hashlib.sha256()
+        self._offset = 0
 
     def advance(self, file: int) -> Summed:
         for _ in range(SUM_RANGES):

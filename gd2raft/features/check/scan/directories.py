@@ -56,7 +56,8 @@ def move(tree: Tree, keeper: Keeper, old: str, new: str, gfid: str, refresh: Ref
             raise Busy(CHANGED)
         if new_parent is None or not (parent := gfid_of(new_parent)):
             raise Impossible(f"the directory above {readable(new)} must be repaired first")
-        former, other = gfid_of(old_parent), ""
+        former = gfid_of(old_parent)
+        other = ""
         if (status := status_of(target)) and not stat.S_ISDIR(status.st_mode):
             raise Impossible(f"{readable(new)} must be repaired first")
         keeper.note("name", last=False, renamed=readable(new))
@@ -102,7 +103,9 @@ def _drop_pointer(tree: Tree, name: bytes) -> None:
 def _require_no_collision(source: bytes, target: bytes, shown: str) -> None:
     with _entered(source) as (here, names), _entered(target) as (there, others):
         for name in set(names).intersection(others):
-            one, other, path = here + name, there + name, f"{shown}/{name.decode(errors='replace')}"
+            one = here + name
+            other = there + name
+            path = f"{shown}/{name.decode(errors='replace')}"
             if _is_directory(one) and _is_directory(other):
                 _require_no_collision(one, other, path)
             elif not (_is_pointer(one) or _is_pointer(other)):
@@ -114,7 +117,8 @@ def _pour(tree: Tree, source: bytes, target: bytes, gfid: str) -> None:
     old = gfid_of(source)
     with _entered(source) as (here, names), _entered(target) as (there, others):
         for name in names:
-            one, other = here + name, there + name
+            one = here + name
+            other = there + name
             if name in others and _is_directory(one) and _is_directory(other):
                 inner = gfid_of(one) or gfid_of(other)
                 _pour(tree, one, other, inner)

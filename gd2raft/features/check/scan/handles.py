@@ -28,7 +28,8 @@ INDICES = (INDEX, DIRTY_INDEX)
 STILL_OPEN, LOSING_SHARDS = ".glusterfs/unlink", ".shard/.remove_me"
 """These list deleted files that are still open, and those whose shards a client is to remove."""
 SEARCH_S = 20.0
-EXAMINED_MAX, FOUND_MAX = 5000, 200
+EXAMINED_MAX = 5000
+FOUND_MAX = 200
 _GFID = re.compile(r"(?!00000000-0000)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
@@ -88,7 +89,8 @@ class Strays(NamedTuple):
 
 def strays(tree: Tree) -> Strays:
     """Search all links. On a large brick the search ends early."""
-    deadline, found = time.monotonic() + SEARCH_S, Strays({}, {})
+    deadline = time.monotonic() + SEARCH_S
+    found = Strays({}, {})
     for gfid in itertools.takewhile(lambda _: time.monotonic() < deadline, _all_files(tree, "")):
         with contextlib.suppress(FileNotFoundError):
             status = os.lstat(handle := tree.handle(gfid))
@@ -104,7 +106,8 @@ def nameless(tree: Tree, wanted: ListNameless) -> Nameless:
     sources = [_indexed(tree, index, wanted.after) for index in INDICES]
     if wanted.everything:
         sources.append(_all_files(tree, wanted.after))
-    found, examined = list[str](), 0
+    found = list[str]()
+    examined = 0
     for examined, (gfid, _) in enumerate(itertools.groupby(heapq.merge(*sources)), 1):
         status = status_of(handle_of(gfid), tree.root)
         # A directory's leftover link holds no data, so it matters only if it blocks self-heal.

@@ -58,7 +58,8 @@ class Keeper:
 
     def range(self, file: int) -> None:
         """Copy a range to the same offset of a sparse file."""
-        offset, target = self._change.offset, f"{self._change.gfid}.ranges"
+        offset = self._change.offset
+        target = f"{self._change.gfid}.ranges"
         data = os.pread(file, RANGE_BYTES, offset)
         descriptor = os.open(self._made() + b"/" + target.encode(), os.O_WRONLY | os.O_CREAT, 0o600)
         with open(descriptor, "wb") as kept:

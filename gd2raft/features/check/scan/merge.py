@@ -45,7 +45,8 @@ async def windows(
             count = len(entries)
             if end:
                 count = bisect.bisect(entries, position(end), key=lambda e: position(e.path))
-            taken[brick], waiting[brick] = entries[:count], entries[count:]
+            taken[brick] = entries[:count]
+            waiting[brick] = entries[count:]
         yield Window(taken, end, min((page.fraction for page in pages.values()), default=1.0))
         if not end:
             return

@@ -59,10 +59,12 @@ Walk = Generator[Entry, None, None]
 
 class Reader:
     def __init__(self, tree: Tree, setup: Setup) -> None:
-        self._tree, self._setup = tree, setup
+        self._tree = tree
+        self._setup = setup
         self._walk: Walk | None = None
         self._next: ListPage | None = None
-        self._fraction, self._bytes_read = 0.0, 0
+        self._fraction = 0.0
+        self._bytes_read = 0
         self._errors: list[str] = []
 
     def close(self) -> None:
@@ -72,9 +74,14 @@ class Reader:
     def page(self, wanted: ListPage) -> Page:
         if self._walk is None or wanted != self._next:
             self._walk = self._names(wanted) if wanted.names_only else self._from_top(wanted)
-        entries, path_bytes, deadline = list[Entry](), 0, time.monotonic() + PAGE_S
-        self._bytes_read, self._errors, self._next = 0, [], None
-        file_bytes, recent = 0, list[int]()
+        entries = list[Entry]()
+        path_bytes = 0
+        deadline = time.monotonic() + PAGE_S
+        self._bytes_read = 0
+        self._errors = []
+        self._next = None
+        file_bytes = 0
+        recent = list[int]()
         for entry in self._walk:
             if is_recent := self._is_recent(entry, wanted.changed_since):
                 recent.append(len(entries))
@@ -104,7 +111,8 @@ class Reader:
             return True
 
     def _names(self, wanted: ListPage) -> Walk:
-        top, after = wanted.top.rstrip("/"), wanted.after.rpartition("/")[2]
+        top = wanted.top.rstrip("/")
+        after = wanted.after.rpartition("/")[2]
         with self._tree.parent_of(wanted.top) as (parent, own_name):
             if parent is None:
                 return
@@ -141,12 +149,14 @@ class Reader:
             with opened(parent, own_name) as directory:
                 if directory is None:
                     return
-                gfid, first = gfid_of(directory), after[0] if after else ""
+                gfid = gfid_of(directory)
+                first = after[0] if after else ""
                 placed = of_directory(self._tree, self._setup, directory)
                 for text, place, share in sorted_names(directory):
                     if text < first or (not path and is_hidden(text)):
                         continue
-                    name, self._fraction = text.encode("latin-1"), span[0] + span[1] * place
+                    name = text.encode("latin-1")
+                    self._fraction = span[0] + span[1] * place
                     inner = (self._fraction, span[1] * share)
                     if text == first:
                         yield from self._below(
@@ -186,7 +196,9 @@ class Reader:
             status = os.lstat(name)
             keys = os.listxattr(name, follow_symlinks=False)
             gfid, is_directory = gfid_of(name), stat.S_ISDIR(status.st_mode)
-            attributes, placement, accuses = f"{status.st_uid}:{status.st_gid}", "", False
+            attributes = f"{status.st_uid}:{status.st_gid}"
+            placement = ""
+            accuses = False
             if status.st_rdev:
                 attributes += f":{status.st_rdev}"
             for key in sorted(keys):
@@ -264,7 +276,8 @@ class Reader:
             return [replace(look, **shared) for look in found]
 
     def _look(self, directory: int, parent: str, placed: Placement, path: str, deep: bool) -> Look:
-        name, found = path.rpartition("/")[2].encode("latin-1") or b".", Look()
+        name = path.rpartition("/")[2].encode("latin-1") or b"."
+        found = Look()
         if name in (b".", b"..") and path != "/":
             return found
         if entry := self._entry(path, name, parent, deep):
@@ -295,7 +308,8 @@ class Reader:
 
     def _named(self, name: bytes, entry: Entry, parent: str, deep: bool) -> Look:
         """Describe the file that clients reach through a name."""
-        found, fault = self._details(name, entry), entry.fault
+        found = self._details(name, entry)
+        fault = entry.fault
         marked: Fault = fault if fault == "bad-file" else ""
         if marked:
             fault = self._handle_fault(name, os.lstat(name), entry.gfid, parent)
@@ -317,7 +331,8 @@ class Reader:
             return found
         if not entry.gfid and (original := self._displaced_by(name, entry, deep)):
             return original
-        links, records = self._tree.link_count(name), recorded_entries(name)
+        links = self._tree.link_count(name)
+        records = recorded_entries(name)
         if (fault == "no-handle" or not entry.gfid) and links > max(1, len(records)):
             return replace(found, former_gfid=self._strays.mislabelled.get(found.inode, ""))
         record = f"{parent}/{entry.path.rpartition('/')[2]}"
@@ -332,7 +347,8 @@ class Reader:
         """Describe the file whose name a copy without a gfid has taken, if the brick still has it."""
         if not (gfid := self._strays.displaced.get(entry.path)):
             return None
-        handle, copy = self._tree.handle(gfid), os.lstat(name)
+        handle = self._tree.handle(gfid)
+        copy = os.lstat(name)
         original = self._entry(entry.path, handle, "", deep)
         if original is None or not handles.is_restored(self._tree, entry.path, os.lstat(handle)):
             return None
@@ -366,7 +382,8 @@ class Reader:
         return bool(names) and entry.path not in names
 
     def _details(self, name: bytes, entry: Entry) -> Look:
-        status, keys = os.lstat(name), os.listxattr(name, follow_symlinks=False)
+        status = os.lstat(name)
+        keys = os.listxattr(name, follow_symlinks=False)
         block = int.from_bytes(attribute(name, "trusted.glusterfs.shard.block-size")[:8])
         length = int.from_bytes(attribute(name, "trusted.glusterfs.shard.file-size")[:8])
         is_moving = bool(entry.placement) and not entry.is_link_file

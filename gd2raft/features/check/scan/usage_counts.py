@@ -54,7 +54,8 @@ class Counts(msgspec.Struct, frozen=True):
         return self + Counts(-other.size, -other.files, -other.directories)
 
 
-NOTHING, EMPTY_DIRECTORY = Counts(), Counts(directories=1)
+NOTHING = Counts()
+EMPTY_DIRECTORY = Counts(directories=1)
 
 
 class Miscount(msgspec.Struct, frozen=True):
@@ -74,10 +75,13 @@ def miscount(tree: Tree, path: str, quota_version: int) -> Miscount | None:
     with _entered(tree, path, quota_version) as directory:
         if directory is None or path == DRIFTING:
             return None
-        recorded, right, each_is_right = directory.total(), EMPTY_DIRECTORY, True
+        recorded = directory.total()
+        right = EMPTY_DIRECTORY
+        each_is_right = True
         for child in directory.children():
             if child.contribution is None:
-                recorded, right = recorded + child.usage, right + child.usage
+                recorded = recorded + child.usage
+                right = right + child.usage
             else:
                 each_is_right &= child.is_plausible
                 right += child.contribution if child.is_plausible else child.usage
@@ -121,7 +125,8 @@ class Directory:
     """The quota attributes of an open directory and of its children."""
 
     def __init__(self, descriptor: int, version: int) -> None:
-        self.descriptor, self.gfid = descriptor, gfid_of(descriptor)
+        self.descriptor = descriptor
+        self.gfid = gfid_of(descriptor)
         self._place = f"/proc/self/fd/{descriptor}/".encode()
         self._total_key = f"{PREFIX}size.{version}"
         self._suffix = f".contri.{version}"
@@ -165,7 +170,8 @@ class Directory:
     def count(self, child: Child) -> Counts:
         """Set a child's contribution to its usage, and return the difference for the total."""
         with _unless_gone():
-            file, is_directory = self._place + child.name, stat.S_ISDIR(child.status.st_mode)
+            file = self._place + child.name
+            is_directory = stat.S_ISDIR(child.status.st_mode)
             if os.lstat(file).st_ino != child.status.st_ino:
                 return NOTHING
             if child.contribution is None:
@@ -177,7 +183,8 @@ class Directory:
 
     def _forget_former_parents(self, file: bytes) -> None:
         """Remove other contributions, or a rename back to such a parent would not be counted."""
-        keys, status = os.listxattr(file, follow_symlinks=False), os.lstat(file)
+        keys = os.listxattr(file, follow_symlinks=False)
+        status = os.lstat(file)
         if stat.S_ISDIR(status.st_mode) or status.st_nlink <= 2:
             for key in keys:
                 if key.startswith(PREFIX) and key.endswith(self._suffix):
@@ -186,7 +193,9 @@ class Directory:
 
 class Recount:
     def __init__(self, tree: Tree, connection: Connection, version: int) -> None:
-        self._tree, self._connection, self._version = tree, connection, version
+        self._tree = tree
+        self._connection = connection
+        self._version = version
         self._brick = connection.brick
         self._descend_until = time.monotonic() + PATIENCE_S
 
@@ -261,7 +270,9 @@ class Recount:
 
     def _count_children(self, directory: Directory) -> tuple[Counts, bool]:
         """Count each child. Return the error that remains in the total, and if anything changed."""
-        deadline, right, changed = time.monotonic() + HOLD_S, EMPTY_DIRECTORY, False
+        deadline = time.monotonic() + HOLD_S
+        right = EMPTY_DIRECTORY
+        changed = False
         for child in directory.children():
             changed |= self._count(directory, child)
             right += child.usage

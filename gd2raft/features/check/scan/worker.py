@@ -29,9 +29,12 @@ from gd2raft.sunrpc.brick_access import Lock
 if TYPE_CHECKING:
     from gd2raft.features.check.scan.connection import Connection
 
-IDLE_S, BATCH_S = 60.0, 1.0
-LOCK_WAIT_S, LOCK_HOLD_S = 6.0, 15.0
-NICENESS, IO_PRIORITY = 10, 7
+IDLE_S = 60.0
+BATCH_S = 1.0
+LOCK_WAIT_S = 6.0
+LOCK_HOLD_S = 15.0
+NICENESS = 10
+IO_PRIORITY = 7
 DEPTH_MAX = 5000
 NO_FILE = (errno.ENOENT, errno.ESTALE)
 """If the brick cannot find a file, no client can lock or change it there either."""
@@ -89,7 +92,9 @@ class Session:
         return [lock for lock in locks if errors[lock] not in (0, *NO_FILE)]
 
     def release(self) -> None:
-        held, self._held, self.deadline = self._held, [], 0.0
+        held = self._held
+        self._held = []
+        self.deadline = 0.0
         try:
             if self._connection and held:
                 self._connection.wait(self._connection.brick.unlock(*reversed(held)))
@@ -107,7 +112,9 @@ class Session:
         self.release()
         if self._connection is not None:
             self._connection.close()
-        self._connection, self._held, self.deadline = None, [], 0.0
+        self._connection = None
+        self._held = []
+        self.deadline = 0.0
 
     def require_locks(self) -> None:
         if time.monotonic() > self.deadline:
@@ -116,7 +123,8 @@ class Session:
 
 class Worker:
     def __init__(self, setup: Setup) -> None:
-        self._setup, self._tree = setup, Tree(setup.path)
+        self._setup = setup
+        self._tree = Tree(setup.path)
         self._reader = Reader(self._tree, setup)
         self._sums: dict[tuple[str, str], digests.WholeFile] = {}
         self.session = Session(setup)
@@ -181,7 +189,8 @@ class Worker:
             case requests.Release():
                 self.session.release()
             case requests.Mark():
-                connection, wide = self.session.connection(), self._setup.dispersed
+                connection = self.session.connection()
+                wide = self._setup.dispersed
                 connection.wait(
                     connection.brick.add_to_counters(request.gfid, request.deltas, wide=wide)
                 )
@@ -222,7 +231,9 @@ class Worker:
         return summed
 
     def _batch(self, batch: requests.Batch) -> list[Reply]:
-        replies, size, deadline = [], 0, time.monotonic() + BATCH_S
+        replies = []
+        size = 0
+        deadline = time.monotonic() + BATCH_S
         for request in batch.requests:
             replies.append(reply := self.reply(DECODER.decode(request)))
             size += len(reply.value)

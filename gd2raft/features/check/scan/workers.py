@@ -47,7 +47,8 @@ class Worker:
     """One worker process, which is started again whenever it has exited."""
 
     def __init__(self, setup: Setup, spares: Spares) -> None:
-        self.setup, self._spares = setup, spares
+        self.setup = setup
+        self._spares = spares
         self._process: asyncio.subprocess.Process | None = None
         self._turn = asyncio.Lock()
 
@@ -92,7 +93,8 @@ class Worker:
 
     def _hang_up(self) -> None:
         """Let the process exit after its current request, so that no change is left half done."""
-        process, self._process = self._process, None
+        process = self._process
+        self._process = None
         if process is not None and process.stdin is not None:
             process.stdin.close()
 

@@ -18,28 +18,40 @@ REPLACING = ("data", "rebuild", "attributes", "label", "relink", "remove")
 
 
 def permits(evidence: Evidence, left: Mapping[int, File], actions: Sequence[Verdict]) -> bool:
-    """`left` has the file that the name leads to after the actions, by set."""
+    """Return whether the daemon may carry out all of these actions on its own.
+
+    `left` has the file that the name leads to after the actions, by set.
+    """
     if all(action.remedy == "spread" and action.directory for action in actions):
         return False  # New hash ranges change where clients look for every name in the directory.
     if any(action.chosen or action.loss for action in actions):
-        return False
+        return False  # Only an administrator gives anything up.
     return all(_permits(evidence, left, action) for action in actions)
 
 
 def _permits(evidence: Evidence, left: Mapping[int, File], action: Verdict) -> bool:
     if action.remedy == "recount":
-        return True
-    real = {number: file for number, file in left.items() if not file.is_pointer}
-    witnessed = [file for n, file in real.items() if file.named & evidence.sets[n].witnesses]
-    if action.remedy == "spread":  # This is a lookup, as any client makes.
+        return True  # Quota's counts are derived from the files, and no file changes.
+    targets = set()
+    witnessed = []
+    for set_index, file in left.items():
+        if file.is_pointer:
+            continue
+        targets.add((evidence.subvolumes[set_index], file.gfid))
+        if file.named & evidence.sets[set_index].witnesses:
+            witnessed.append(file)
+    if action.remedy == "spread":
+        # This is a lookup, as any client makes. If only crashed bricks have the name, a client may
+        # have deleted it, and the lookup would bring it back.
         return bool(witnessed)
-    number, own = action.bad[0] // evidence.width, action.within_set(evidence.width)
-    found = evidence.sets[number]
-    if action.remedy == "remove" and (removed := found.named_at(own.bad[0])):
-        targets = {(evidence.subvolumes[n], file.gfid) for n, file in real.items()}
-        if _is_leftover(found, removed, targets, witnessed):
+    set_index = action.bad[0] // evidence.width
+    own = action.within_set(evidence.width)
+    found = evidence.sets[set_index]
+    if action.remedy == "remove":
+        removed = found.named_at(own.bad[0])
+        if removed and _is_leftover(found, removed, targets, witnessed):
             return True
-    return number in left and _follows_witnesses(found, left[number], own)
+    return set_index in left and _follows_witnesses(found, left[set_index], own)
 
 
 def _is_leftover(
@@ -50,7 +62,7 @@ def _is_leftover(
         usable = file.points_to(targets) and len(file.named) >= found.shape.fragments
         return file.is_disused or not usable
     if any(look.sought for look in found.looks.values()):
-        return False
+        return False  # Clients look for the name in this set, so they may be using this copy.
     return any(
         kept.gfid == file.gfid and comparisons.same_data(found.shape, kept, file)
         for kept in witnessed
@@ -59,10 +71,13 @@ def _is_leftover(
 
 def _follows_witnesses(found: SetEvidence, file: File, action: Verdict) -> bool:
     """Return whether an action gives crashed bricks only what all witnesses have."""
-    shape, witnesses = found.shape, found.witnesses
+    shape = found.shape
+    witnesses = found.witnesses
     if not found.crashed.issuperset(action.bad):  # A brick that kept running would change.
         return False
-    if file.is_foreign or not file.named.issuperset(witnesses):
+    if file.is_foreign:  # No client has created it.
+        return False
+    if not file.named.issuperset(witnesses):  # A client may have deleted it before the crash.
         return False
     sources = witnesses & comparisons.holders(shape, file).keys()
     if len(sources) < shape.fragments:  # The witnesses alone cannot supply the data.
@@ -72,11 +87,14 @@ def _follows_witnesses(found: SetEvidence, file: File, action: Verdict) -> bool:
     if shape.is_dispersed and file.vote.undecided:  # Nothing shows that the witnesses agree.
         return False
     if action.remedy in ADDING or _only_appends(file, action):
-        return True
+        return True  # Nothing that the crashed brick has is overwritten.
+    # A client's write needs a quorum. If the witnesses are fewer, the crashed bricks alone may have
+    # acknowledged one, and replacing their copies would lose it.
     return action.remedy in REPLACING and len(witnesses) >= shape.quorum()
 
 
 def _only_appends(file: File, action: Verdict) -> bool:
+    """Return whether the bad copies were compared, and lack only the end of the file."""
     if action.remedy != "data":
         return False
     if file.contents is None or not file.contents.compared.issuperset(action.bad):
