@@ -64,7 +64,7 @@ def test_shards_on_reused_bricks_turn_sharding_on():
         name="v", force=True, has_shards=True
     )
     assert create(initiator, SHARDED, force=True).request == VolumeCreate(name="v", force=True)
-    with pytest.raises(Refused, match="the request turns features.shard off"):
+    with pytest.raises(Refused, match=f"the request turns {SHARD} off"):
         create(initiator, shaped(options={SHARD: "off"}), force=True)
     unsharded = create(peer(Traces(has_names=True)), force=True)
     assert unsharded.request == VolumeCreate(name="v", force=True)
