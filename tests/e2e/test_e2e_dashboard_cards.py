@@ -75,7 +75,10 @@ def work_on(mounts: list[Path], seconds: int) -> None:
             file = mount / f"part-{second % 40}"
             file.write_bytes(os.urandom(megabytes << 20))
             if number == 0:
-                file.read_bytes()
+                with file.open("rb") as opened:
+                    # Otherwise the kernel's cache would answer, and no brick would count a read.
+                    os.posix_fadvise(opened.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                    opened.read()
         time.sleep(0.5)
 
 
@@ -88,10 +91,12 @@ def test_the_overview_charts_the_load_on_all_profiled_volumes() -> None:
         site.gd2("volume", "start", "images")
         for name in (NAME, "images"):
             site.gd2("volume", "profile", name, "start")
-        work_on([site.mount(NAME), site.mount("images")], 150)
+        mounts = [site.mount(NAME), site.mount("images")]
         secret = site.run("cat", "/var/lib/gd2raft/auth").stdout.strip()
         with site.hosts[0].network(), open_page() as page:
             page.log_in("127.0.0.1", secret)
+            work_on(mounts, 150)
+            page.browser.refresh()
             assert "MiB/s" in page.find(".chart", "Throughput").text
             page.find(".bars", site.peers[2].name)
             if directory := os.environ.get("GD2_PICTURES"):
