@@ -154,7 +154,6 @@ class Storage:
         held = self._leaving() if self._unfreed else {}
         leaving = {key for key, (device, _) in held.items() if not device.lost}
         return [
-            *(("DEVICE_MISPLACED", text) for text in self._mounter.wrong_disks()),
             *(("BRICK_NOT_MOUNTED", text) for text in self._mounter.problems()),
             *(("SPACE_NOT_FREED", text) for key, text in self._unfreed.items() if key in leaving),
             *self._lvm.problems(),

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import structlog
 
 from gd2raft.commands.step_kinds import MakeStorage
-from gd2raft.devices.run_command import ProvisionFailed, WrongDisk
+from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_until
 
 RETRY_S = 10.0
@@ -34,7 +34,6 @@ class Pending(NamedTuple):
     brick: Placed
     since: float
     error: str = ""
-    has_wrong_disk: bool = False
 
 
 class Mounter:
@@ -76,13 +75,9 @@ class Mounter:
         return [
             f"a brick of volume {brick.volume} on device {brick.storage.device_path} is not "
             f"mounted: {error or 'the mount has not finished yet'}"
-            for brick, since, error, _ in self._pending.values()
+            for brick, since, error in self._pending.values()
             if error or loop_time() - since >= SLOW_S
         ]
-
-    def wrong_disks(self) -> list[str]:
-        """Describe each device in whose place the disk of another device was found."""
-        return sorted({each.error for each in self._pending.values() if each.has_wrong_disk})
 
     async def _keep_trying(self, brick: Placed) -> None:
         while not await self._attempt(brick):  # noqa: ASYNC110 (nothing signals a returning disk)
@@ -101,9 +96,7 @@ class Mounter:
                     cause=str(error),
                     hint=error.hint,
                 )
-            self._pending[brick.path] = self._pending[brick.path]._replace(
-                error=str(error), has_wrong_disk=isinstance(error, WrongDisk)
-            )
+            self._pending[brick.path] = self._pending[brick.path]._replace(error=str(error))
             return False
         finally:
             self._progress.set()

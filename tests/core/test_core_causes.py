@@ -15,7 +15,7 @@ from gd2raft.core.monitoring.causes import VolumeHealth, root_causes, volume_sta
 from gd2raft.core.monitoring.conditions import Condition, Conditions
 from gd2raft.core.monitoring.health_checks import Notice, PoolObservation, findings
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes import misplaced, suspect_copies
 from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
 
 pytestmark = pytest.mark.fast
@@ -204,6 +204,18 @@ def test_advice_for_a_notice_has_the_one_name_that_it_mentions(
     }
     (found,) = look(records=disks, notices=[Notice(code, "p2", what)])
     assert command in found.advice
+
+
+def test_a_disk_that_another_peer_has_found_explains_the_failing_mount() -> None:
+    device = devices.Device(id="d", peer_id="p2", path="/d", provisioner="loop")
+    records: dict[str, model.Record] = {
+        devices.device_key("d"): device,
+        misplaced.key_of("p3"): misplaced.Strays(devices={"d": "/mnt"}),
+    }
+    notice = Notice("BRICK_NOT_MOUNTED", "p2", "a brick of volume a on device /d is not mounted")
+    found = look(records=records, notices=[notice])
+    assert entries(found) == {"DEVICE_MISPLACED node2:/d": ["BRICK_NOT_MOUNTED"]}
+    assert only_cause(found).command == "gd2 device adopt node2:/d node3:/mnt"
 
 
 def test_each_code_is_defined_once_and_its_causes_exist_and_form_no_cycle() -> None:

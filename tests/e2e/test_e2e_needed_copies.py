@@ -1,10 +1,11 @@
-"""A disk that still works is retired while another peer of its set is offline, or turns up
-after it was given up.
+"""A disk that still works is retired while another peer of its set is offline, turns up
+after it was given up, or is swapped with another one.
 """
 
 from __future__ import annotations
 
 import fcntl
+import shlex
 import subprocess
 from pathlib import Path
 
@@ -22,6 +23,15 @@ def switch_off(peer: Peer) -> None:
     peer.kill()
     for pid in peer.machine.gluster_processes():
         peer.kill_process(pid)
+
+
+def take_out_disk(peer: Peer) -> Path:
+    """Switch the peer off, and return where its device's directory is now."""
+    switch_off(peer)
+    for path in mounted(peer):
+        until(lambda path=path: peer.machine.run(["umount", path]).returncode == 0, "unmounted")
+    disk = peer.machine.seen(disk_of(peer))
+    return disk.rename(disk.with_name("drawer"))
 
 
 def rescued(image: Path, directory: Path, texts: dict[str, bytes]) -> bool:
@@ -103,12 +113,8 @@ def test_a_brick_starts_when_its_disk_turns_up_after_a_new_one_took_its_name(
     texts = write(mount.path, "before")
     mount.detach()
     (old,) = peer.get("/v1/devices")
-    switch_off(peer)
-    for path in mounted(peer):
-        until(lambda path=path: peer.machine.run(["umount", path]).returncode == 0, "unmounted")
-    disk = peer.machine.seen(disk_of(peer))
-    in_drawer = disk.rename(disk.with_name("drawer"))
-    disk.mkdir()
+    in_drawer = take_out_disk(peer)
+    peer.machine.seen(disk_of(peer)).mkdir()
     peer.start().ready()
 
     peer.gd2_done("device", "set", old["id"], "failed")
@@ -125,4 +131,35 @@ def test_a_brick_starts_when_its_disk_turns_up_after_a_new_one_took_its_name(
     assert f"{former} failed" in until(finding, "health says where the disk belongs")["do"]
     in_drawer.rename(peer.machine.seen(Path(former)))
     pool.online("v")
+    assert all_there(pool.mount("v").path, texts)
+
+
+def test_swapped_loop_devices_give_one_finding_for_each_disk(make_pool: MakePool) -> None:
+    pool = equip(make_pool(2).start().form(), "2GiB")
+    first, second = pool.peers
+    first.gd2_done("volume", "create", "v", "size", "2GiB", "distribute", "2")
+    first.gd2_done("volume", "start", "v")
+    mount = pool.mount("v")
+    texts = write(mount.path, "before")
+    mount.detach()
+    # No brick of a stopped volume is missed, so only the failing mounts reveal the swap.
+    first.gd2_done("-y", "volume", "stop", "v")
+    disks = [take_out_disk(peer) for peer in pool.peers]
+    for disk, peer in zip(disks, (second, first), strict=True):
+        disk.rename(peer.machine.seen(disk_of(peer)))
+        peer.start()
+    pool.whole()
+
+    def causes() -> list[tuple[str, str]]:
+        found = first.get("/v1/health")["findings"]
+        storage = (f for f in found if f["code"].startswith(("DEVICE_", "BRICK_")))
+        return sorted((f["code"], f["command"]) for f in storage if not f["cause"])
+
+    one, other = (f"{peer.address}:{disk_of(peer)}" for peer in pool.peers)
+    commands = sorted((f"gd2 device adopt {one} {other}", f"gd2 device adopt {other} {one}"))
+    expected = [("DEVICE_MISPLACED", command) for command in commands]
+    until(lambda: causes() == expected, "health names each disk once")
+    first.gd2_done(*shlex.split(commands[0])[1:])
+    until(lambda: not causes(), "one command has settled both disks")
+    first.gd2_done("volume", "start", "v")
     assert all_there(pool.mount("v").path, texts)

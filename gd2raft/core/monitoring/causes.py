@@ -60,10 +60,14 @@ def _explains(cause: Finding) -> Iterator[_Place]:
         yield "peer", cause.peer_id
     elif cause.about in (About.PEER, About.DEVICE):
         yield from (("bricks on", cause.peer_id), ("peer", cause.peer_id))
+    if cause.about is About.DEVICE:
+        yield "device", cause.name  # Another peer may have found its disk.
 
 
 def _places(effect: Finding) -> Iterator[_Place]:
     """Yield the places at which the cause of `effect` may be, the nearest first."""
+    if device := dict(effect.names).get("DEVICE"):
+        yield "device", device
     if effect.about is About.BRICK:
         yield "brick", effect.name
         yield "bricks on", effect.peer_id, effect.volume

@@ -78,6 +78,16 @@ def is_absent(view: model.View, brick: model.Brick) -> bool:
     return brick.reset or is_suspect or bool(conditions.lost_bricks(view, [brick]))
 
 
+def is_in_use(view: model.View, device: devices.Device) -> bool:
+    """Return whether a brick on the device is being served, as far as the pool knows."""
+    for volume in moved_devices.volumes_on(view, [device]):
+        if volume.state is not model.VolumeState.STARTED:
+            continue
+        if any(b.device == device.id and not is_absent(view, b) for b in volume.bricks()):
+            return True
+    return False
+
+
 def strays(view: model.View) -> Iterator[tuple[model.Volume, Sighting]]:
     """Yield the directories of absent bricks that peers have found on their disks."""
     for key, item in view.reader.list(STRAYS):

@@ -1,7 +1,8 @@
 """Publishes the directories of missing bricks and loop devices that are on this peer's disks.
 
 Health then advises adopting such a directory, before it advises giving up the brick's files. The
-disks are searched only while a brick is missing, and again only when a mount has changed.
+disks are searched only while a brick is missing, and again only when a mount has changed. The
+directories of this peer's loop devices are checked at the start, and until each has its own disk.
 """
 
 from __future__ import annotations
@@ -47,12 +48,32 @@ async def reconcile(context: FeatureContext) -> float | None:
         return None
     places = list(itertools.islice(_missing_places(view), BRICKS_MAX))
     found = await _search(context, places) if places else Strays()
+    wrong = await _directories_without_disk(view, context.peer_id)
+    for path, device_id in wrong.items():
+        # The search misses a disk whose volumes are stopped, or that has no bricks.
+        owner = devices.find(view, device_id) if device_id else None
+        # If the other device is in use, this disk is only a copy of it.
+        if owner is not None and not misplaced.is_in_use(view, owner):
+            found = Strays(bricks=found.bricks, devices={**found.devices, owner.id: path})
     if found != misplaced.stored(view, context.peer_id):
         key = misplaced.key_of(context.peer_id)
         put = Put(key, model.dump(found))
         commit = Commit(put=(put,)) if found != Strays() else Commit(delete=(key,))
         await context.store.commit(commit, timeout_s=COMMIT_S)
-    return LOOK_S if places else None
+    return LOOK_S if places or wrong else None
+
+
+async def _directories_without_disk(view: model.View, peer_id: str) -> dict[str, str]:
+    """Return the paths of this peer's loop devices that lack their marker, with the id there."""
+    found = {}
+    for device in devices.of_peer(view, peer_id):
+        if device.provisioner != "loop" or device.lost:
+            continue
+        with contextlib.suppress(OSError, UnreadableMark):
+            mark = await DISKS.run(device.path, read_mark, device.path, timeout_s=search.DISK_S)
+            if mark is None or mark.device != device.id:
+                found[device.path] = mark.device if mark else ""
+    return found
 
 
 def _missing_places(view: model.View) -> Iterator[tuple[str, str]]:
