@@ -99,7 +99,7 @@ def _play(cell: Cell, scene: Plain, follower: Follower) -> None:
     lab = scene.lab
     scene.build()
     lab.await_health()
-    before = _redundancy(lab)
+    lab.note_full_redundancy()
     scene.before_fault()
     faults = FAULTS | wrong_places.FAULTS | {retirement.FAULT: retirement.retire_during_outage}
     for sign in faults[cell.fault](lab, cell.spare):
@@ -107,7 +107,7 @@ def _play(cell: Cell, scene: Plain, follower: Follower) -> None:
         _await_finding(scene, may_stay_healthy=sign == UNNOTICED)
         follower.follow()
         scene.check_bytes_on_peers()
-    if cell.replaces_all and _redundancy(lab) != before:
+    if cell.replaces_all and lab.redundancy() != lab.full_redundancy:
         raise DeadEnd("the volume has fewer servers or devices, although there was new hardware")
     try:
         scene.finish()
@@ -137,12 +137,6 @@ def _await_finding(scene: Plain, *, may_stay_healthy: bool) -> None:
         scene.check_bytes_on_peers()
     if not may_stay_healthy:
         wait_for("the fault shows", shows, SETTLE_S, 1.0)
-
-
-def _redundancy(lab: Lab) -> tuple[int, int]:
-    """Return the number of servers in the first set, and the number of its bricks on devices."""
-    bricks = lab.get("/v1/volumes/v")["subvols"][0]["bricks"]
-    return len({b["host"] for b in bricks}), sum("/mounts/" in b["path"] for b in bricks)
 
 
 def _check_honesty(scene: Plain, health: Json) -> None:

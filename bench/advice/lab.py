@@ -37,6 +37,7 @@ class Lab(Site):
         self.file_system = XFS
         self.disk_size = SIZE
         self.new_host, self.new_disk = "", BRICKS
+        self.full_redundancy = (0, 0)
         # The scene sets these, for the faults that use the volume between their steps.
         self.is_redundant = True
         self.change_files: Callable[[], None] = lambda: None
@@ -85,6 +86,15 @@ class Lab(Site):
 
     def await_health(self) -> None:
         wait_for("the pool is healthy", lambda: (h := self.health()) and is_well(h), 120.0, 1.0)
+
+    def redundancy(self) -> tuple[int, int]:
+        """Return the number of servers in the first set, and that of its bricks on devices."""
+        bricks = self.get("/v1/volumes/v")["subvols"][0]["bricks"]
+        return len({b["host"] for b in bricks}), sum("/mounts/" in b["path"] for b in bricks)
+
+    def note_full_redundancy(self) -> None:
+        """Remember the present redundancy as the one that the advice must restore."""
+        self.full_redundancy = self.redundancy()
 
     # The follower's console
 

@@ -102,6 +102,7 @@ def old_export(lab: Lab, spare: str) -> Iterator[None]:
     lab.gd2("cluster", "export", EXPORT)
     lab.change_bricks()
     lab.await_health()
+    lab.note_full_redundancy()
     lab.change_files()
     for at in range(lab.size):
         lab.power_off(at)
