@@ -49,6 +49,8 @@ def plan_restore(view: View, request: VolumeRestoreBricks, ids: Ids) -> Plan:
     restored = replace(restored, starts=volume.starts + 1)  # The peers retry the bricks at once.
     settled = Discovery(name=volume.name, found=found, settled=True)
     peers = (*restored.peer_ids(), *volume.peer_ids())
+    # A brick that the export lacks on its device is mounted in the background, and starts then.
+    mounted = [b for b in restored.bricks() if not b.device or devices.space_of(view, b)]
     return Plan(
         locks=(f"volume/{volume.name}",),
         changes=(
@@ -57,7 +59,7 @@ def plan_restore(view: View, request: VolumeRestoreBricks, ids: Ids) -> Plan:
             *_claims(view, volume, restored, found),
             *_spaces(view, volume, restored, found),
         ),
-        after=(follow_on_peers(restored, peers=peers),),
+        after=(follow_on_peers(restored, peers=peers, bricks=mounted),),
         result={"volume": volume.name},
     )
 
