@@ -13,7 +13,15 @@ from msgspec.structs import replace
 
 from gd2raft.commands import lookup, refusals, shrink
 from gd2raft.commands.new_bricks import normalise
-from gd2raft.commands.step_kinds import BRICK_VACATED, FIND_DEVICE, FindDevice, HoldBrick
+from gd2raft.commands.step_kinds import (
+    BRICK_VACATED,
+    FIND_DEVICE,
+    HOLD_BRICK,
+    RELEASE_STORAGE,
+    RESUME_BRICK,
+    FindDevice,
+    HoldBrick,
+)
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
@@ -48,22 +56,23 @@ def plan_adopt(view: View, request: DeviceAdopt, ids: Ids) -> Plan:
     for volume in volumes:
         shrink.check_nothing_pending(view, volume)
     changed = [moved_devices.with_devices(volume, moved) for volume in volumes]
-    vacated = tuple(_vacated(view, volumes, moved))
+    stop, release, resume = _vacate(view, volumes, moved)
     find = FindDevice(provisioner=device.provisioner, device=device.id, path=moved[0].path)
     started = [volume for volume in changed if volume.state is model.VolumeState.STARTED]
+    follow = [follow_on_peers(volume, bricks=[]) for volume in started]
     locks = {f"devices/{device.peer_id}", f"devices/{peer.id}"}
     locks |= {f"device/{each.id}" for each in moved}
     locks |= {f"volume/{volume.name}" for volume in volumes}
     return Plan(
         locks=tuple(sorted(locks)),
-        before=tuple(filter(None, ((FIND_DEVICE.at(peer.id, find),), vacated))),
+        before=((FIND_DEVICE.at(peer.id, find),), *filter(None, (stop, release))),
         changes=(
             plan.put(view, devices.device_key(device.id), moved[0], facts_from=0),
             *(plan.put(view, devices.device_key(other.id), other) for other in moved[1:]),
             *(plan.put(view, model.volume_key(volume.name), volume) for volume in changed),
             *_claims(view, volumes, changed),
         ),
-        after=tuple(follow_on_peers(volume, bricks=[]) for volume in started),
+        after=tuple(filter(None, (resume, *follow))),
         result={"device": device.id},
     )
 
@@ -91,17 +100,29 @@ def _check(view: View, request: DeviceAdopt, device: Device, moved: list[Device]
         )
 
 
-def _vacated(view: View, volumes: list[model.Volume], moved: list[Device]) -> Iterator[plan.Step]:
-    """Yield the steps that refuse to move a device whose bricks are running.
+def _vacate(
+    view: View, volumes: list[model.Volume], moved: list[Device]
+) -> tuple[plan.Barrier, plan.Barrier, plan.Barrier]:
+    """Return the steps that stop the bricks at the former places, unmount them and resume them.
 
-    That is also checked for the device that gives way, because LVM finds a disk under any name.
+    A running brick proves that its disk has not moved, unless that disk is an older copy. That is
+    also checked for the device that gives way, because LVM finds a disk under any name.
     """
     device_ids = {device.id for device in moved}
+    outdated = moved[0].id if moved_devices.is_rolled_back(view.glance, moved[0]) else ""
+    stop, release, resume = [], [], []
     for volume in volumes:
         for brick in volume.bricks():
-            if brick.device in device_ids and brick.peer_id in view.online:
-                arguments = HoldBrick(volume=volume.name, path=brick.path)
-                yield BRICK_VACATED.at(brick.peer_id, arguments)
+            if brick.device not in device_ids or brick.peer_id not in view.online:
+                continue
+            arguments = HoldBrick(volume=volume.name, path=brick.path)
+            if brick.device == outdated:
+                stop.append(HOLD_BRICK.at(brick.peer_id, arguments))
+                resume.append(RESUME_BRICK.at(brick.peer_id, arguments, must=False))
+            else:
+                stop.append(BRICK_VACATED.at(brick.peer_id, arguments))
+            release.append(RELEASE_STORAGE.at(brick.peer_id, arguments))
+    return tuple(stop), tuple(release), tuple(resume)
 
 
 def _claims(

@@ -393,6 +393,13 @@ BRICK_CURRENT = StepKind("brick.current", HoldBrick, undoable=True, timeout_s=40
 INHERIT_BRICK = StepKind("brick.inherit", InheritBrick, undoable=True, timeout_s=40, traceless=True)
 ADOPT_BRICK = StepKind("brick.adopt", AdoptBrick, undoable=True, timeout_s=40, traceless=True)
 BRICK_VACATED = StepKind("brick.vacated", HoldBrick, undoable=True, timeout_s=20, traceless=True)
+RELEASE_STORAGE = StepKind(
+    "storage.release",
+    HoldBrick,
+    undoable=True,
+    timeout_s=40,
+    left="brick {path} may stay unmounted until its daemon restarts",
+)
 MARK_PENDING_HEAL = StepKind(
     # This is the wire name. In AFR, a copy with a pending mark "blames" another copy.
     "brick.blame",

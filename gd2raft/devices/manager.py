@@ -40,6 +40,7 @@ from gd2raft.devices.pause import Pauses
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, ProvisionRefused, WrongDisk
 from gd2raft.devices.snapshots.keeper import Keeper
 from gd2raft.membership import Membership
+from gd2raft.mount_table import is_mounted
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks, start_supervised, supervised, wait_event
 
@@ -283,6 +284,17 @@ class Storage:
                     "use it again",
                     device=part.device_path,
                 )
+
+    async def release(self, path: str) -> None:
+        """Unmount the brick at `path`. It is mounted again when its device has another place."""
+        for brick in self._in_use():
+            # A brick without a mount needs no turn, which an attempt on a hung disk may hold.
+            if brick.path == path and is_mounted(brick.storage.mount):
+                await self._unmount(brick.storage)
+
+    def undo_release(self, path: str) -> None:
+        self._mounter.forget(path)
+        self._wake.set()
 
     async def free(self, spaces: Sequence[str]) -> None:
         """Free these spaces. Raise ProvisionFailed, listing those that could not be freed yet."""

@@ -11,6 +11,7 @@ import structlog
 
 from gd2raft.commands.step_kinds import MakeStorage
 from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.mount_table import is_mounted
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_until
 
 RETRY_S = 10.0
@@ -45,22 +46,34 @@ class Mounter:
         self._mount = mount
         self._on_mounted = on_mounted
         self._tasks: dict[str, asyncio.Task[None]] = {}  # By path, including finished ones.
+        self._followed: dict[str, Placed] = {}  # The brick of each task.
         self._pending: dict[str, Pending] = {}
         self._progress = asyncio.Event()
 
     def follow(self, bricks: Iterable[Placed]) -> None:
         """Start mounting the bricks that are new, and give up on those that are not listed."""
         wanted = {brick.path: brick for brick in bricks}
-        # A mount must not keep looking at the former path of a device that was renamed.
-        outdated = {path for path, each in self._pending.items() if each.brick != wanted.get(path)}
-        for path in (self._tasks.keys() - wanted.keys()) | outdated:
-            self._tasks.pop(path).cancel()
-            self._pending.pop(path, None)
+        for path, brick in list(self._followed.items()):
+            if brick == wanted.get(path):
+                continue
+            if path in wanted and path not in self._pending and is_mounted(brick.storage.mount):
+                self._followed[path] = wanted[path]
+            else:
+                # The brick has left, or its device was renamed or adopted at another path.
+                self.forget(path)
         for path, brick in wanted.items():
             if path not in self._tasks:
+                self._followed[path] = brick
                 self._pending[path] = Pending(brick, loop_time())
                 work = functools.partial(self._keep_trying, brick)
                 self._tasks[path] = start_supervised("mounting of a device brick", work)
+
+    def forget(self, path: str) -> None:
+        """Treat the brick as new at the next call of `follow`."""
+        if path in self._tasks:
+            self._tasks.pop(path).cancel()
+            del self._followed[path]
+            self._pending.pop(path, None)
 
     async def attempted(self, timeout_s: float) -> None:
         """Wait until every mount has succeeded or failed once, but no longer than the timeout."""

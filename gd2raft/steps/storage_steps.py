@@ -1,6 +1,7 @@
 """The steps that manage this peer's devices and the brick storage on them (see devices/).
 
-They are device.setup, device.measure, device.find, device.drop, storage.make and storage.free.
+They are device.setup, device.measure, device.find, device.drop, storage.make, storage.release and
+storage.free.
 """
 
 from __future__ import annotations
@@ -14,12 +15,15 @@ from gd2raft.commands.step_kinds import (
     FREE_STORAGE,
     MAKE_STORAGE,
     MEASURE_DEVICE,
+    RELEASE_STORAGE,
     SET_UP_DEVICE,
     FreeStorage,
+    HoldBrick,
     SetUpDevice,
 )
 from gd2raft.core.storage import devices
 from gd2raft.devices.manager import Storage
+from gd2raft.gluster.generations.gate import Gate
 from gd2raft.steps import brick_paths
 from gd2raft.steps.step import (
     Code,
@@ -59,6 +63,19 @@ def check_place(path: str, others: list[str], bricks: list[str]) -> None:
         )
 
 
+async def release(context: StepContext, arguments: HoldBrick) -> Facts:
+    """Unmount a brick, so that it does not keep using the disk at its device's former place."""
+    await context.storage.release(arguments.path)
+    if local := context.features.instance(Gate).bricks.at(arguments.path):
+        local.forget_older_copy()
+    return {}
+
+
+async def undo_release(context: StepContext, arguments: HoldBrick) -> Facts:
+    context.storage.undo_release(arguments.path)
+    return {}
+
+
 async def free(context: StepContext, arguments: FreeStorage) -> Facts:
     await context.storage.free(arguments.spaces)
     return {}
@@ -79,5 +96,6 @@ STEPS = (
     StepCode(FIND_DEVICE, by_storage(Storage.find), nothing_to_undo),
     StepCode(DROP_DEVICE, by_storage(Storage.drop)),
     StepCode(MAKE_STORAGE, by_storage(Storage.make), by_storage(Storage.undo_make)),
+    StepCode(RELEASE_STORAGE, release, undo_release),
     StepCode(FREE_STORAGE, free),
 )

@@ -10,6 +10,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from kit.backups import findings
 from kit.devices import all_there, devices, disk_of, equip, images, mounted, write
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool
@@ -137,12 +138,12 @@ def test_a_brick_starts_when_its_disk_turns_up_after_a_new_one_took_its_name(
 def test_swapped_loop_devices_give_one_finding_for_each_disk(make_pool: MakePool) -> None:
     pool = equip(make_pool(2).start().form(), "2GiB")
     first, second = pool.peers
-    first.gd2_done("volume", "create", "v", "size", "2GiB", "distribute", "2")
+    first.gd2_done("volume", "create", "v", "size", "1GiB")
     first.gd2_done("volume", "start", "v")
     mount = pool.mount("v")
     texts = write(mount.path, "before")
     mount.detach()
-    # No brick of a stopped volume is missed, so only the failing mounts reveal the swap.
+    # The volume is stopped and one disk is a spare, so no missing brick reveals the swap.
     first.gd2_done("-y", "volume", "stop", "v")
     disks = [take_out_disk(peer) for peer in pool.peers]
     for disk, peer in zip(disks, (second, first), strict=True):
@@ -162,4 +163,33 @@ def test_swapped_loop_devices_give_one_finding_for_each_disk(make_pool: MakePool
     first.gd2_done(*shlex.split(commands[0])[1:])
     until(lambda: not causes(), "one command has settled both disks")
     first.gd2_done("volume", "start", "v")
+    assert all_there(pool.mount("v").path, texts)
+
+
+def test_a_device_leaves_an_older_copy_of_its_disk_for_the_current_one(make_pool: MakePool) -> None:
+    pool = equip(make_pool(1).start().form(), "2GiB")
+    peer = pool[0]
+    peer.gd2_done("volume", "create", "v", "size", "1GiB")
+    peer.gd2_done("volume", "start", "v")
+    own = peer.machine.seen(disk_of(peer))
+    older, current = own.with_name("older"), disk_of(peer).with_name("current")
+    in_drawer = take_out_disk(peer)
+    subprocess.run(["cp", "-a", "--sparse=always", in_drawer, older], check=True)
+    in_drawer.rename(own)
+    peer.start().ready()
+    pool.online("v")
+    mount = pool.mount("v")
+    texts = write(mount.path, "later")
+    mount.detach()
+    adopt = ("device", "adopt", f"{peer.address}:{disk_of(peer)}")
+    assert "is running" in peer.gd2(*adopt, f"{peer.address}:{older}").prose
+
+    take_out_disk(peer).rename(peer.machine.seen(current))
+    older.rename(own)
+    peer.start().ready()
+    pool.online("v")
+    until(lambda: "BRICK_STALE" in findings(peer), "health reports the older copy")
+    peer.gd2_done(*adopt, f"{peer.address}:{current}")
+    pool.online("v")
+    until(lambda: "BRICK_STALE" not in findings(peer), "the brick is current")
     assert all_there(pool.mount("v").path, texts)

@@ -10,6 +10,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import Advice
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import Device
+from gd2raft.core.volumes import suspect_copies
 
 
 def after_move(view: model.View, device: Device, peer_id: str, path: str) -> list[Device]:
@@ -25,6 +26,12 @@ def volumes_on(view: model.View, moved: Sequence[Device]) -> list[model.Volume]:
     spaces = [space for device in moved for space in devices.spaces(view, device.id)]
     names = {space.volume for space in spaces if not space.leaving}
     return list(filter(None, map(view.volume, sorted(names))))
+
+
+def is_rolled_back(view: model.View, device: Device) -> bool:
+    """Return whether a brick shows that the disk at the device's own place is an older copy."""
+    bricks = (brick for volume in volumes_on(view, [device]) for brick in volume.bricks())
+    return any(brick.device == device.id and suspect_copies.find(view, brick) for brick in bricks)
 
 
 def with_devices(volume: model.Volume, moved: Sequence[Device]) -> model.Volume:
@@ -67,6 +74,11 @@ def way_back(view: model.View, device: Device, peer_id: str, path: str) -> Advic
     """Say how a device gets its disk again, which is at that path of that peer."""
     name = f"{view.host(device.peer_id)}:{device.path}"
     put_back = f"No data is lost. Mount that disk at {name} again"
+    if is_rolled_back(view, device):
+        put_back = (
+            "The disk at the device's own path is outdated, and this one may be current. Mount "
+            f"this one at {name} instead and restart that machine"
+        )
     moved = after_move(view, device, peer_id, path)
     if leaves_copies(view, moved):
         return Advice(f"{put_back}.")

@@ -122,13 +122,6 @@ def describe_device(view: model.View, device: devices.Device, peer_id: str, path
 
 def advice_for_device(view: model.View, device: devices.Device, peer_id: str, path: str) -> Advice:
     """Say how a device gets the disk that was found at that path of that peer."""
-    for volume in moved_devices.volumes_on(view, [device]):
-        if any(b.device == device.id and suspect_copies.find(view, b) for b in volume.bricks()):
-            return Advice(
-                "The disk at the device's own path is outdated, and this one may be current. Mount "
-                f"this one at {view.host(device.peer_id)}:{device.path} instead, and restart that "
-                "machine."
-            )
     replacement = succession(view, device.peer_id, peer_id)
     if replacement.do and path == device.path:
         return replacement
@@ -211,6 +204,8 @@ def advice_for(view: model.View, volume: model.Volume, brick: model.Brick) -> Ad
         return way_back(view, volume, Sighting(owner, brick.peer_id, brick.path))
     if seen := sighting_of(view, volume, brick):
         return way_back(view, volume, seen)
+    if volume.kind == "distribute" and (found := _disk_of(view, brick)):
+        return advice_for_device(view, *found)
     if not stamp:
         return Advice()
     mount = "Mount the brick's own disk, and the brick starts automatically."
@@ -240,10 +235,15 @@ def check_not_found(view: model.View, volume: model.Volume, bricks: Iterable[mod
     for brick in bricks:
         if seen := sighting_of(view, volume, brick):
             raise refusal(view, volume, seen)
-        for device, peer_id, path in stray_devices(view) if brick.device else ():
-            if device.id == brick.device:
-                advice = advice_for_device(view, device, peer_id, path)
-                raise _refused(describe_device(view, device, peer_id, path), advice)
+        if found := _disk_of(view, brick):
+            raise _refused(describe_device(view, *found), advice_for_device(view, *found))
+
+
+def _disk_of(view: model.View, brick: model.Brick) -> tuple[devices.Device, str, str] | None:
+    """Return the brick's device, with the peer and the path at which its disk was found."""
+    if not brick.device:
+        return None
+    return next((found for found in stray_devices(view) if found[0].id == brick.device), None)
 
 
 def refusal(view: model.View, volume: model.Volume, seen: Sighting) -> Refused:

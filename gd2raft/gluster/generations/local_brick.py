@@ -159,6 +159,11 @@ class LocalBrick:
         """Drop the memory of the brick's former path. adopt-brick has checked the new one."""
         self._remember(Memory())
 
+    def forget_older_copy(self) -> None:
+        """Drop the generations that a rolled-back copy has had since, but keep what it lacks."""
+        if self.rollback is not None and not self.rollback.held:
+            self._remember(replace(self.memory, last=None))
+
     def note_missing(self) -> None:
         """Withdraw the verdict on another brick's directory, which has been taken away."""
         has_owner = self.rollback is not None and bool(self.rollback.owner)
