@@ -32,6 +32,7 @@ from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
 from gd2raft.core.plan import Change, make_commit
 from gd2raft.daemon import logs
+from gd2raft.daemon.controllers import stray_bricks
 from gd2raft.daemon.daemon import Daemon
 from gd2raft.peers.membership.autopilot import Autopilot
 from gd2raft.peers.membership.member import Member
@@ -41,7 +42,13 @@ from gd2raft.rpc.errors import DialFailed
 from gd2raft.tasks import cancel_tasks
 
 SOURCE = os.path.dirname(gd2raft.__file__) + "/"
-POLLING = (Autopilot.task_name, "search for offline peers", "survey of the voters")
+POLLING = (
+    Autopilot.task_name,
+    stray_bricks.CONTROLLER.name,
+    "search for offline peers",
+    "survey of the voters",
+)
+"""Their timers would add lines to whichever read is running. `bench fleet` measures their stalls."""
 CONSTANT = ("/openapi.json", "/v1/pool-file/schema", "/v1/options")
 """These routes do not read the state, and are slow to trace."""
 HEKETI = ("/db/dump", "/db/check", "/nodes", "/volumes")

@@ -12,10 +12,11 @@ from typing import NamedTuple
 
 import structlog
 
+from gd2raft.store.interface import StoreStatus
 from gd2raft.tasks import Worker, loop_time
 
-VOTER_TICK_S, LEARNER_TICK_S = 0.05, 1.0
-"""A voter's stall can cost an election. A learner is woken less often, because it is mostly idle."""
+VOTER_TICK_S, IDLE_TICK_S = 0.05, 10.0
+"""A stall can cost an election only among several voters. Any other daemon should mostly sleep."""
 WINDOW_S = 60.0
 LOGGED_S = 1.0
 
@@ -27,8 +28,12 @@ class Stall(NamedTuple):
     seconds: float
 
 
+def is_among_voters(status: StoreStatus) -> bool:
+    return status.role != "learner" and len(status.voters) > 1
+
+
 class LoopStalls(Worker):
-    """`votes` returns whether this peer is a voter."""
+    """`votes` returns whether this peer is one of several voters."""
 
     task_name = "event loop watch"
 
@@ -43,7 +48,7 @@ class LoopStalls(Worker):
 
     async def _run(self) -> None:
         while True:
-            tick_s = VOTER_TICK_S if self._votes() else LEARNER_TICK_S
+            tick_s = VOTER_TICK_S if self._votes() else IDLE_TICK_S
             due = loop_time() + tick_s
             await asyncio.sleep(tick_s)
             now = loop_time()

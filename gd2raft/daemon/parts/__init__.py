@@ -43,7 +43,7 @@ from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.controllers.voter_survey import VoterSurvey
 from gd2raft.daemon.history_rpc import HistoryRpc
 from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
-from gd2raft.daemon.monitoring.loop_stalls import LoopStalls
+from gd2raft.daemon.monitoring.loop_stalls import LoopStalls, is_among_voters
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.metrics import DaemonMetrics
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
@@ -216,7 +216,7 @@ class Parts:
             self.registry,
             RecoveryApi(pool, self.recovery_listener),
         )
-        self.stalls = LoopStalls(lambda: pool.store.status().role != "learner")
+        self.stalls = LoopStalls(lambda: is_among_voters(pool.store.status()))
         self.rest = RestServer(
             self.api,
             self.registry.endpoints,
