@@ -35,8 +35,12 @@ from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.built_in import HEAL_STATISTICS, Nothing
 
 NAME = "self-heal"
-FIRST_S, RETRY_S, BLOCKED_S = 1.0, 60.0, 600.0
-"""The first and the longest pause between passes, and the longest in a set that cannot finish."""
+FIRST_S = 1.0
+"""The first pause between passes. It doubles while the passes achieve nothing."""
+RETRY_S = 60.0
+"""The longest pause between passes."""
+BLOCKED_S = 600.0
+"""The longest pause between passes in a set that cannot finish."""
 INTERVAL_S = 10.0
 """The counted passes together must outlast the locks of a dead client, which last up to 42 seconds."""
 DISK_S = 20.0
@@ -82,12 +86,14 @@ class Healing:
         view = self._context.view()
         if (volume := view.volume(name)) is None or volume.state is not model.VolumeState.STARTED:
             return {}
-        return {
-            b.path: Unhealed(volume, number, b, heal_blockers.taking_part(view, volume, subvol))
-            for number, subvol in enumerate(volume.subvols)
-            for b in subvol.bricks
-            if b.peer_id == self._context.peer_id and self._local.disk(b.path).needs_pass
-        }
+        found = {}
+        for number, subvol in enumerate(volume.subvols):
+            for brick in subvol.bricks:
+                is_own = brick.peer_id == self._context.peer_id
+                if is_own and self._local.disk(brick.path).needs_pass:
+                    present = heal_blockers.taking_part(view, volume, subvol)
+                    found[brick.path] = Unhealed(volume, number, brick, present)
+        return found
 
     async def reconcile(self, name: str, path: str) -> float | None:
         if (found := self.unhealed(name).get(path)) is None:
@@ -123,9 +129,9 @@ class Healing:
 
     def _report(self, path: str, stalled: str) -> None:
         if self._stalled.get(path, "") != stalled:
-            self._stalled = {
-                p: text for p, text in (self._stalled | {path: stalled}).items() if text
-            }
+            self._stalled = self._stalled | {path: stalled}
+            if not stalled:
+                del self._stalled[path]
             self._local.report_stalled(self._stalled)
 
     async def _tend(
@@ -134,8 +140,10 @@ class Healing:
         """Start a pass if one is due, and return the time at which to look again."""
         now = time.monotonic()
         can_heal = heal_blockers.can_heal(self._context.view(), volume, volume.subvols[number])
-        pending = disk.hidden.union(gfid for gfid, at in disk.due.items() if at <= now)
-        if work.pending - pending or (can_heal and pending != work.pending):
+        pending = disk.hidden.union(gfid for gfid, due_at in disk.due.items() if due_at <= now)
+        has_progressed = bool(work.pending - pending)
+        has_new_work = can_heal and pending != work.pending
+        if has_progressed or has_new_work:
             work.pause_s = FIRST_S
             work.pass_at = min(work.pass_at, now + FIRST_S)
         work.pending = pending
@@ -147,7 +155,7 @@ class Healing:
             with contextlib.suppress(OSError):  # Health reports a disk that fails or hangs.
                 await self._count_pass(volume, number, brick, work)
             if len(work.progress.passes) > len(work.progress.stalled):
-                work.pass_at = now
+                work.pass_at = now  # Some entries need further passes before they count as stalled.
         if now >= work.pass_at:
             async with self._launching:
                 if await passes.start_here(self._context, volume, number):
@@ -188,5 +196,7 @@ class Healing:
         async with self._queries:
             replies = await HEAL_STATISTICS.send(self._context, volume, Nothing(), peers=peers)
         found = replies.merged()
-        crawls = (crawl for b in bricks for crawl in found.get(b.id, {}).get("crawls", ()))
+        crawls = []
+        for brick in bricks:
+            crawls += found.get(brick.id, {}).get("crawls", ())
         return not replies.failures and all(crawl["in-progress"] != "1" for crawl in crawls)

@@ -29,7 +29,8 @@ from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
 
-PER_DIRECTORY_MAX, NAMES_MAX = 20, 200
+NAMES_MAX = 200
+PER_DIRECTORY_MAX = 20
 """Self-heal takes names off the record in order, so the one that blocks it moves to the front."""
 
 log = structlog.get_logger("healing")
@@ -51,8 +52,11 @@ async def remove_from_accused(
     context: FeatureContext, volume: model.Volume, source: model.Brick, gfids: Iterable[str]
 ) -> None:
     """Have the replicas that `source` accuses in these directories remove such files."""
+    if volume.kind != "replicate":
+        return
     found = itertools.islice(_deleted(source.path, gfids), NAMES_MAX)
-    if volume.kind == "replicate" and (names := await DISKS.run(source.path, lambda: list(found))):
+    names = await DISKS.run(source.path, lambda: list(found))
+    if names:
         clients = {each.client for each in names}
         peers = {b.peer_id for b in volume.bricks() if volume.pending_name(b) in clients}
         await REMOVE.send(context, volume, Deletions(names), peers=sorted(peers))
@@ -87,7 +91,7 @@ async def _remove(context: FeatureContext, volume: model.Volume, wanted: Deletio
 
 
 def _remove_from(brick: str, names: list[Deleted], started_at: float) -> Iterator[Deleted]:
-    """A file that is newer than the brick's process may be about to get its gfid."""
+    """Remove those of the names that no client can ever have used, and yield them."""
     for each in names:
         if b"/" in each.name or is_internal(os.fsdecode(each.name)):
             continue
@@ -95,10 +99,16 @@ def _remove_from(brick: str, names: list[Deleted], started_at: float) -> Iterato
             file = os.path.join(os.fsencode(heal_index.file_of(brick, each.directory)), each.name)
             status = os.lstat(file)
             has_data = stat.S_ISREG(status.st_mode) and status.st_size > 0
-            if not has_data and status.st_ctime < started_at and not gfid_of(file):
-                (os.rmdir if stat.S_ISDIR(status.st_mode) else os.unlink)(file)
-                log.info("removed an empty file that blocked self-heal", file=os.fsdecode(file))
-                yield each
+            # A file that is newer than the brick's process may be about to get its gfid.
+            is_old = status.st_ctime < started_at
+            if has_data or not is_old or gfid_of(file):
+                continue
+            if stat.S_ISDIR(status.st_mode):
+                os.rmdir(file)  # This fails if there is anything in it.
+            else:
+                os.unlink(file)
+            log.info("removed an empty file that blocked self-heal", file=os.fsdecode(file))
+            yield each
 
 
 REMOVE = Query("remove-half-created", _remove, arguments=Deletions, members_only=True)

@@ -91,18 +91,23 @@ async def mark_unrecorded(
 
 
 def _set_of(volume: model.Volume, brick_id: str) -> list[model.Brick]:
-    sets = (subvol.bricks for subvol in volume.subvols)
-    return [brick for bricks in sets if any(b.id == brick_id for b in bricks) for brick in bricks]
+    for subvol in volume.subvols:
+        if any(brick.id == brick_id for brick in subvol.bricks):
+            return list(subvol.bricks)
+    return []
 
 
 async def _mark_sources(context: FeatureContext, volume: model.Volume, wanted: Lacking) -> Sources:
     """Another replica already accuses the same ones, so the direction of the heal cannot change."""
     marked = []
-    for brick in (b for b in _set_of(volume, wanted.source) if b.peer_id == context.peer_id):
-        own = {
-            g: them for g, them in wanted.accused.items() if volume.pending_name(brick) not in them
-        }
-        if not (found := await DISKS.run(brick.path, heal_index.unrecorded, brick.path, own)):
+    for brick in _set_of(volume, wanted.source):
+        if brick.peer_id != context.peer_id:
+            continue
+        # A replica that is accused itself must not accuse others, or there is a split-brain.
+        own_name = volume.pending_name(brick)
+        own = {gfid: names for gfid, names in wanted.accused.items() if own_name not in names}
+        found = await DISKS.run(brick.path, heal_index.unrecorded, brick.path, own)
+        if not found:
             continue
         with contextlib.suppress(OSError):
             async with brick_connection.connected(context, volume, brick, CONNECTION_S) as link:

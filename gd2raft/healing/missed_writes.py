@@ -34,8 +34,10 @@ from gd2raft.process.disk_calls import DISKS
 
 RECONNECT_S = 3.5
 """A client asks for the port of an offline brick every three seconds."""
-ACTIVE_S, WRITING_S = 5.0, 1.5
-"""Clients wait if a file has changed within the first time. The second one covers a delayed mark."""
+ACTIVE_S = 5.0
+"""Clients wait for the port if a file has changed within this time."""
+WRITING_S = 1.5
+"""A client may still be delaying its mark on a file that has changed within this time."""
 QUERY_S = 2.0
 REDIAL_S = 5.0
 RETRY_S = 0.2
@@ -70,7 +72,10 @@ class Partners:
         self._ask_peer = ask_peer
         self._volume = volume
         self._brick = brick
-        others = [b for s in volume.subvols if brick in s.bricks for b in s.bricks if b != brick]
+        others = []
+        for subvol in volume.subvols:
+            if brick in subvol.bricks:
+                others = [other for other in subvol.bricks if other != brick]
         self._peers = sorted({other.peer_id for other in others})
 
     async def send(
@@ -109,22 +114,29 @@ async def record(
     has_started = since <= now < since + RECONNECT_S
     with contextlib.suppress(OSError):  # Clients must not depend on other daemons, or a hung disk.
         ages_s = (await partners.first_survey()).ages_s
-        if not (ages_s and (has_started or await _on_disk(_is_behind, brick.path, ages_s, now))):
-            return
+        if not ages_s:
+            return  # No client is writing, so all marks have been set.
+        if not has_started and not await _read_disk(_is_behind, brick.path, ages_s, now):
+            return  # The writers reach this brick, and only a new client is asking for its port.
         closed_at = since if has_started else now
+        # Meanwhile, every disconnected client asks for the port and is made to wait too.
         await asyncio.sleep(min(RECONNECT_S, closed_at + RECONNECT_S - time.time()))
         unrecorded = _merged(await partners.send(WRITTEN)).unrecorded
-        if missed := await _on_disk(_missed, brick.path, unrecorded, closed_at):
+        if missed := await _read_disk(_missed, brick.path, unrecorded, closed_at):
             await partners.send(ACCUSE, missed)
 
 
-async def _on_disk(read: Callable[..., T], brick: str, *arguments: object) -> T:
+async def _read_disk(read: Callable[..., T], brick: str, *arguments: object) -> T:
     return await DISKS.run(brick, read, brick, *arguments, timeout_s=QUERY_S)
 
 
 def _merged(parts: list[Written]) -> Written:
-    ages_s = {gfid: age_s for part in parts for gfid, age_s in part.ages_s.items()}
-    return Written(ages_s, sorted({gfid for part in parts for gfid in part.unrecorded}))
+    ages_s: dict[Gfid, float] = {}
+    unrecorded = set[Gfid]()
+    for part in parts:
+        ages_s.update(part.ages_s)
+        unrecorded.update(part.unrecorded)
+    return Written(ages_s, sorted(unrecorded))
 
 
 def _is_behind(brick: str, ages_s: Mapping[str, float], now: float) -> bool:
@@ -173,7 +185,8 @@ def _written_on(brick: str, accused: str, gfids: Iterable[str]) -> Written:
     unrecorded = []
     for gfid in gfids:
         with contextlib.suppress(OSError):
-            status = os.lstat(file := heal_index.file_of(brick, gfid))
+            file = heal_index.file_of(brick, gfid)
+            status = os.lstat(file)
             age_s = time.time() - status.st_mtime
             if stat.S_ISREG(status.st_mode) and 0 <= age_s < ACTIVE_S:
                 ages_s[gfid] = age_s
@@ -185,7 +198,7 @@ def _written_on(brick: str, accused: str, gfids: Iterable[str]) -> Written:
 
 async def _written(context: FeatureContext, volume: model.Volume, wanted: Returning) -> Written:
     found = [
-        await _on_disk(_written_on, b.path, accused, interrupted_writes.listed(b.path))
+        await _read_disk(_written_on, b.path, accused, interrupted_writes.listed(b.path))
         for b, accused in _own_sources(context, volume, wanted)
     ]
     return _merged(found)
@@ -194,7 +207,7 @@ async def _written(context: FeatureContext, volume: model.Volume, wanted: Return
 async def _accuse(context: FeatureContext, volume: model.Volume, wanted: Returning) -> Written:
     """Mark only the copies that are themselves being written."""
     for brick, accused in _own_sources(context, volume, wanted):
-        written = await _on_disk(_written_on, brick.path, accused, wanted.gfids)
+        written = await _read_disk(_written_on, brick.path, accused, wanted.gfids)
         with contextlib.suppress(OSError):
             async with brick_connection.connected(context, volume, brick, QUERY_S) as link:
                 counters = {marks.against(accused): DATA_MISSED}

@@ -33,8 +33,9 @@ from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
 
-EXAMINED_MAX, LINKS_MAX = 20_000, 2000
-"""The limits of one look at the index. The next one continues where it has ended."""
+# The limits of one look at the index. The next one continues where it has ended.
+EXAMINED_MAX = 20_000
+LINKS_MAX = 2000
 CONNECTION_S = 8.0
 
 
@@ -67,12 +68,15 @@ async def unblock(
         return earlier
     gfids = {copy.gfid for copy in earlier.counts}
     counts = await DISKS.run(source.path, dict, _marked_links(source.path, gfids))
-    if copies := [copy for copy, count in counts.items() if earlier.counts.get(copy) == count]:
+    copies = [copy for copy, count in counts.items() if earlier.counts.get(copy) == count]
+    if copies:
         clients = {copy.client for copy in copies}
         peers = {b.peer_id for b in volume.bricks() if volume.pending_name(b) in clients}
         replies = await MISSING.send(context, volume, Copies(copies), peers=sorted(peers))
         missing = {copy for reply in replies.values.values() for copy in reply.copies}
-        await _subtract(context, volume, source, {c: counts[c] for c in copies if c in missing})
+        # A replica that has the link does need the change of attributes, so its mark stays.
+        blocking = {copy: counts[copy] for copy in copies if copy in missing}
+        await _subtract(context, volume, source, blocking)
     return await DISKS.run(source.path, _search, source.path, earlier.position)
 
 
@@ -105,7 +109,8 @@ def _search(brick: str, start: int) -> Search:
 def _marked_links(brick: str, gfids: Iterable[str]) -> Iterator[tuple[Copy, int]]:
     for gfid in gfids:
         with contextlib.suppress(OSError, ValueError):
-            status = os.lstat(handle := f"{brick}/{handle_of(gfid)}")
+            handle = f"{brick}/{handle_of(gfid)}"
+            status = os.lstat(handle)
             if stat.S_ISLNK(status.st_mode) and status.st_nlink > 1:  # Otherwise it is a directory.
                 accused = set(_awaiting_name(brick, handle))
                 for client, counts in marks.read(handle).items():
@@ -121,7 +126,9 @@ def _awaiting_name(brick: str, handle: str) -> Iterator[str]:
         record = f"{brick}/{NAME_INDEX}/{parent}"
         accused = {client for client, counts in marks.read(directory).items() if counts[NAMES]}
         is_left_out = os.path.lexists(record) and not os.path.lexists(f"{record}/{name}")
-        yield from accused - marks.lacking_names(directory) if is_left_out else accused
+        if is_left_out:  # A granular heal creates only the names that are on record.
+            accused -= marks.lacking_names(directory)
+        yield from accused
 
 
 async def _missing(context: FeatureContext, volume: model.Volume, wanted: Copies) -> Copies:

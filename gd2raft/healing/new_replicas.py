@@ -48,7 +48,8 @@ log = structlog.get_logger("healing")
 
 async def prepare(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> None:
     """Prepare a brick that has just come online, if no heal has filled it yet."""
-    if not await _is_unfilled(path := brick.path):
+    path = brick.path
+    if not await _is_unfilled(path):
         return
     # Without self-heal, the other replicas and their marks could be replaced before a heal.
     if not heal_blockers.disabling_option(volume) and await _is_accused(context, volume, brick):
@@ -72,13 +73,21 @@ async def prepare(context: FeatureContext, volume: model.Volume, brick: model.Br
 
 async def _is_accused(context: FeatureContext, volume: model.Volume, own: model.Brick) -> bool:
     """Return whether the root of every replica that could be a source accuses this brick."""
-    others = [b for s in volume.subvols if own in s.bricks for b in s.bricks if b != own]
+    others = []
+    for subvol in volume.subvols:
+        if own in subvol.bricks:
+            others = [brick for brick in subvol.bricks if brick != own]
     found = await asyncio.gather(*(_root_marks(context, brick) for brick in others))
-    accusers = [each for each in found if each and volume.pending_name(own) in each]
-    return bool(accusers) and all(
-        each in accusers or (each is not None and volume.pending_name(brick) in accusers[0])
-        for brick, each in zip(others, found, strict=True)
-    )
+    accusers = [accused for accused in found if accused and volume.pending_name(own) in accused]
+    if not accusers:
+        return False
+    for brick, accused in zip(others, found, strict=True):
+        if accused is None:
+            return False  # The replica has not answered, so its marks are unknown.
+        is_new_too = volume.pending_name(brick) in accusers[0]
+        if accused not in accusers and not is_new_too:
+            return False
+    return True
 
 
 async def _root_marks(context: FeatureContext, brick: model.Brick) -> tuple[str, ...] | None:

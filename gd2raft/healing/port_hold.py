@@ -26,7 +26,8 @@ class PortHold:
         if not self._context.processes.status(path).online:
             return
         if path not in self._running:
-            task = self._running[path] = asyncio.create_task(self._prepare(path))
+            task = asyncio.create_task(self._prepare(path))
+            self._running[path] = task
             task.add_done_callback(lambda _: self._running.pop(path))
         await asyncio.shield(self._running[path])
 
@@ -37,10 +38,13 @@ class PortHold:
         volume = context.view().volume(claim.volume) if claim else None
         if volume is None or volume.kind != "replicate":
             return
-        if is_first := self._seen.get(path) != status(path).since:
+        is_first = self._seen.get(path) != status(path).since
+        if is_first:
             self._seen = {p: since for p, since in self._seen.items() if status(p).pid}
             self._seen[path] = status(path).since
-        for brick in (b for b in context.bricks(volume) if b.path == path):
+        for brick in context.bricks(volume):
+            if brick.path != path:
+                continue
             if is_first:
                 await new_replicas.prepare(context, volume, brick)
             with contextlib.suppress(TimeoutError):

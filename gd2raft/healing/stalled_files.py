@@ -32,7 +32,8 @@ def read(volume: model.Volume, brick: model.Brick, pid: int) -> Reading:
     gfids += [gfid for gfid in opened if os.path.lexists(f"{brick.path}/{INDEX}/{gfid}")]
     for gfid in gfids or interrupted_writes.find(brick.path, members, running=True):
         with contextlib.suppress(FileNotFoundError):
-            status = os.lstat(file := os.fsencode(heal_index.file_of(brick.path, gfid)))
+            file = os.fsencode(heal_index.file_of(brick.path, gfid))
+            status = os.lstat(file)
             dirty = marks.fragment_dirty(file)
             stamp = status.st_mtime_ns, status.st_size
             files[gfid] = Listed(stamp, gfid in opened, max(dirty) > 1)

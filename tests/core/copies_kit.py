@@ -125,7 +125,7 @@ def _files(copies: Mapping[int, bytes]) -> Iterator[dict[int, int]]:
 def compared(shape: SetShape, copies: Mapping[int, bytes]) -> Contents:
     with _files(copies) as files:
         split = shape.is_dispersed
-        whole = {at: digests.of_range(file, 0, fragment=split) for at, file in files.items()}
+        whole = {at: digests.digest_range(file, 0, fragment=split) for at, file in files.items()}
         found = Contents(compared=frozenset(copies))
         if contents.agree(shape, whole):
             return found

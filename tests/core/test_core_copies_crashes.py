@@ -123,7 +123,7 @@ def test_the_gate_stops_a_rule_that_is_wrong(monkeypatch: pytest.MonkeyPatch) ->
     for kind in ("missing", "shard", "link-file", "duplicate"):
         removal = verdict(kind, "", [0], "remove", proof="any", loss="remnant", gfid="g")
         assert [each.remedy for each in clearance.clear(found, [removal])] == [""]
-    monkeypatch.setattr(names, "by_proof", lambda found, around: names.Naming(None, "any"))
+    monkeypatch.setattr(names, "decide_by_proof", lambda found, around: names.Naming(None, "any"))
     assert not judge(found).actions
 
 

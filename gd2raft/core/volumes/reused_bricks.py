@@ -91,7 +91,7 @@ def _warn_of_missing_sets(sets: Sequence[Sequence[Reused]]) -> Iterator[str]:
         known = [each.traces.hashes for each in members if each.traces.hashes]
         if known:
             ranges.append(known[0])
-    if ranges and not _cover_all_hashes(ranges):
+    if ranges and not cover_all_hashes(ranges):
         yield (
             "these are not exactly the sets of one former volume, so files can be missing, and a "
             "sharded file reads zeros in place of a missing shard; if that is not intended, delete "
@@ -99,7 +99,7 @@ def _warn_of_missing_sets(sets: Sequence[Sequence[Reused]]) -> Iterator[str]:
         )
 
 
-def _cover_all_hashes(ranges: Sequence[tuple[int, int]]) -> bool:
+def cover_all_hashes(ranges: Sequence[tuple[int, int]]) -> bool:
     """Return whether the inclusive ranges have neither a gap nor an overlap."""
     expected = 0
     for first, last in sorted(ranges):

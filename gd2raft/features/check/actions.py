@@ -7,6 +7,7 @@ delete a name. Self-heal copies the data.
 from __future__ import annotations
 
 import uuid
+from collections.abc import Sequence
 from typing import Any
 
 from gd2raft.core.copies.entries import DATA, METADATA, NAMES, RANGE_BYTES
@@ -47,16 +48,21 @@ class Actor:
         """Save the ranges that an action overwrites. This needs no lock."""
         file = self._file(action)
         differing = sorted(self._exam.offsets.get(file.identity, ()))
-        for at in (at for at in action.bad if at != self._shape.arbiter):
-            whole = range(0, file.entries[at].size, RANGE_BYTES)
-            for offset in whole if losses.is_kept_whole(file, action, at) else differing:
+        for position in action.bad:
+            if position == self._shape.arbiter:
+                continue
+            offsets: Sequence[int] = differing
+            if losses.is_kept_whole(file, action, position):
+                offsets = range(0, file.entries[position].size, RANGE_BYTES)
+            for offset in offsets:
                 await self._change(
-                    at, "keep-range", action, gfid=file.entries[at].gfid, offset=offset
+                    position, "keep-range", action, gfid=file.entries[position].gfid, offset=offset
                 )
 
     async def act(self, action: Verdict) -> None:
         found = self._exam.found
         if action.remedy in ("adopt", "merge", "name", "create"):
+            # A brick records a name under its directory's gfid, so all must agree on that first.
             parents = {look.parent for look in found.looks.values()}
             if len(parents) > 1 or "" in parents:
                 raise Impossible(NO_DIRECTORY)
@@ -79,67 +85,61 @@ class Actor:
                 await self._mark(file, heal_marks.listing(self._shape, file))
             case _:
                 gfid = action.gfid or self._new_gfid()
-                for at in action.bad:
+                for position in action.bad:
                     gone = {"inode": 0} if action.remedy == "name" else {}
-                    await self._change(at, action.remedy, action, gfid=gfid, **gone)
+                    await self._change(position, action.remedy, action, gfid=gfid, **gone)
 
     def _new_gfid(self) -> str:
         """Return the gfid for an adopted entry, which is the same in all sets and after a restart."""
-        return str(
-            uuid.uuid5(
-                uuid.NAMESPACE_URL, f"{self._bricks.volume.id}/{self._kept}{self._exam.path}"
-            )
-        )
+        seed = f"{self._bricks.volume.id}/{self._kept}{self._exam.path}"
+        return str(uuid.uuid5(uuid.NAMESPACE_URL, seed))
 
     def _file(self, action: Verdict) -> File:
         files = self._exam.found.files
-        return next(
-            f
-            for f in files
-            if (
-                f.is_directory if action.directory else f.gfid == action.gfid and not f.is_directory
-            )
-        )
+        if action.directory:
+            return next(file for file in files if file.is_directory)
+        return next(file for file in files if file.gfid == action.gfid and not file.is_directory)
 
-    async def _change(self, at: int, verb: str, action: Verdict, **fields: Any) -> list[str]:
+    async def _change(self, position: int, verb: str, action: Verdict, **fields: Any) -> list[str]:
         usual: dict[str, Any] = {
             "path": self._exam.path,
-            "inode": self._exam.found.looks[at].inode,
+            "inode": self._exam.found.looks[position].inode,
             "last": bool(action.loss),
             "locked": self._subvol.has_locks and verb != "keep-range",
         }
         change = requests.Change(action=verb, kept=self._kept, owner=self._owner, **usual | fields)
-        return await self._bricks.ask(self._subvol.bricks[at], change, list[str])
+        return await self._bricks.ask(self._subvol.bricks[position], change, list[str])
 
     async def _describe(self, file: File, action: Verdict) -> Attributes:
-        at = action.good[0]
-        request = requests.Describe(gfid=file.entries[at].gfid, path=self._exam.path)
-        return await self._bricks.ask(self._subvol.bricks[at], request, Attributes)
+        position = action.good[0]
+        request = requests.Describe(gfid=file.entries[position].gfid, path=self._exam.path)
+        return await self._bricks.ask(self._subvol.bricks[position], request, Attributes)
 
     async def _mark(self, file: File, changes: list[tuple[int, Deltas]]) -> None:
-        for at, deltas in changes:
+        for position, deltas in changes:
             if deltas:
-                mark = requests.Mark(gfid=file.entries[at].gfid, deltas=deltas, locked=True)
-                await self._bricks.ask(self._subvol.bricks[at], mark, type(None))
+                mark = requests.Mark(gfid=file.entries[position].gfid, deltas=deltas, locked=True)
+                await self._bricks.ask(self._subvol.bricks[position], mark, type(None))
 
     async def _remove(self, action: Verdict) -> None:
-        for at in action.bad:
-            file = self._exam.found.named_at(at)
+        for position in action.bad:
+            file = self._exam.found.named_at(position)
             assert file is not None
             if action.kind == "shard":
                 await self._change(
-                    at, "remove-shard", action, gfid=file.gfid, expendable=bool(action.doubt)
+                    position, "remove-shard", action, gfid=file.gfid, expendable=bool(action.doubt)
                 )
                 continue
             wanted = any(look.names for n, look in file.copies.items() if n not in file.named)
             # What was no file on its own, such as a single fragment, is not known to be worthless.
             last = bool(action.loss) or (self._shape.is_dispersed and not file.is_pointer)
-            await self._change(at, "remove", action, gfid=file.gfid, wanted=wanted, last=last)
+            await self._change(position, "remove", action, gfid=file.gfid, wanted=wanted, last=last)
 
     async def _attributes(self, action: Verdict) -> None:
-        wanted = await self._describe(file := self._file(action), action)
-        for at in action.bad:
-            await self._change(at, "attributes", action, gfid=action.gfid, attributes=wanted)
+        file = self._file(action)
+        wanted = await self._describe(file, action)
+        for position in action.bad:
+            await self._change(position, "attributes", action, gfid=action.gfid, attributes=wanted)
         if not self._shape.is_dispersed and marks.accused(self._shape, file, METADATA):
             await self._mark(file, heal_marks.outdating(self._shape, file, action, METADATA))
 
@@ -151,29 +151,35 @@ class Actor:
             await self._rebuild(action)
 
     async def _rebuild(self, action: Verdict) -> None:
-        for at in action.bad:
-            other_names = await self._change(at, "remove-copy", action, gfid=action.gfid)
-            await self._create(action, (at,))
+        for position in action.bad:
+            other_names = await self._change(position, "remove-copy", action, gfid=action.gfid)
+            await self._create(action, (position,))
             for path in other_names:
-                await self._change(at, "name", action, gfid=action.gfid, path=path, inode=0)
+                await self._change(position, "name", action, gfid=action.gfid, path=path, inode=0)
 
     async def _create(self, action: Verdict, bricks: tuple[int, ...]) -> None:
         """Create empty copies. A replica is marked first, so it never looks complete."""
-        wanted = await self._describe(file := self._file(action), action)
+        file = self._file(action)
+        wanted = await self._describe(file, action)
         shape = self._shape
         stale = self._fills if file.is_directory else file.is_regular and wanted.size > 0
         # With granular entry heal, only the data counter makes self-heal read a whole directory.
         counters = (DATA, METADATA, NAMES) if file.is_directory else (DATA,)
-        empty = [at for at in bricks if stale and (file.is_directory or at != shape.arbiter)]
+        empty = []
+        if stale:
+            empty = [
+                position for position in bricks if file.is_directory or position != shape.arbiter
+            ]
         accusations = heal_marks.accusing(shape, action.good, empty, counters)
         if not shape.is_dispersed:
             if file.is_regular and data.stale(shape, file) >= set(action.good):
+                # Self-heal copies from no accused replica, so the new copy would stay empty.
                 await self._mark(file, heal_marks.acquitting(shape, file, action.good, DATA))
             await self._mark(file, accusations)
         gfid = file.entries[action.good[0]].gfid
-        for at in bricks:
+        for position in bricks:
             await self._change(
-                at, "create", action, gfid=gfid, inode=0, attributes=wanted, stale=stale
+                position, "create", action, gfid=gfid, inode=0, attributes=wanted, stale=stale
             )
         if shape.is_dispersed:
             await self._mark(file, accusations)

@@ -95,7 +95,8 @@ class AfterCrash:
 
     async def _save(self, note: Note) -> None:
         if note != self._note:
-            self._note, path = note, self._context.state_dir / crash_note.FILE
+            self._note = note
+            path = self._context.state_dir / crash_note.FILE
             with contextlib.suppress(OSError):  # Health reports a full state disk.
                 await asyncio.to_thread(write_durably, path, msgspec.json.encode(note))
 

@@ -100,7 +100,7 @@ def findings(
     for number, (kind, group) in enumerate(groups.items()):
         repairable = all(verdict.remedy for verdict in group)
         names = bricks.names
-        plans = (explanations.of_action(verdict, names) for verdict in group)
+        plans = (explanations.describe_action(verdict, names) for verdict in group)
         problem = CheckProblem(
             kind=explanations.public_kind(kind),
             path=path,
@@ -172,7 +172,9 @@ def _sizes(bricks: Bricks, case: Case) -> Iterator[str]:
 
 
 def _copies(bricks: Bricks, case: Case) -> Iterator[FileCopy]:
-    for exam in (exam for exam in case.exams if exam.found.files):
+    for exam in case.exams:
+        if not exam.found.files:
+            continue
         for at, look in exam.found.looks.items():
             name = bricks.name(exam.subvol.bricks[at])
             file = exam.found.named_at(at)

@@ -184,7 +184,10 @@ def find(view: model.View, volume: model.Volume) -> Iterator[Damage]:
     name = volume.name
     check = f"gd2 volume check {name} --deep --wait"
     repair = f"`gd2 volume repair {name} --wait`" if run.standing.counts else f"`{check}`"
-    for damage in (*_recorded(sets, run), *(_recorded(sets, run.earlier) if run.earlier else ())):
+    damages = list(_recorded(sets, run))
+    if run.earlier:
+        damages += _recorded(sets, run.earlier)
+    for damage in damages:
         damaged, filled = _affected(damage, sets)
         example = repr(damage.path)
         if damage.problems > 1:

@@ -19,12 +19,15 @@ AUTOMATIC_REPAIR = "user.automatic-repair"
 ROUNDS_MAX = 3
 QUIET_S = 60.0
 """How long a volume must be undisturbed before a check that is not urgent."""
-REST_FACTOR, REST_S_MAX = 50, 86400.0
+REST_S_MAX = 86400.0
+REST_FACTOR = 50
 """A check of the whole volume also waits this many times as long as the last automatic one took."""
-RETRY_S, READ_S, DECIDE_S = 15.0, 5.0, 600.0
-"""The pauses after an attempt that failed, after an administrator's run, and after one that has
-listed problems. A new check would invalidate the plan that the administrator is reading.
-"""
+RETRY_S = 15.0
+"""The pause after an attempt that failed."""
+READ_S = 5.0
+"""The pause after an administrator's run."""
+DECIDE_S = 600.0
+"""The pause if that run has listed problems. A new check would invalidate the plan being read."""
 
 
 def disturbed(view: model.View) -> Iterator[tuple[str, Cause]]:

@@ -166,7 +166,9 @@ class Examiner:
         known = (await self.bricks.resolve([gfid])).get(gfid, {})
         width = self.bricks.width
         verdicts = []
-        for subvol in (each for each in self.bricks.sets if each.is_whole):
+        for subvol in self.bricks.sets:
+            if not subvol.is_whole:
+                continue  # An offline brick may have a name for it.
             own = {brick: each for brick, each in known.items() if brick // width == subvol.number}
             if own and not any(each.named for each in own.values()):
                 elsewhere = any(k.named and k.is_file for k in known.values())

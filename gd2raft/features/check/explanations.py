@@ -104,7 +104,7 @@ def public_kind(kind: str) -> str:
     return {"bad-file": "bitrot", "usage": "quota", "mode": "metadata"}.get(kind, kind)
 
 
-def of_action(action: Verdict, names: Sequence[str]) -> str:
+def describe_action(action: Verdict, names: Sequence[str]) -> str:
     """Say what an action does and why. `names` are those of the volume's bricks."""
     old, _, new = readable(action.target).partition("\0")
     text = REMNANT if action.loss == "remnant" else ACTIONS[action.remedy]
@@ -125,7 +125,7 @@ def of_action(action: Verdict, names: Sequence[str]) -> str:
     return " ".join(filter(None, (text, action.doubt, LOSSES.get(action.loss, ""))))
 
 
-def of_change(place: str, action: Verdict, bricks: Sequence[str]) -> str:
+def describe_change(place: str, action: Verdict, bricks: Sequence[str]) -> str:
     """Say in a few words what an action has done on these bricks."""
     return f"{quoted(place)} ({CHANGES.get(action.remedy, 'repaired')} on {', '.join(bricks)})"
 

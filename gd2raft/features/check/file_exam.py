@@ -35,7 +35,8 @@ from gd2raft.features.check.scan.requests import CHANGED, Busy
 T = TypeVar("T")
 RANGES_AT_ONCE = 64
 LIMITED_RANGES_AT_ONCE = 4
-SHARDS_AT_ONCE, SHARDS_MAX = 256, 4096
+SHARDS_AT_ONCE = 256
+SHARDS_MAX = 4096
 """The search for a file's shards runs under its lock, so a longer file needs a choice instead."""
 CHOICE_SUM_BYTES_MAX = 1 << 30
 """A quick check shows the digest of a copy of up to this size if an administrator must choose.
@@ -65,7 +66,8 @@ class FileExam:
         self.path = path
         self._options = options
         self.found = SetEvidence(shape=subvol.shape, looks={})
-        self.outcome, self._judged = Outcome(), self.found
+        self.outcome = Outcome()
+        self._judged = self.found
         self.offsets: dict[Identity, set[int]] = {}
         self._contents: dict[Identity, Contents] = {}
         self._sums: dict[Identity, dict[int, Summed]] = {}
@@ -224,7 +226,8 @@ class FileExam:
         return signed or (small and not all(verdict.remedy for verdict in verdicts))
 
     async def _compare(self, identity: Identity, copies: frozenset[int]) -> None:
-        self._contents[identity], file = Contents(compared=copies), self._file(identity)
+        file = self._file(identity)
+        self._contents[identity] = Contents(compared=copies)
         count = LIMITED_RANGES_AT_ONCE if self._bricks.is_limited else RANGES_AT_ONCE
         offset = 0 if self.outcome.verdicts else self._options.offset
         size = _size(file)

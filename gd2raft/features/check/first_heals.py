@@ -33,8 +33,10 @@ def note_new_bricks(view: View, request: Request, planned: Plan) -> Plan:
         return planned
     stored = {change.key: change.record for change in (*planned.changes, *planned.last)}
     changes = list(planned.changes)
-    for key in (key for key, record in stored.items() if record and key.startswith(model.VOLUMES)):
-        new = msgspec.convert(stored[key], model.Volume)
+    for key, record in stored.items():
+        if not record or not key.startswith(model.VOLUMES):
+            continue
+        new = msgspec.convert(record, model.Volume)
         if (old := view.volume(new.name)) and (added := _added(old, new)):
             indices = tuple(sorted({*records.unfilled(view, new.name), *added}))
             changes.append(
@@ -46,10 +48,13 @@ def note_new_bricks(view: View, request: Request, planned: Plan) -> Plan:
 def _added(old: model.Volume, new: model.Volume) -> list[int]:
     """Return the indices of the bricks that self-heal must fill from others in their sets."""
     known = {(brick.id, brick.peer_id, brick.epoch) for brick in old.bricks()}
+    if new.kind == "distribute":
+        return []
     added = []
-    for subvol in new.subvols if new.kind != "distribute" else ():
+    for subvol in new.subvols:
         own = [b.index for b in subvol.bricks if (b.id, b.peer_id, b.epoch) not in known]
-        added += own if len(own) < len(subvol.bricks) else []
+        if len(own) < len(subvol.bricks):  # A whole new set has nothing to heal.
+            added += own
     return added
 
 

@@ -30,8 +30,10 @@ from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.volume_clients import connected_clients
 from gd2raft.queries.built_in import Nothing
 
-LOOK_S, LATER_LOOK_S, DAY_S = 2.0, 30.0, 86400.0
-"""The pause between two looks at the clients on the first day, and afterwards."""
+LOOK_S = 2.0
+"""The pause between two looks at the clients on the first day."""
+LATER_LOOK_S = 30.0
+DAY_S = 86400.0
 WATCH_S = 30 * DAY_S
 SETTLE_S = 10.0
 """A returning daemon stops its former brick, and gives its clients the new graph, in this time."""

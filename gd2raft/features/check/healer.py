@@ -18,8 +18,9 @@ from gd2raft.features.check.scan.requests import Busy
 from gd2raft.features.check.walk import Walk
 from gd2raft.healing.passes import hurry
 
-HEAL_S, HEAL_BYTES_PER_S = 60.0, 2 << 20
-"""Self-heal gets this long for a file, plus the time that its size takes at this rate."""
+HEAL_BYTES_PER_S = 2 << 20
+HEAL_S = 60.0
+"""Self-heal gets this long for a file, plus the time that its size takes at HEAL_BYTES_PER_S."""
 BLOCKED_S = 3.0
 """Self-heal cannot finish a directory while a name in it waits for a choice."""
 POLL_S = (0.05, 5.0)
@@ -36,7 +37,8 @@ class Healer:
         self._examiner = examiner
         self._bricks = examiner.bricks
         self.owes_lookup: set[str] = set()
-        self._lookups, self._passes = Batches(self._look_up_all), Batches(self._hurry)
+        self._lookups = Batches(self._look_up_all)
+        self._passes = Batches(self._hurry)
 
     async def close(self) -> None:
         await self._lookups.close()

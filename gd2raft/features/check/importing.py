@@ -106,6 +106,7 @@ def _finish(file: int, wanted: Attributes) -> None:
     os.fsync(file)
     os.fchown(file, wanted.uid, wanted.gid)
     os.fchmod(file, stat.S_IMODE(wanted.mode))
-    for key in (key for key in wanted.extended if key.startswith("user.")):
-        os.setxattr(file, key, wanted.extended[key])
+    for key, value in wanted.extended.items():
+        if key.startswith("user."):
+            os.setxattr(file, key, value)
     os.utime(file, ns=wanted.times_ns)

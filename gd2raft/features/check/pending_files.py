@@ -57,7 +57,9 @@ async def _note(context: FeatureContext, key: Key) -> float:
     if not volume or not feature_levels.enabled(view, "pending-checks"):
         return FULL_LOOK_S
     if due_checks.is_disturbed(view, volume) and len(noted) < PENDING_MAX:
-        for brick in (brick for brick in context.bricks(volume) if brick.path == key.part):
+        for brick in context.bricks(volume):
+            if brick.path != key.part:
+                continue
             arguments = brick.path, heal_index.members_of(volume, brick), noted
             with contextlib.suppress(OSError):  # Health reports a disk that fails.
                 new = await context.disks.run(brick.path, unnoted, *arguments, timeout_s=DISK_S)

@@ -109,7 +109,9 @@ def shown(
     actions = [action for step in made.steps for action in _actions(step, names)]
     steps = {step.site.place: step for step in made.steps}
     left = []
-    for finding in (f for f in findings if wanted.includes(f.problem.path, f.place)):
+    for finding in findings:
+        if not wanted.includes(finding.problem.path, finding.place):
+            continue
         step = steps.get(finding.place)
         problem = finding.problem
         why = made.postponed.get(finding.place)
@@ -149,5 +151,5 @@ def _actions(step: Step, names: Sequence[str]) -> Iterator[RepairAction]:
             gives_up=bool(action.loss),
             may_delete=action.doubt == FULL,
             retry=step.site.failed,
-            text=explanations.of_action(action, names),
+            text=explanations.describe_action(action, names),
         )

@@ -30,8 +30,10 @@ FORMER = f"{model.FEATURES}check/former/"
 
 DEFAULT_RATE = 64 << 20
 """The bytes per second that a check reads from each brick."""
-PENDING_MAX, PENDING_FILES_MAX = 1000, 500
-"""The most entries of `Due.pending`, and the number from which only directories are added."""
+PENDING_MAX = 1000
+"""The most entries of `Due.pending`."""
+PENDING_FILES_MAX = 500
+"""From this number of entries on, only directories are added."""
 
 Stage = Literal["files", "nameless", "earlier", "repair"]
 Cause = Literal["", "crash", "outage", "rebalance"]
@@ -138,13 +140,13 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     def as_earlier(self) -> Earlier:
         """Describe this run for its successor. One that was cut off passes on its predecessor."""
         if self.earlier and self.standing is not self.progress:
-            return replace(self.earlier, damage=_with_damage_of(self.earlier, self))
+            return replace(self.earlier, damage=_merged_damage(self.earlier, self))
         whole = not self.paths and set(self.progress.incomplete) <= {self.heal_gap}
         return Earlier(
             id=self.id,
             peer_id=self.peer_id,
             progress=self.progress,
-            damage=_with_damage_of(self, self.earlier),
+            damage=_merged_damage(self, self.earlier),
             whole=self.whole if self.progress.action == "repair" else whole,
             heal_gap=self.heal_gap if len(self.healing_places) == self.healing else "",
             healing=self.healing_places,
@@ -156,7 +158,7 @@ def summary_of(run: Run | Earlier) -> DamageSummary:
     return run.damage if run.damage and run.damage.run == run.id else DamageSummary(run=run.id)
 
 
-def _with_damage_of(run: Run | Earlier, other: Run | Earlier | None) -> DamageSummary | None:
+def _merged_damage(run: Run | Earlier, other: Run | Earlier | None) -> DamageSummary | None:
     own = summary_of(run)
     sets = tuple(dict.fromkeys((*own.sets, *(summary_of(other).sets if other else ()))))
     return replace(own, sets=sets) if own.problems or sets else None

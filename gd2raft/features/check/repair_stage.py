@@ -123,8 +123,11 @@ class RepairStage:
         failure = ""
         if not (self._may_have_changed(group) and await self._is_reachable(place)):
             return group, []
-        for number in (n for n in self._steps.get(place, ()) if n not in self._succeeded):
-            if not failure and not self._waits(step := self._plan.steps[number], number):
+        for number in self._steps.get(place, ()):
+            if failure or number in self._succeeded:
+                continue
+            step = self._plan.steps[number]
+            if not self._waits(step, number):
                 failure = await self._repairer.carry_out(step)
                 await self._repairer.recount([step])
         if place in self._repairer.sound:
@@ -174,7 +177,9 @@ class RepairStage:
         ledger = self._ledger
         bricks = self._examiner.bricks
         paths = []
-        for step in self._plan.steps if len(bricks.sets) > 1 and bricks.is_whole else ():
+        can_have_link_files = len(bricks.sets) > 1 and bricks.is_whole
+        steps = self._plan.steps if can_have_link_files else []
+        for step in steps:
             place = step.site.place
             settled = place[0] == "/" and ledger.places.isdisjoint((place, *plan.ancestors(place)))
             if settled and step.does("remove", "spread") and await _has_file(bricks, place):

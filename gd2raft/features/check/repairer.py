@@ -139,7 +139,7 @@ class Repairer:
 
     def _note(self, place: str, action: Verdict, first: int = 0) -> None:
         names = [self._bricks.names[first + brick] for brick in action.bad]
-        self._ledger.note_change(explanations.of_change(readable(place), action, names))
+        self._ledger.note_change(explanations.describe_change(readable(place), action, names))
 
     async def _perform(
         self, case: Case, step: Step, choice: Choice, actions: Sequence[Verdict], *, fills: bool

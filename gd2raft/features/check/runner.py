@@ -40,11 +40,11 @@ WATCH_S = 0.2
 SAVE_S = 3.0
 COMMIT_S = 5.0
 RETRY_S = 1.0
-NEW_RUN_S, BRICK_PATIENCE_S, PEER_PATIENCE_S = 5.0, 30.0, 180.0
-"""How long a run waits for a brick that is offline at its start, for one that goes offline later,
-and for a peer, before it continues without the brick. It waits at least as long as it has already
-run, and an automatic run waits until the brick returns.
-"""
+# How long a run waits before it continues without a brick. It waits at least as long as it has
+# already run, and an automatic run waits until the brick returns.
+NEW_RUN_S = 5.0  # The brick is offline at the start.
+BRICK_PATIENCE_S = 30.0  # It goes offline later.
+PEER_PATIENCE_S = 180.0  # Its peer is offline.
 OFFSETS_MAX = 20
 
 log = structlog.get_logger("check")

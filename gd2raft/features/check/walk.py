@@ -31,8 +31,9 @@ from gd2raft.features.check.scan import requests
 from gd2raft.features.check.scan.merge import Window, all_of, windows
 
 LOOKS_AT_ONCE = 50
-SUSPECTS_MAX, SUSPECT_S = 1000, 15.0
-"""Confirming problems takes seconds, so the walk first collects this many, or for this long."""
+# Confirming problems takes seconds, so the walk first collects this many, or for this long.
+SUSPECTS_MAX = 1000
+SUSPECT_S = 15.0
 Seen = dict[str, dict[int, Look]]
 """What the bricks of a set have just answered about some paths."""
 
@@ -88,7 +89,8 @@ class Walk:
         files = 0
         size = 0
         deadline = 0.0
-        async for window, triage in self._windows(top, top if below else after):
+        start = top if below else after
+        async for window, triage in self._windows(top, start):
             deadline = deadline if found else time.monotonic() + SUSPECT_S
             found += await self._suspects(triage)
             files = files + triage.files
@@ -205,8 +207,11 @@ class Walk:
         large = dict.fromkeys(triage.large[subvol.number])
         differing = (path for path in triage.differing[subvol.number] if path not in large)
         exams = await self._exams(subvol, [p for p in differing if not self._is_below_misnamed(p)])
-        for path in (path for path in large if not self._is_below_misnamed(path)):
-            exams += filter(None, [await self._exam(subvol, {}, path)])
+        for path in large:
+            if self._is_below_misnamed(path):
+                continue
+            if exam := await self._exam(subvol, {}, path):
+                exams.append(exam)
         return [exam for exam in exams if exam.outcome.verdicts or exam.outcome.healing]
 
     async def _places(self, triage: Triage, exams: list[FileExam]) -> list[tuple[Probe, Case]]:
@@ -312,7 +317,8 @@ def sort_out(
             for entry in listed[subvol.bricks[at]]:
                 copies.setdefault(entry.path, {})[at] = entry
         for path, entries in copies.items():
-            first = spread.setdefault(path, {})[subvol.number] = next(iter(entries.values()))
+            first = next(iter(entries.values()))
+            spread.setdefault(path, {})[subvol.number] = first
             # A second look compares the contents of small files.
             if path in recent or not look_alike(subvol.shape, entries, len(subvol.online)):
                 triage.differing[subvol.number].append(path)

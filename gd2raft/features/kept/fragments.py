@@ -33,15 +33,16 @@ def _power(base: int, exponent: int) -> int:
 def _inverse(positions: tuple[int, ...]) -> list[list[int]]:
     """Return the matrix that turns the fragments at these positions into the chunks."""
     count = len(positions)
-    rows = [
-        [_power(position + 1, count - 1 - j) for j in range(count)]
-        + [int(j == number) for j in range(count)]
-        for number, position in enumerate(positions)
-    ]
+    rows = []
+    for number, position in enumerate(positions):
+        encoding = [_power(position + 1, count - 1 - j) for j in range(count)]
+        identity = [int(j == number) for j in range(count)]
+        rows.append(encoding + identity)
+    # Gauss-Jordan elimination turns the left half into the identity, and the right into the inverse.
     for column in range(count):
         pivot = next(number for number in range(column, count) if rows[number][column])
         rows[column], rows[pivot] = rows[pivot], rows[column]
-        scale = _power(rows[column][column], 254)
+        scale = _power(rows[column][column], 254)  # In GF(256), this is the reciprocal.
         unit = [_times(value, scale) for value in rows[column]]
         rows = [
             [a ^ _times(row[column], b) for a, b in zip(row, unit, strict=True)] for row in rows
@@ -65,9 +66,9 @@ def decode(fragments: Mapping[int, bytes]) -> bytes:
         for factor, source in zip(factors, sources, strict=True):
             for bit, plane in enumerate(source):
                 product = _times(factor, 1 << bit)
-                planes = [
-                    each ^ plane if product >> n & 1 else each for n, each in enumerate(planes)
-                ]
+                for target in range(BITS):
+                    if product >> target & 1:
+                        planes[target] ^= plane
         decoded += (plane.to_bytes(length) for plane in planes)
     starts = range(0, length, PLANE_BYTES)
     return b"".join(plane[at : at + PLANE_BYTES] for at in starts for plane in decoded)

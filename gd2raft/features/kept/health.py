@@ -49,7 +49,9 @@ def _held(view: model.View) -> dict[str, Held]:
     found: dict[str, Held] = {}
     for _, usage in records.all_usage(view):
         volume = view.volume(usage.volume)
-        for brick in volume.bricks() if volume else ():
+        if volume is None:
+            continue
+        for brick in volume.bricks():
             if records.key_of(brick) == usage.key:
                 found.setdefault(usage.volume, []).append((brick, usage))
     return found
@@ -60,7 +62,7 @@ def _is_full(view: model.View, brick: model.Brick) -> bool:
     return any(each.code == "BRICK_FULL" and each.brick == brick.id for each in found)
 
 
-def _of_volume(code: Code, volume: str, what: str) -> Finding:
+def _volume_finding(code: Code, volume: str, what: str) -> Finding:
     return Finding(code.name, f"volume {volume}: {what}", About.VOLUME, volume, volume=volume)
 
 
@@ -70,7 +72,7 @@ def _kept(view: model.View) -> Iterator[Finding]:
         what = f"kept copies take {size} on {counted(len(held), 'brick')}"
         if any(usage.last for _, usage in held):
             what += ", including last copies of files"
-        yield _of_volume(KEPT, volume, what)
+        yield _volume_finding(KEPT, volume, what)
 
 
 def _filling(view: model.View) -> Iterator[Finding]:
@@ -81,7 +83,7 @@ def _filling(view: model.View) -> Iterator[Finding]:
             if usage.size and _is_full(view, brick)
         ]
         if full:
-            yield _of_volume(FILLING, volume, f"kept copies take {listed(full, 3)}")
+            yield _volume_finding(FILLING, volume, f"kept copies take {listed(full, 3)}")
 
 
 def _shards(view: model.View) -> Iterator[Finding]:
@@ -91,7 +93,7 @@ def _shards(view: model.View) -> Iterator[Finding]:
         count = check.progress.counts.get("shard", 0) if check else 0
         if count and volume and any(_is_full(view, brick) for brick in volume.bricks()):
             what = f"a brick is full, and the last check found {counted(count, 'orphaned shard')}"
-            yield _of_volume(SHARDS, name, what)
+            yield _volume_finding(SHARDS, name, what)
 
 
 CHECKS = (HealthCheck(FILLING, _filling), HealthCheck(SHARDS, _shards), HealthCheck(KEPT, _kept))

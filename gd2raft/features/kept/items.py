@@ -163,7 +163,8 @@ def obstacle(volume: model.Volume, pieces: Sequence[Piece]) -> str:
     if kinds.intersection(WHOLE):
         return ""
     if "fragment" in kinds:
-        counts = Counter(b for b, _ in {(p.block, p.brick) for p in pieces if p.kind == "fragment"})
+        fragments = {(piece.block, piece.brick) for piece in pieces if piece.kind == "fragment"}
+        counts = Counter(block for block, _ in fragments)
         kept = max(counts.values())
         needed = volume.subvols[0].data_count
         return "" if kept >= needed else too_few_fragments(kept, needed)

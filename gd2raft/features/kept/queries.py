@@ -26,7 +26,8 @@ from gd2raft.store.interface import StoreError
 T = TypeVar("T")
 DISK_S = 10.0
 READ_S = 100.0
-PAGE_BYTES = CHUNK_BYTES = 1 << 20
+PAGE_BYTES = 1 << 20
+CHUNK_BYTES = 1 << 20
 
 
 class Listing(msgspec.Struct, frozen=True):

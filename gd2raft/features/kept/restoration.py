@@ -29,7 +29,7 @@ class Restoration:
     def run(self, to: str) -> str:
         """Return the item's new path. Raises OSError, NotRestorable or Interrupted."""
         is_tree = any(piece.kind == "directory" for piece in self._item.pieces)
-        version = None if is_tree else self._versions.of_pieces(self._item.pieces)
+        version = None if is_tree else self._versions.assemble_pieces(self._item.pieces)
         above, name = posixpath.split(self._destination(to))
         hidden = f".gd2-restore-{self._item.id}"
         with contextlib.ExitStack() as stack:
@@ -100,7 +100,9 @@ class Restoration:
     def _fill_tree(self, parent: int, hidden: str) -> None:
         """Merge the trees of all bricks, because each set of a volume holds different files."""
         files: dict[str, list[Copy]] = {}
-        for piece in (piece for piece in self._item.pieces if piece.kind == "directory"):
+        for piece in self._item.pieces:
+            if piece.kind != "directory":
+                continue
             start = len(f"{piece.run}/{piece.place}")
             for copy in self._sources.walk(piece):
                 files.setdefault(hidden + copy.node.path[start:], []).append(copy)
@@ -134,4 +136,4 @@ class Restoration:
         if directories and any(copy.node.kind not in ("directory", "stub") for copy in copies):
             why = "another brick has kept a directory under the same name"
             skipped.setdefault(why, []).append(readable(path))
-        return self._versions.of_copies(directories or copies, self._item.at)
+        return self._versions.assemble_copies(directories or copies, self._item.at)

@@ -42,8 +42,10 @@ STALL_S = 300.0
 """The longest time for one call to the mount, such as flushing a large file."""
 NOTES_MAX = 20
 TEXT_CHARS_MAX = 1500
-ORDINARY, SHARDS_APART, UNSQUASHED = 0, -1, -4
-"""Client pids. The second sees shards as files, and the third is exempt from root squashing."""
+# GlusterFS treats a client according to its pid.
+ORDINARY = 0
+SHARDS_APART = -1  # This client sees shards as files.
+UNSQUASHED = -4  # This client is exempt from root squashing.
 WRITE_THROUGH = "--xlator-option=*-write-behind.pass-through=true"
 """Makes a write to a full brick fail at once."""
 

@@ -91,7 +91,8 @@ class Shelves:
             fingerprint = brick_index.fingerprint(shelf, runs)
             if known is None or not (recent or known.fingerprint == fingerprint):
                 found = sorted(brick_index.scan(shelf, runs), key=lambda each: each.piece.key)
-                known = self._scans[shelf] = Scan(fingerprint, found)
+                known = Scan(fingerprint, found)
+                self._scans[shelf] = known
                 with contextlib.suppress(RuntimeError):  # The daemon is stopping.
                     loop.call_soon_threadsafe(forget_later, shelf)
             return known.found

@@ -96,6 +96,7 @@ class Sources:
     def _decoded(self, copies: Sequence[Copy]) -> Chosen:
         if not copies:
             raise NotRestorable("only an arbiter's copy or a link file was kept")
+        # Fragments of different versions would decode to bytes that the file never had.
         versions: dict[tuple[int, str, int], dict[int, Copy]] = {}
         for copy in copies:
             number, position = self._places[copy.brick]
@@ -119,11 +120,17 @@ def _looks(node: Node) -> tuple[object, ...]:
 def _decode(readers: dict[int, Reader], offset: int, size: int) -> bytes | int:
     stripe = fragments.CHUNK_BYTES * len(readers)
     first, skipped = divmod(offset, stripe)
-    length = -(-(skipped + size) // stripe) * fragments.CHUNK_BYTES
-    parts = {at: read(first * fragments.CHUNK_BYTES, length) for at, read in readers.items()}
+    stripes = (skipped + size + stripe - 1) // stripe
+    length = stripes * fragments.CHUNK_BYTES
+    parts = {
+        position: read(first * fragments.CHUNK_BYTES, length) for position, read in readers.items()
+    }
     holes = [part for part in parts.values() if isinstance(part, int)]
     if len(holes) == len(parts):
         return min(holes) // fragments.CHUNK_BYTES * stripe - skipped
-    data = {at: b"" if isinstance(part, int) else part for at, part in parts.items()}
-    decoded = fragments.decode({at: part.ljust(length, b"\0") for at, part in data.items()})
+    padded = {}
+    for position, part in parts.items():
+        data = b"" if isinstance(part, int) else part
+        padded[position] = data.ljust(length, b"\0")
+    decoded = fragments.decode(padded)
     return decoded[skipped : skipped + size]

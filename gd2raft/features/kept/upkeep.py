@@ -100,7 +100,8 @@ class Upkeep:
         key = _key(volume.name, key_of(brick))
         async with self._measuring[key], self._slots:
             known = self._measured.get(key, Measured())
-            measured = self._measured[key] = await self._measure_brick(volume, brick, known)
+            measured = await self._measure_brick(volume, brick, known)
+            self._measured[key] = measured
         await self._store(key)
         return measured
 

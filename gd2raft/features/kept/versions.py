@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import itertools
 import os
 import stat
 from collections.abc import Iterator, Sequence
@@ -62,12 +63,12 @@ class Versions:
             return found.rstrip(b"\0").decode("latin-1").partition(":/")[0]
         return ""
 
-    def of_copies(self, copies: Sequence[Copy], at: float) -> Version:
+    def assemble_copies(self, copies: Sequence[Copy], kept_at: float) -> Version:
         """Return the version of a file that was kept as a whole within a directory."""
         first = self._choose(copies)
-        return self._assemble(first.copy.node.gfid, first, [], at)
+        return self._assemble(first.copy.node.gfid, first, [], kept_at)
 
-    def of_pieces(self, pieces: Sequence[Piece]) -> Version:
+    def assemble_pieces(self, pieces: Sequence[Piece]) -> Version:
         first = self._whole([piece for piece in pieces if not piece.block])
         return self._assemble(pieces[0].gfid, first, pieces, max(piece.at for piece in pieces))
 
@@ -96,6 +97,7 @@ class Versions:
         whole = [piece for piece in pieces if piece.kind not in ("range", "attributes", "flags")]
         if all(piece.kind == "stub" for piece in whole) or own == {"range"}:
             return None
+        # If a repair has kept a block twice on a brick, the first copy is the original.
         earliest_first = sorted(whole, key=lambda piece: piece.at)
         by_brick = {piece.brick: piece for piece in reversed(earliest_first)}
         chosen = self._choose([next(self._sources.walk(piece)) for piece in by_brick.values()])
@@ -111,16 +113,13 @@ class Versions:
         return best
 
     def _assemble(
-        self, gfid: str, first: Chosen | None, pieces: Sequence[Piece], at: float
+        self, gfid: str, first: Chosen | None, pieces: Sequence[Piece], kept_at: float
     ) -> Version:
-        if (
-            first is not None
-            and not first.copy.node.block_size
-            and not any(p.block for p in pieces)
-        ):
-            return Version(
-                first.copy.node, iter([Segment(0, 0, first.copy.node.length, first.read)])
-            )
+        """Combine the kept pieces with the current file. `first` is a whole copy of block 0."""
+        has_kept_shards = any(piece.block for piece in pieces)
+        if first is not None and not first.copy.node.block_size and not has_kept_shards:
+            everything = Segment(0, 0, first.copy.node.length, first.read)
+            return Version(first.copy.node, iter([everything]))
         with self._open(gfid, 0) as descriptor:
             now = None if descriptor is None else brick_files.node_of(descriptor)
         blocks: dict[int, list[Piece]] = {}
@@ -128,9 +127,10 @@ class Versions:
             blocks.setdefault(piece.block, []).append(piece)
         own = set(blocks)
         # The shards of a file that was removed are orphans, which a later repair may have kept.
-        for piece in self._shards.get(gfid, ()) if now is None else ():
-            if piece.block not in own:
-                blocks.setdefault(piece.block, []).append(piece)
+        if now is None:
+            for piece in self._shards.get(gfid, ()):
+                if piece.block not in own:
+                    blocks.setdefault(piece.block, []).append(piece)
         node = first.copy.node if first else self._attributes(now, blocks)
         if not node.block_size and max(blocks, default=0):
             node = self._guess_shards(node, blocks, has_first=bool(first or now))
@@ -139,7 +139,7 @@ class Versions:
         elif kept := self._ranges(blocks.get(0, ())):
             ends = (node.length, *(end for _, end in kept.ranges))
             node = replace(node, length=max(ends) if kept.length is None else kept.length)
-        return Version(node, self._segments(gfid, node, first, blocks, at))
+        return Version(node, self._segments(gfid, node, first, blocks, kept_at))
 
     def _attributes(self, now: Node | None, blocks: dict[int, list[Piece]]) -> Node:
         """Return the attributes of a file whose first block was not kept as a whole."""
@@ -147,7 +147,8 @@ class Versions:
         ranges = self._ranges(pieces)
         pieces = [piece for piece in pieces if ranges is None or piece.brick == ranges.brick]
         kept = next((piece.attributes for piece in pieces if piece.attributes), None)
-        if now is None and not any(piece.place for each in blocks.values() for piece in each):
+        has_kept_data = any(piece.place for piece in itertools.chain(*blocks.values()))
+        if now is None and not has_kept_data:
             had = f"; it had {items.summary(kept)}" if kept else ""
             raise NotRestorable(f"no data was kept, and there is no regular file to copy{had}")
         if now is None and kept is None:
@@ -159,11 +160,11 @@ class Versions:
 
     def _guess_shards(self, node: Node, blocks: dict[int, list[Piece]], *, has_first: bool) -> Node:
         option = self._sources.volume.options.get("features.shard-block-size", SHARD_BYTES)
-        longest = max(piece.length or 0 for each in blocks.values() for piece in each)
+        longest = max(piece.length or 0 for piece in itertools.chain(*blocks.values()))
         block_size = max(bytes_of(option), longest)
-        ends = (
-            p.length or max((end for _, end in p.ranges), default=0) for p in blocks[max(blocks)]
-        )
+        ends = []
+        for piece in blocks[max(blocks)]:
+            ends.append(piece.length or max((end for _, end in piece.ranges), default=0))
         self.note(
             "the file's size and shard size were not kept, so the copy ends with the last kept "
             f"shard and assumes shards of {block_size >> 20} MiB"
@@ -173,35 +174,47 @@ class Versions:
         return replace(node, block_size=block_size, file_size=max(blocks) * block_size + max(ends))
 
     def _segments(
-        self, gfid: str, node: Node, first: Chosen | None, blocks: dict[int, list[Piece]], at: float
+        self,
+        gfid: str,
+        node: Node,
+        first: Chosen | None,
+        blocks: dict[int, list[Piece]],
+        kept_at: float,
     ) -> Iterator[Segment]:
         step = node.block_size or node.length or 1
         for block, origin in enumerate(range(0, node.length, step)):
             self._sources.check_wanted()
             pieces = blocks.get(block, [])
-            room = min(step, node.length - origin)
+            block_length = min(step, node.length - origin)
             try:
                 whole = self._whole(pieces) if block else first
             except NotRestorable as error:
                 self.note(f"some kept shards were not used: {error}")
                 whole = None
             if whole is not None:
-                yield Segment(origin, 0, min(room, whole.copy.node.length), whole.read)
+                yield Segment(origin, 0, min(block_length, whole.copy.node.length), whole.read)
                 continue
             kept = self._ranges(pieces)
             position = 0
-            room = room if kept is None or kept.length is None else min(room, kept.length)
-            for start, end in (*(kept.ranges if kept else ()), (room, room)):
-                if position < min(start, room):
-                    gap = Segment(origin, position, min(start, room), lambda offset, size: size)
-                    yield from self._from_current(gfid, block, gap, at, partly=kept is not None)
-                if kept and start < min(end, room):
+            if kept is not None and kept.length is not None:
+                block_length = min(block_length, kept.length)
+            ranges = kept.ranges if kept else ()
+            # The empty range at the end yields the gap after the last kept one.
+            for start, end in (*ranges, (block_length, block_length)):
+                if position < min(start, block_length):
+                    gap = Segment(
+                        origin, position, min(start, block_length), lambda offset, size: size
+                    )
+                    yield from self._read_current(
+                        gfid, block, gap, kept_at, partly=kept is not None
+                    )
+                if kept and start < min(end, block_length):
                     read = self._sources.reader(kept.brick, f"{kept.run}/{kept.place}")
-                    yield Segment(origin, start, min(end, room), read)
+                    yield Segment(origin, start, min(end, block_length), read)
                 position = end
 
-    def _from_current(
-        self, gfid: str, block: int, gap: Segment, at: float, *, partly: bool
+    def _read_current(
+        self, gfid: str, block: int, gap: Segment, kept_at: float, *, partly: bool
     ) -> Iterator[Segment]:
         with self._open(gfid, block) as descriptor:
             if descriptor is None:
@@ -212,7 +225,7 @@ class Versions:
                 yield gap
                 return
             status = os.fstat(descriptor)
-            if max(status.st_mtime, status.st_ctime) > at:
+            if max(status.st_mtime, status.st_ctime) > kept_at:
                 self.note(
                     "the file has changed since the repair, so the copy mixes the kept data with "
                     "newer data"

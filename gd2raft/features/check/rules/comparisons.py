@@ -8,7 +8,11 @@ from gd2raft.features.check.rules.evidence import File
 
 def holders(shape: SetShape, file: File) -> dict[int, Entry]:
     """Return the copies that hold data. An arbiter has only the target of a symbolic link."""
-    return {at: e for at, e in file.entries.items() if at != shape.arbiter or not file.is_regular}
+    if not file.is_regular:
+        return file.entries
+    return {
+        position: entry for position, entry in file.entries.items() if position != shape.arbiter
+    }
 
 
 def equal_to(shape: SetShape, file: File, source: int) -> frozenset[int]:
@@ -16,12 +20,18 @@ def equal_to(shape: SetShape, file: File, source: int) -> frozenset[int]:
     entries = holders(shape, file)
     vote = file.vote
     own = entries[source]
-    return frozenset(
-        at
-        for at, entry in entries.items()
-        if entry.size == own.size and (file.is_regular or entry.digest == own.digest)
-        if (source, at) not in vote.differing and at not in vote.unreadable
-    )
+    equal = set()
+    for position, entry in entries.items():
+        if (
+            entry.size != own.size
+            or position in vote.unreadable
+            or (source, position) in vote.differing
+        ):
+            continue
+        # The vote covers only regular files. The digest of a symbolic link is that of its target.
+        if file.is_regular or entry.digest == own.digest:
+            equal.add(position)
+    return frozenset(equal)
 
 
 def data_version(entry: Entry) -> tuple[int, int]:
@@ -37,12 +47,13 @@ def is_ahead(entry: Entry, other: Entry) -> bool:
 
 def same_data(shape: SetShape, one: File, other: File) -> bool:
     """Return whether `other` has nothing that `one` lacks. The shards of a file belong to its gfid."""
-    has_shards = one.gfid != other.gfid and any(look.shards for look in other.copies.values())
-    same_length = len({look.length for f in (one, other) for look in f.copies.values()}) == 1
-    if one.identity[0] != other.identity[0] or (
-        has_shards and not (other.shardless and same_length)
-    ):
-        return False
+    if one.identity[0] != other.identity[0]:
+        return False  # They are of different types.
+    if one.gfid != other.gfid and any(look.shards for look in other.copies.values()):
+        # Only the first blocks are compared, so `other` must be known to have no further ones.
+        lengths = {look.length for look in (*one.copies.values(), *other.copies.values())}
+        if not other.shardless or len(lengths) != 1:
+            return False
     own = _fingerprints(shape, one)
     theirs = _fingerprints(shape, other)
     if not theirs or None in theirs.values():
@@ -53,9 +64,12 @@ def same_data(shape: SetShape, one: File, other: File) -> bool:
 
 
 def _fingerprints(shape: SetShape, file: File) -> dict[int, tuple[object, ...] | None]:
-    return {
-        at: (entry.size, entry.is_link_file, digest) if digest or not entry.size else None
-        for at, entry in file.entries.items()
-        if not (at == shape.arbiter and file.is_regular)
-        for digest in [entry.digest or (file.sums[at].digest if at in file.sums else "")]
-    }
+    """Return what identifies the data of each copy, or None for a copy that has not been read."""
+    found: dict[int, tuple[object, ...] | None] = {}
+    for position, entry in holders(shape, file).items():
+        digest = entry.digest
+        if not digest and position in file.sums:
+            digest = file.sums[position].digest
+        is_known = digest or not entry.size
+        found[position] = (entry.size, entry.is_link_file, digest) if is_known else None
+    return found

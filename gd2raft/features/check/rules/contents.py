@@ -72,7 +72,8 @@ def outvoted(values: Mapping[int, Hashable], quorum: int) -> frozenset[int] | No
     votes = list(values.values())
     if len(set(votes)) <= 1:
         return frozenset()
-    if votes.count(winner := max(votes, key=votes.count)) < quorum:
+    winner = max(votes, key=votes.count)
+    if votes.count(winner) < quorum:
         return None
     return frozenset(brick for brick, value in values.items() if value != winner)
 
@@ -102,7 +103,8 @@ def vote(
     """
     lengths = {brick: _length(digests[brick]) for brick in pieces}
     wrong = outvoted(lengths, shape.quorum(data=True))
-    right = max((lengths[brick] for brick in lengths.keys() - (wrong or ())), default=0)
+    not_outvoted = lengths.keys() - (wrong or ())
+    right_length = max((lengths[brick] for brick in not_outvoted), default=0)
     pairs = () if shape.is_dispersed else itertools.permutations(pieces, 2)
     found = Vote(
         wrong=wrong or frozenset(),
@@ -112,9 +114,9 @@ def vote(
     )
     for number, end in enumerate(piece_ends(shape, digests)):
         held = {brick: own[number] for brick, own in pieces.items() if number < len(own)}
-        if end <= right:
+        if end <= right_length:
             found |= _vote_on_piece(shape, held)
-        elif not shape.is_dispersed:
+        elif not shape.is_dispersed:  # Only outvoted copies are this long, but one may be chosen.
             found |= Vote(zeros=_zeros(shape, held, frozenset()))
     return found
 
@@ -140,8 +142,11 @@ def _wrong_pieces(shape: SetShape, digests: Mapping[int, str]) -> frozenset[int]
     # Any `fragments` values fit a polynomial, so a proof needs at least one more.
     for count in range(len(sums) - 1, shape.fragments, -1):
         groups = itertools.combinations(sorted(sums), count)
-        if fitting := [bricks for bricks in groups if parity.fit(bricks, sums, shape.fragments)]:
-            return frozenset(sums.keys() - set(fitting[0])) if len(fitting) == 1 else None
+        fitting = [bricks for bricks in groups if parity.fit(bricks, sums, shape.fragments)]
+        if len(fitting) > 1:
+            return None  # Several versions of the data are equally well supported.
+        if fitting:
+            return frozenset(sums.keys() - set(fitting[0]))
     return None
 
 
@@ -161,7 +166,8 @@ def _zeros(shape: SetShape, held: Mapping[int, Piece], bad: Collection[int]) -> 
         return frozenset((a, b) for a, b in pairs if erases(held[a].zeros, b, 1))
     good = held.keys() - set(bad)
     common = [min(counts) for counts in zip(*(held[brick].zeros for brick in good), strict=False)]
-    return frozenset((a, b) for b in bad if erases(common, b, CHUNK_BYTES) for a in good)
+    erased = [brick for brick in bad if erases(common, brick, CHUNK_BYTES)]
+    return frozenset(itertools.product(good, erased))
 
 
 def _length(digest: str) -> int:

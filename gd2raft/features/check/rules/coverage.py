@@ -22,23 +22,27 @@ CONTINUATIONS = {
 
 def covers(planned: Collection[Verdict], actions: Iterable[Verdict]) -> bool:
     """Return whether the actions do nothing that the plan did not show."""
-    return all(
-        any(brick in shown.bad and _includes(shown, action) for shown in planned)
-        for action in actions
-        for brick in action.bad
-        # Quota's counts and link files belong to every change of a directory's contents.
-        if action.remedy != "recount" and (action.remedy, action.kind) != ("spread", "link-file")
-    )
+    for action in actions:
+        creates_link_file = action.remedy == "spread" and action.kind == "link-file"
+        if action.remedy == "recount" or creates_link_file:
+            continue  # These belong to every change of a directory's contents.
+        for brick in action.bad:
+            if not any(brick in shown.bad and _includes(shown, action) for shown in planned):
+                return False
+    return True
 
 
 def _includes(shown: Verdict, action: Verdict) -> bool:
-    if action.loss and not (action.loss == shown.loss and action.basis.startswith(shown.basis)):
+    """Return whether accepting the action that was shown also meant accepting this one."""
+    same_loss = action.loss == shown.loss and action.basis.startswith(shown.basis)
+    if action.loss and not same_loss:
+        return False  # It gives up something else, such as a file that was written since.
+    has_new_doubt = action.doubt and action.doubt != shown.doubt
+    if has_new_doubt and not shown.chosen:
         return False
-    if shown.doubt != action.doubt and action.doubt and not shown.chosen:
-        return False
-    if shown.remedy == action.remedy:
-        sources = set(shown.good), set(action.good)
-        same_source = not all(sources) or bool(set.intersection(*sources))
-        same_file = not shown.gfid or shown.gfid == action.gfid
-        return same_source and same_file and shown.target == action.target
-    return action.remedy in CONTINUATIONS.get(shown.remedy, ())
+    if shown.remedy != action.remedy:
+        return action.remedy in CONTINUATIONS.get(shown.remedy, ())
+    if shown.good and action.good and set(shown.good).isdisjoint(action.good):
+        return False  # It copies from other bricks than the plan said.
+    same_file = not shown.gfid or shown.gfid == action.gfid
+    return same_file and shown.target == action.target

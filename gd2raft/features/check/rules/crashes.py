@@ -16,13 +16,13 @@ BEHIND = "a crash has undone its last changes there"
 
 def longest(found: SetEvidence, file: File, copies: Collection[int]) -> int | None:
     """Return the longest of these replicas if each other one is a crashed brick's beginning of it."""
-    sizes = {at: file.entries[at].size for at in copies}
+    sizes = {position: file.entries[position].size for position in copies}
     vote = file.vote
     if not (file.is_regular and file.contents and file.contents.compared >= sizes.keys()):
         return None
     source = max(sizes, key=sizes.__getitem__)
-    shorter = {at for at, size in sizes.items() if size < sizes[source]}
-    fits = not any((source, at) in vote.conflicting for at in sizes)
+    shorter = {position for position, size in sizes.items() if size < sizes[source]}
+    fits = not any((source, position) in vote.conflicting for position in sizes)
     return source if shorter and fits and shorter <= found.crashed else None
 
 
@@ -41,4 +41,4 @@ def witness(found: SetEvidence, values: Mapping[int, Hashable]) -> int | None:
     running = found.witnesses
     if not (found.crashed and len(running) >= found.shape.quorum() and running <= values.keys()):
         return None
-    return min(running) if len({values[at] for at in running}) == 1 else None
+    return min(running) if len({values[position] for position in running}) == 1 else None

@@ -14,7 +14,7 @@ import msgspec
 
 from gd2raft.core.copies.entries import BEING_HEALED, CHUNK_BYTES, DATA, Entry, SetShape
 from gd2raft.features.check.rules import crashes, marks
-from gd2raft.features.check.rules.comparisons import data_version, equal_to, holders, is_ahead
+from gd2raft.features.check.rules.comparisons import data_version, equal_to, holders
 from gd2raft.features.check.rules.contents import Contents
 from gd2raft.features.check.rules.evidence import File, SetEvidence
 from gd2raft.features.check.rules.names import majority
@@ -47,36 +47,44 @@ def comparable(found: SetEvidence, file: File) -> frozenset[int]:
         return frozenset()
     if not shape.is_dispersed:
         return frozenset(entries)
-    if (usual := _current_fragment(shape, file)) is None:
+    usual = _current_fragment(shape, file)
+    if usual is None:
         return _same_size(shape, file)
-    # A fragment that has only lost its attributes, or missed a change of them, is still a witness.
-    # One that records a later write is compared too, because it may hold nothing new.
-    current = {
-        at
-        for at, entry in entries.items()
-        if data_version(entry) == data_version(usual)
-        or (is_ahead(entry, usual) and data_version(entry)[1] == data_version(usual)[1])
-        or (entry.size == usual.size and not entry.encoding and not data_version(entry)[0])
-    }
+    current = {position for position, entry in entries.items() if _may_have_same_data(entry, usual)}
     current -= _unsigned(found, file)
     # Most of a damaged fragment is right, so it is a witness if nothing else verifies the others.
     others = current - _condemned(found, file)
-    whole = [at for at in others if entries[at].size >= fragment_size(shape, usual)]
+    whole = [
+        position for position in others if entries[position].size >= fragment_size(shape, usual)
+    ]
     is_verified = len(whole) > shape.fragments or _matching(found, file) >= others
     return frozenset(others if is_verified else current)
 
 
+def _may_have_same_data(entry: Entry, usual: Entry) -> bool:
+    """Return whether a fragment may belong to the same data as a current one."""
+    changes, file_size = data_version(entry)
+    usual_changes, usual_file_size = data_version(usual)
+    if file_size == usual_file_size and changes >= usual_changes:
+        # A missed change of attributes does not matter, and a later write may hold nothing new.
+        return True
+    has_lost_attributes = not entry.encoding and not changes
+    return has_lost_attributes and entry.size == usual.size
+
+
 def rule(found: SetEvidence, file: File, chosen: Collection[int] = ()) -> Ruling:
+    """Return the copies with the right data. `chosen` are those that an administrator trusts."""
     if found.shape.is_dispersed and file.is_regular:
-        return _fragments(found, file, frozenset(chosen))
-    return _replicas(found, file, min(chosen, default=None))
+        return _judge_fragments(found, file, frozenset(chosen))
+    return _judge_replicas(found, file, min(chosen, default=None))
 
 
 def marked_bad(file: File) -> set[int]:
-    return {at for at, entry in file.entries.items() if entry.fault == "bad-file"}
+    return {position for position, entry in file.entries.items() if entry.fault == "bad-file"}
 
 
 def stale(shape: SetShape, file: File) -> set[int]:
+    """Return the copies whose data self-heal would overwrite."""
     if shape.is_dispersed:
         return marks.outdated(shape, file)
     return marks.accused(shape, file, DATA) if file.is_regular else set()
@@ -84,50 +92,74 @@ def stale(shape: SetShape, file: File) -> set[int]:
 
 def _condemned(found: SetEvidence, file: File) -> set[int]:
     """Return the copies with a mark of bitrot detection that no outdated signature explains."""
-    return {at for at in marked_bad(file) if not file.copies[at].signed or _holds(found, file, at)}
+    condemned = set()
+    for position in marked_bad(file):
+        if not file.copies[position].signed or _is_signature_current(found, file, position):
+            condemned.add(position)
+    return condemned
 
 
 def _unsigned(found: SetEvidence, file: File) -> set[int]:
     """Return the copies that contradict their signatures, if enough others match theirs."""
     if len(_matching(found, file)) < found.shape.fragments:
         return set()
-    return {
-        at for at, read in file.sums.items() if read.matches is False and _holds(found, file, at)
-    }
+    unsigned = set()
+    for position, read in file.sums.items():
+        if read.matches is False and _is_signature_current(found, file, position):
+            unsigned.add(position)
+    return unsigned
+
+
+def _any_contradicts_signature(found: SetEvidence, file: File, copies: Collection[int]) -> bool:
+    if not found.signatures_hold:
+        return False
+    return any(read.matches is False for position, read in file.sums.items() if position in copies)
 
 
 def _matching(found: SetEvidence, file: File) -> set[int]:
-    return {at for at, read in file.sums.items() if read.matches and found.signatures_hold}
+    return {
+        position for position, read in file.sums.items() if read.matches and found.signatures_hold
+    }
 
 
-def _holds(found: SetEvidence, file: File, at: int) -> bool:
+def _is_signature_current(found: SetEvidence, file: File, position: int) -> bool:
     """Return whether a copy's signature is current. Bitrot detection does not see a punched hole."""
-    return found.signatures_hold and not any(zeroed == at for zeroed, _ in file.vote.zeros)
+    return found.signatures_hold and not any(zeroed == position for zeroed, _ in file.vote.zeros)
 
 
-def _replicas(found: SetEvidence, file: File, source: int | None) -> Ruling:
+def _judge_replicas(found: SetEvidence, file: File, source: int | None) -> Ruling:
     shape = found.shape
     vote = file.vote
-    quorum = found.shape.quorum(data=file.is_regular)
+    quorum = shape.quorum(data=file.is_regular)
     readable = holders(shape, file).keys() - vote.unreadable
     if source is not None and source in readable:
         return Ruling(equal_to(shape, file, source), CHOSEN)
-    groups = {equal_to(shape, file, at) for at in readable}
+
+    # First, marks and signatures rule single copies out.
+    groups = {equal_to(shape, file, position) for position in readable}
     outdated = stale(shape, file)
     unsigned = _unsigned(found, file)
     if len(groups) == 1 and outdated >= readable:  # The marks are about changes that all have.
         outdated = set()
     left = readable - outdated - unsigned - _condemned(found, file)
-    disputed = sum(bool(group & left) for group in groups) > 1
+
+    # If the remaining copies still differ, only a majority can decide among them.
+    disputed = len([group for group in groups if group & left]) > 1
     unsuspected = disputed and left == readable
     if disputed and file.contents is not None and not vote.undecided and not outdated:
-        left -= vote.wrong
+        left -= vote.wrong  # Each range has a majority, though not always the same one.
     elif disputed:
-        left = {at for group in groups if len(group) >= quorum for at in group & left}
-    if not left and unsuspected and (longest := crashes.longest(found, file, readable)) is not None:
-        return Ruling(equal_to(shape, file, longest), crashes.BEHIND)
+        for group in groups:
+            if len(group) < quorum:
+                left -= group
+    if not left and unsuspected:
+        longest = crashes.longest(found, file, readable)
+        if longest is not None:
+            return Ruling(equal_to(shape, file, longest), crashes.BEHIND)
     if not left:
         return Ruling()
+
+    # The winner is proven only if no other evidence speaks against it.
     good = equal_to(shape, file, min(left))
     if any(len(group) >= quorum for group in groups - {good}):
         return Ruling(doubt=CONTRADICTED)
@@ -135,18 +167,16 @@ def _replicas(found: SetEvidence, file: File, source: int | None) -> Ruling:
         return Ruling(doubt=SPREAD)
     if len(good) >= quorum or disputed:
         return Ruling(good, majority(shape, max(len(good), quorum), data=file.is_regular))
-    if any((min(good), at) in vote.differing for at in vote.unreadable):
-        return Ruling()
-    if found.signatures_hold and any(
-        at in file.sums and file.sums[at].matches is False for at in good
-    ):
+    if any((min(good), position) in vote.differing for position in vote.unreadable):
+        return Ruling()  # What can still be read of a damaged copy disagrees, and may be right.
+    if _any_contradicts_signature(found, file, good):
         return Ruling(doubt=UNSIGNED)
     return Ruling(good, SIGNED if unsigned else UNMARKED)
 
 
-def _first_range(file: File, at: int) -> str:
+def _first_range(file: File, position: int) -> str:
     contents = file.contents or Contents()
-    return f"{file.gfid} {contents.offset} {contents.digests.get(at)}"
+    return f"{file.gfid} {contents.offset} {contents.digests.get(position)}"
 
 
 def unproven(found: SetEvidence) -> Iterator[str]:
@@ -155,38 +185,41 @@ def unproven(found: SetEvidence) -> Iterator[str]:
     Self-heal fills a new or missing copy from any other, so such data can gain the majority.
     """
     yield from found.unproven
-    for file in found.files if found.is_whole and not found.shape.is_dispersed else ():
+    if not found.is_whole or found.shape.is_dispersed:
+        return
+    for file in found.files:
         if file.contents and file.contents.ranges:
-            proven = {_first_range(file, at) for at in rule(found, file).good}
-            yield from {_first_range(file, at) for at in file.contents.digests} - proven
+            proven = {_first_range(file, position) for position in rule(found, file).good}
+            yield from {_first_range(file, position) for position in file.contents.digests} - proven
 
 
-def _fragments(found: SetEvidence, file: File, chosen: frozenset[int]) -> Ruling:
+def _judge_fragments(found: SetEvidence, file: File, chosen: frozenset[int]) -> Ruling:
     shape = found.shape
     vote = file.vote
-    if (usual := _current_fragment(shape, file)) is None:
-        return _of_mixed_versions(shape, file, chosen)
+    usual = _current_fragment(shape, file)
+    if usual is None:
+        return _judge_mixed_versions(shape, file, chosen)
     entries = file.entries
     compared = comparable(found, file) - vote.unreadable
     size = fragment_size(shape, usual)
     if len({entry.size for entry in entries.values()}) == 1 and not usual.version:
         size = usual.size
     current = entries.keys() - stale(shape, file) - vote.unreadable
-    whole = frozenset(at for at in current if entries[at].size == size)
+    whole = frozenset(position for position in current if entries[position].size == size)
     if len(chosen) == shape.fragments and chosen <= whole - vote.wrong:
         return Ruling(chosen, CHOSEN, IRREVERSIBLE)
     good = whole & compared - vote.wrong
     surviving = crashes.surviving_fragments(found, good)
-    good = surviving if vote.undecided else good
+    if vote.undecided:
+        good = surviving  # The parity cannot tell, so only a known crash can.
     if len(good) < shape.fragments:
         return Ruling()
     matching = _matching(found, file)
     proof = SIGNED if _unsigned(found, file) else majority(shape, len(good))
     unverified = len(compared) <= shape.fragments or vote.unverified or vote.undecided
     if size and unverified and not matching >= good:
-        if found.signatures_hold and any(
-            file.sums[at].matches is False for at in good & file.sums.keys()
-        ):
+        # Neither a spare fragment nor signatures confirm the data.
+        if _any_contradicts_signature(found, file, good):
             return Ruling()
         proof = crashes.BEHIND if good == surviving else "no other fragments are intact"
         return Ruling(good, CHOSEN if chosen & good else proof, UNVERIFIED)
@@ -198,18 +231,23 @@ def _same_size(shape: SetShape, file: File) -> frozenset[int]:
     entries = file.entries
     longest = max(entries.values(), key=lambda entry: data_version(entry)[1])
     size = data_version(longest)[1], fragment_size(shape, longest)
-    whole = {at for at, entry in entries.items() if (data_version(entry)[1], entry.size) == size}
+    whole = {
+        position
+        for position, entry in entries.items()
+        if (data_version(entry)[1], entry.size) == size
+    }
     whole -= marked_bad(file)
     return frozenset(whole if len(whole) >= shape.fragments else ())
 
 
-def _of_mixed_versions(shape: SetShape, file: File, chosen: frozenset[int]) -> Ruling:
+def _judge_mixed_versions(shape: SetShape, file: File, chosen: frozenset[int]) -> Ruling:
     """Judge fragments of which too few have the same version. Their data may fit nevertheless."""
     whole = _same_size(shape, file) - file.vote.unreadable
     vote = file.vote
     if len(chosen) == shape.fragments and chosen <= whole - vote.wrong:
         return Ruling(chosen, CHOSEN, IRREVERSIBLE)
-    if vote.undecided or len(good := whole - vote.wrong) < shape.fragments:
+    good = whole - vote.wrong
+    if vote.undecided or len(good) < shape.fragments:
         return Ruling()
     if len(good) > shape.fragments or not file.entries[min(good)].size:
         return Ruling(good, majority(shape, len(good)))
@@ -223,7 +261,10 @@ def _current_fragment(shape: SetShape, file: File) -> Entry | None:
 
 def fragment_size(shape: SetShape, entry: Entry) -> int:
     """Return the size that a fragment must have, by the file's size that it records."""
-    return -(-data_version(entry)[1] // (CHUNK_BYTES * shape.fragments)) * CHUNK_BYTES
+    file_size = data_version(entry)[1]
+    stripe_bytes = CHUNK_BYTES * shape.fragments
+    stripes = (file_size + stripe_bytes - 1) // stripe_bytes
+    return stripes * CHUNK_BYTES
 
 
 def actions(found: SetEvidence, file: File, ruling: Ruling) -> Iterator[Verdict]:
@@ -236,14 +277,16 @@ def actions(found: SetEvidence, file: File, ruling: Ruling) -> Iterator[Verdict]
     usable = good - marked
     needed = shape.fragments if file.is_regular else 1
     if len(usable) < needed and ruling.proof == CHOSEN:
-        usable = good
+        usable = good  # An administrator may trust a copy that bitrot detection has marked.
     if len(usable) < needed:
         yield _problem(found, file, entries.keys(), doubt=ruling.doubt)
         return
+    # Self-heal cannot act on marks that accuse every good copy, so the repair replaces them.
     overruled = marks.is_split(shape, file, DATA) or usable <= outdated
     if overruled and usable == entries.keys() and not shape.is_dispersed:
         usable = frozenset({min(usable)})  # Marks against the others end the split-brain.
-    usable = usable if overruled else usable - outdated
+    if not overruled:
+        usable -= outdated
     about: dict[str, Any] = {
         "good": usable,
         "proof": ruling.proof,
@@ -258,9 +301,13 @@ def actions(found: SetEvidence, file: File, ruling: Ruling) -> Iterator[Verdict]
             yield verdict(kind, FAULTS[kind], bad & usable, "unmark", **about)
     wrong = entries.keys() - good - marked - file.vote.unreadable
     if overruled and shape.is_dispersed:
-        readable = {at for at in usable if not data_version(entries[at])[0] & BEING_HEALED}
-        newest = max(readable or usable, key=lambda at: entries[at].version)
-        behind = {at for at in usable if entries[at].version != entries[newest].version}
+        readable = {
+            position for position in usable if not data_version(entries[position])[0] & BEING_HEALED
+        }
+        newest = max(readable or usable, key=lambda position: entries[position].version)
+        behind = {
+            position for position in usable if entries[position].version != entries[newest].version
+        }
         problem = _problem(found, file, behind)
         yield verdict(problem.kind, problem.detail, behind, "align", **about | {"good": [newest]})
     if overruled:
@@ -285,6 +332,7 @@ def _problem(found: SetEvidence, file: File, bad: Collection[int], doubt: str = 
     entries = holders(found.shape, file)
     faulty = {"unreadable": file.vote.unreadable, "bad-file": marked_bad(file)}
     kind = next((kind for kind, bricks in faulty.items() if not bricks.isdisjoint(bad)), "")
+    sizes_differ = len({entry.size for entry in entries.values()}) > 1
     if kind:
         detail = FAULTS[kind]
     elif len(entries) < shape.fragments:
@@ -293,16 +341,15 @@ def _problem(found: SetEvidence, file: File, bad: Collection[int], doubt: str = 
     elif marks.is_split(shape, file, DATA):
         kind = "split-brain"
         detail = "clients changed the contents of each copy while the other was unreachable"
-        detail = "too few fragments have the same version" if shape.is_dispersed else detail
+        if shape.is_dispersed:
+            detail = "too few fragments have the same version"
     elif stale(shape, file) >= set(bad):
         kind = "unhealed"
         detail = "it is marked for self-heal, but is not on self-heal's list"
     elif not file.is_regular:
         kind = "contents"
         detail = "the link has different targets"
-    elif len({entry.size for entry in entries.values()}) > 1 or not (
-        file.contents and file.contents.ranges
-    ):
+    elif sizes_differ or not file.contents or not file.contents.ranges:
         kind = "size"
         detail = "the copies have different sizes"
     else:

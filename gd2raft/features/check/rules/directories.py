@@ -44,14 +44,12 @@ def moves(evidence: Evidence) -> Iterator[Verdict]:
         if not recorded:
             continue
         homes = list(recorded.values())
-        right = max(homes, key=lambda home: (sum(_same(home, h) for h in homes), home.path))
-        here = {
-            brick: Home(evidence.path, f"{look.parent}/{name}")
-            for brick, look in evidence.looks.items()
-            if look.entry
-            and look.entry.is_directory
-            and gfid in (look.entry.gfid, look.former_gfid)
-        }
+        right = _most_common(homes)
+        here = {}
+        for brick, look in evidence.looks.items():
+            entry = look.entry
+            if entry and entry.is_directory and gfid in (entry.gfid, look.former_gfid):
+                here[brick] = Home(evidence.path, f"{look.parent}/{name}")
         actual = [*here.items(), *recorded.items()]  # A brick can have it under both names.
         wrong = {(brick, home.path) for brick, home in actual if not _same(home, right)}
         good = {brick for brick, home in actual if _same(home, right)}
@@ -62,6 +60,15 @@ def moves(evidence: Evidence) -> Iterator[Verdict]:
             yield verdict(
                 "renamed", detail, bad, "move", good, gfid=gfid, directory=True, target=target
             )
+
+
+def _most_common(homes: list[Home]) -> Home:
+    """Return the home that most bricks record. The path breaks a tie, so that plans repeat."""
+
+    def rank(home: Home) -> tuple[int, str]:
+        return sum(_same(home, other) for other in homes), home.path
+
+    return max(homes, key=rank)
 
 
 def _same(one: Home, other: Home) -> bool:

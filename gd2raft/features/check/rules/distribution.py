@@ -12,9 +12,8 @@ from collections.abc import Collection, Mapping, Sequence
 import msgspec
 
 from gd2raft.core.copies.entries import MOVING, Entry
+from gd2raft.core.volumes.reused_bricks import cover_all_hashes
 from gd2raft.features.check.rules.verdicts import Remedy
-
-HASH_MAX = 0xFFFFFFFF
 
 
 class Spread(msgspec.Struct, frozen=True):
@@ -30,22 +29,23 @@ def judge(
     subvolumes: Sequence[str], entries: Mapping[int, Entry], filled: Collection[int] = ()
 ) -> Spread | None:
     """Judge the entries of one path, by subvolume. `filled` names the link files that hold data."""
-    links = {number: entry for number, entry in entries.items() if entry.is_link_file}
-    real = {number: entry for number, entry in entries.items() if number not in links}
+    links = {set_index: entry for set_index, entry in entries.items() if entry.is_link_file}
+    real = {set_index: entry for set_index, entry in entries.items() if set_index not in links}
     directories = [entry for entry in real.values() if entry.is_directory]
     if len(real) > 1 and len(directories) < len(real):
         alike = len({entry.identity for entry in real.values()}) == 1
-        detail = "the file exists in several subvolumes"
-        detail = detail if alike else "the name stands for different files"
+        detail = "the name stands for different files"
+        if alike:
+            detail = "the file exists in several subvolumes"
         return Spread("duplicate", detail, tuple(real))
-    targets = {(subvolumes[number], entry.gfid): entry for number, entry in real.items()}
-    stale = [
-        number
-        for number, link in links.items()
-        if (target := targets.get((link.placement, link.gfid))) is None
-        or (number in filled and link.size > target.size)
-    ]
-    if last := tuple(number for number in stale if number in filled):
+    targets = {(subvolumes[set_index], entry.gfid): entry for set_index, entry in real.items()}
+    stale = []
+    for set_index, link in links.items():
+        target = targets.get((link.placement, link.gfid))
+        if target is None or (set_index in filled and link.size > target.size):
+            stale.append(set_index)
+    last = tuple(set_index for set_index in stale if set_index in filled)
+    if last:
         detail = "a link file of the distribute layer holds data, and may be the file's last copy"
         return Spread("link-file", detail, last)
     if stale and not real:
@@ -66,25 +66,28 @@ def target_of_move(subvolumes: Sequence[str], entries: Mapping[int, Entry]) -> i
     sources = [entry for entry in entries.values() if entry.mode & MOVING == MOVING]
     if len(entries) != 2 or len(sources) != 1:
         return None
-    moved = sources[0].placement, sources[0].gfid, sources[0].mode & ~MOVING
-    return next((n for n, e in entries.items() if (subvolumes[n], e.gfid, e.mode) == moved), None)
+    source = sources[0]
+    for set_index, entry in entries.items():
+        is_target = subvolumes[set_index] == source.placement and entry.gfid == source.gfid
+        if is_target and entry.mode == source.mode & ~MOVING:
+            return set_index
+    return None
 
 
 def _directory(subvolumes: int, copies: Mapping[int, Entry]) -> Spread | None:
     """Judge a directory. After add-brick it may lack copies, but its layout is still whole."""
-    ranges = sorted(
-        (int(entry.placement[:8], 16), int(entry.placement[8:], 16))
-        for entry in copies.values()
-        if len(entry.placement) == 16 and int(entry.placement, 16)
-    )
-    ends = [-1, *(end for _, end in ranges)]
-    if [start - 1 for start, _ in ranges] + [HASH_MAX] == ends:
+    ranges = []
+    for entry in copies.values():
+        layout = entry.placement  # The first and the last hash, each as eight hexadecimal digits.
+        if len(layout) == 16 and int(layout, 16):
+            ranges.append((int(layout[:8], 16), int(layout[8:], 16)))
+    if cover_all_hashes(ranges):
         return None
     if not ranges and next(iter(copies.values())).path == "/":  # It has never been mounted.
         return None
-    if lacking := tuple(number for number in range(subvolumes) if number not in copies):
+    if lacking := tuple(set_index for set_index in range(subvolumes) if set_index not in copies):
         return Spread("directory", "the directory is missing from a subvolume", lacking, "spread")
-    without = tuple(number for number, entry in copies.items() if not entry.placement)
+    without = tuple(set_index for set_index, entry in copies.items() if not entry.placement)
     detail = "the directory's hash ranges have a gap or overlap"
     return Spread("layout", detail, without or tuple(copies), "spread")
 
@@ -92,11 +95,10 @@ def _directory(subvolumes: int, copies: Mapping[int, Entry]) -> Spread | None:
 def needs_look(subvolumes: Sequence[str], entries: Mapping[int, Entry]) -> bool:
     """Return whether a listing shows anything that the subvolumes may disagree about."""
     directories = [entry for entry in entries.values() if entry.is_directory]
-    if directories and (
-        len(directories) < len(subvolumes) or len({e.gfid for e in directories}) > 1
-    ):
+    gfids = {entry.gfid for entry in directories}
+    if directories and (len(directories) < len(subvolumes) or len(gfids) > 1):
         return True
     if all(entry.needs_link for entry in entries.values()):
         return True
-    filled = [number for number, entry in entries.items() if entry.size]
+    filled = [set_index for set_index, entry in entries.items() if entry.size]
     return judge(subvolumes, entries, filled) is not None

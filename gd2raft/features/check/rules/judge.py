@@ -5,6 +5,7 @@ The verdicts number the bricks through the volume, set after set.
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
@@ -55,26 +56,31 @@ def _proposals(evidence: Evidence, choice: Choice) -> Judgement:
         return Judgement(tuple(_numbered(evidence, _remnants(evidence))))
     width = evidence.width
     holder = min(choice.bricks) // width if choice.bricks else None
-    outcomes = _outcomes(
-        evidence, holder, replace(choice, bricks=frozenset(b % width for b in choice.bricks))
-    )
+    positions = frozenset(brick % width for brick in choice.bricks)
+    outcomes = _outcomes(evidence, holder, replace(choice, bricks=positions))
     healing = any(outcome.healing for outcome in outcomes.values())
     awaited = any(outcome.healing and not outcome.decided for outcome in outcomes.values())
-    if evidence.is_whole and not awaited and (moves := tuple(directories.moves(evidence))):
-        return Judgement(moves)
-    verdicts = {number: list(outcome.verdicts) for number, outcome in outcomes.items()}
-    if len(outcomes) > 1 and evidence.is_whole and all(o.decided for o in outcomes.values()):
-        verdicts = _across(evidence, outcomes, verdicts, holder)
+    if evidence.is_whole and not awaited:
+        # A directory that has missed a rename only looks missing, so its name is corrected first.
+        moves = tuple(directories.moves(evidence))
+        if moves:
+            return Judgement(moves)
+    verdicts = {set_index: list(outcome.verdicts) for set_index, outcome in outcomes.items()}
+    all_decided = all(outcome.decided for outcome in outcomes.values())
+    if len(outcomes) > 1 and evidence.is_whole and all_decided:
+        verdicts = _judge_across_sets(evidence, outcomes, verdicts, holder)
     found = (*_numbered(evidence, verdicts), *_counts(evidence))
-    return Judgement(found if found or healing else tuple(_lost_mode(evidence)), healing)
+    if not found and not healing:
+        found = tuple(_lost_mode(evidence))
+    return Judgement(found, healing)
 
 
 def _lost_mode(evidence: Evidence) -> Iterator[Verdict]:
     """Report a mode that all copies have lost. It has no remedy, so it must not hold up others."""
-    for number, found in enumerate(evidence.sets):
+    for set_index, found in enumerate(evidence.sets):
         for file in found.files:
             if any(entry.has_lost_mode for entry in file.entries.values()):
-                bricks = (number * evidence.width + at for at in file.named)
+                bricks = (set_index * evidence.width + position for position in file.named)
                 yield verdict("mode", LOST_MODE, bricks)
 
 
@@ -87,133 +93,143 @@ def _counts(evidence: Evidence) -> Iterator[Verdict]:
 def _outcomes(evidence: Evidence, holder: int | None, choice: Choice) -> dict[int, Outcome]:
     """Judge each set. `choice` applies to the set `holder`."""
     around = surroundings(evidence)
-    outcomes = {
-        number: within_set.judge(found, around, choice if number == holder else Choice())
-        for number, found in enumerate(evidence.sets)
-    }
+    outcomes = {}
+    for set_index, found in enumerate(evidence.sets):
+        own_choice = choice if set_index == holder else Choice()
+        outcomes[set_index] = within_set.judge(found, around, own_choice)
     if holder is None or not outcomes[holder].decided:
         return outcomes
     kept = outcomes[holder].file
-    for number, found in enumerate(evidence.sets):
+    for set_index, found in enumerate(evidence.sets):
         # A file belongs in one set, and a directory in all or none. So the choice settles the rest.
-        surplus = (
-            all(f.is_directory or f.is_pointer for f in found.files)
-            if kept is None
-            else not (kept.is_directory or kept.is_pointer)
-        )
-        if surplus and not outcomes[number].decided and not outcomes[number].healing:
-            outcomes[number] = within_set.judge(found, replace(around, is_shard=False), NOWHERE)
+        if kept is None:
+            surplus = all(file.is_directory or file.is_pointer for file in found.files)
+        else:
+            surplus = not (kept.is_directory or kept.is_pointer)
+        if surplus and not outcomes[set_index].decided and not outcomes[set_index].healing:
+            outcomes[set_index] = within_set.judge(found, replace(around, is_shard=False), NOWHERE)
     return outcomes
 
 
 def surroundings(evidence: Evidence) -> Around:
-    files = [(found, file) for found in evidence.sets for file in found.files]
+    """Return what the rules for one set need to know about all sets."""
+    has_directory = False
+    targets = {}
+    for subvolume, found in zip(evidence.subvolumes, evidence.sets, strict=True):
+        quorum = found.shape.quorum()
+        for file in found.files:
+            if file.is_directory and not file.is_foreign and len(file.named) >= quorum:
+                has_directory = True
+            if not file.is_pointer:
+                targets[subvolume, file.gfid] = len(file.backers) >= quorum
     return Around(
         directory_gfid=directories.common_gfid(evidence),
-        has_directory=any(
-            file.is_directory and not file.is_foreign and len(file.named) >= found.shape.quorum()
-            for found, file in files
-        ),
-        has_file=any(not file.is_pointer for _, file in files),
-        targets={
-            (subvolume, file.gfid): len(file.backers) >= found.shape.quorum()
-            for subvolume, found in zip(evidence.subvolumes, evidence.sets, strict=True)
-            for file in found.files
-            if not file.is_pointer
-        },
+        has_directory=has_directory,
+        has_file=bool(targets),
+        targets=targets,
         is_shard=shard_of(evidence.path) is not None,
     )
 
 
 def _numbered(evidence: Evidence, verdicts: BySet) -> Iterator[Verdict]:
     # The distribute layer looks the name up in every set, so all of them come first.
-    pairs = [(number, each) for number, own in verdicts.items() for each in own]
-    for number, each in sorted(pairs, key=lambda pair: pair[1].remedy == "spread"):
-        first = number * evidence.width
-        bad, good = (tuple(first + at for at in bricks) for bricks in (each.bad, each.good))
+    pairs = [(set_index, each) for set_index, own in verdicts.items() for each in own]
+    for set_index, each in sorted(pairs, key=lambda pair: pair[1].remedy == "spread"):
+        first = set_index * evidence.width
+        bad = tuple(first + position for position in each.bad)
+        good = tuple(first + position for position in each.good)
         yield replace(each, bad=bad, good=good)
 
 
 def _remnants(evidence: Evidence) -> BySet:
     """Remove a shard of a deleted file from all bricks, whatever else is wrong with it."""
-    return {
-        number: [
+    detail = "the shard belongs to no file"
+    removals: BySet = {}
+    for set_index, found in enumerate(evidence.sets):
+        doubt = FULL if _is_full(found) else ""
+        removals[set_index] = [
             verdict(
-                "shard",
-                "the shard belongs to no file",
-                file.named,
-                "remove",
-                gfid=file.gfid,
-                loss="remnant",
-                doubt=FULL if _is_full(found) else "",
+                "shard", detail, file.named, "remove", gfid=file.gfid, loss="remnant", doubt=doubt
             )
             for file in found.files
         ]
-        for number, found in enumerate(evidence.sets)
-    }
+    return removals
 
 
 def _is_full(found: SetEvidence) -> bool:
     return any(look.free is not None and look.free < FULL_BYTES for look in found.looks.values())
 
 
-def _across(
+def _judge_across_sets(
     evidence: Evidence, outcomes: Mapping[int, Outcome], verdicts: BySet, holder: int | None
 ) -> BySet:
     """Add the verdicts about the files that remain in the sets. `holder` is the chosen set."""
-    files = {number: outcome.file for number, outcome in outcomes.items() if outcome.file}
-    entries = {n: _prevailing(evidence.sets[n], file, verdicts[n]) for n, file in files.items()}
-    filled = [n for n, file in files.items() if any(map(holds_data, file.copies.values()))]
+    files = {}
+    entries = {}
+    filled = []
+    for set_index, outcome in outcomes.items():
+        if file := outcome.file:
+            files[set_index] = file
+            entries[set_index] = _prevailing(evidence.sets[set_index], file, verdicts[set_index])
+            if any(map(holds_data, file.copies.values())):
+                filled.append(set_index)
     spread = distribution.judge(evidence.subvolumes, entries, filled)
-    everyone = range(evidence.width)
-    if spread and spread.kind == "lost" and _are_disused(evidence, files.values()):
-        spread = None
-    if spread is None:
-        adopted = [n for n, own in verdicts.items() if any(v.remedy == "adopt" for v in own)]
-        for number in adopted:  # Clients look for a file only in the set that its name hashes to.
-            about = verdicts[number][0]
-            verdicts[number].append(verdict(about.kind, about.detail, everyone, "spread"))
-        if not adopted and all(
-            v.remedy not in ("", "import") for own in verdicts.values() for v in own
-        ):
-            for number in _lacking_link(evidence, files):
-                verdicts[number].append(verdict("link-file", UNLINKED, everyone, "spread"))
-    elif spread.remedy == "spread" and not all(v.remedy for own in verdicts.values() for v in own):
-        pass  # A lookup would let self-heal settle the open problem.
-    elif spread.remedy == "spread":
-        for number in spread.bad:
-            verdicts[number].append(
-                verdict(spread.kind, spread.detail, everyone, "spread", directory=True)
-            )
-    elif spread.remedy:
-        return {**verdicts, **_removals(evidence, spread, spread.bad, "it holds no data")}
-    elif (keeper := _keeper(evidence, spread, files, entries, verdicts, holder)) is not None:
-        surplus = (number for number in spread.bad if number != keeper)
+    if spread is None or (spread.kind == "lost" and _are_disused(evidence, files.values())):
+        _add_lookups(evidence, files, verdicts)
+        return verdicts
+    if spread.remedy == "spread":
+        if _all_have_remedies(verdicts):  # Or else a lookup would let self-heal settle the rest.
+            everyone = range(evidence.width)
+            lookup = verdict(spread.kind, spread.detail, everyone, "spread", directory=True)
+            for set_index in spread.bad:
+                verdicts[set_index].append(lookup)
+        return verdicts
+    if spread.remedy:
+        return verdicts | _removals(evidence, spread, spread.bad, "it holds no data")
+    keeper = _keeper(evidence, spread, files, entries, verdicts, holder)
+    if keeper is not None:
+        surplus = [set_index for set_index in spread.bad if set_index != keeper]
         proof = "another subvolume has the same file"
-        return {**verdicts, **_removals(evidence, spread, surplus, proof, files[keeper])}
-    elif holder is None:
-        return _open(spread, verdicts, files)
-    else:
-        return _by_choice(evidence, spread, verdicts, entries, filled, holder) or _open(
-            spread, verdicts, files
-        )
-    return verdicts
+        return verdicts | _removals(evidence, spread, surplus, proof, files[keeper])
+    settled = None
+    if holder is not None:
+        settled = _keep_chosen_set(evidence, spread, verdicts, entries, filled, holder)
+    return settled or _leave_open(spread, verdicts, files)
+
+
+def _all_have_remedies(verdicts: BySet) -> bool:
+    return all(each.remedy for each in itertools.chain(*verdicts.values()))
+
+
+def _add_lookups(evidence: Evidence, files: Mapping[int, File], verdicts: BySet) -> None:
+    """Create missing link files. Clients look for a file only in the set that its name hashes to."""
+    everyone = range(evidence.width)
+    remedies = {each.remedy for each in itertools.chain(*verdicts.values())}
+    if "adopt" in remedies:
+        for own in verdicts.values():
+            if any(each.remedy == "adopt" for each in own):
+                own.append(verdict(own[0].kind, own[0].detail, everyone, "spread"))
+    elif _all_have_remedies(verdicts) and "import" not in remedies:
+        for set_index in _lacking_link(evidence, files):
+            verdicts[set_index].append(verdict("link-file", UNLINKED, everyone, "spread"))
 
 
 def _lacking_link(evidence: Evidence, files: Mapping[int, File]) -> list[int]:
     """Return the only set in which clients look for a file, if they find nothing there."""
     sought = [{look.sought for look in found.looks.values()} for found in evidence.sets]
-    homes = [number for number, each in enumerate(sought) if each != {False}]
+    homes = [set_index for set_index, each in enumerate(sought) if each != {False}]
     is_certain = len(homes) == 1 and sought[homes[0]] == {True}
     has_file = any(not (file.is_pointer or file.is_directory) for file in files.values())
     return homes if is_certain and has_file and homes[0] not in files else []
 
 
 def _are_disused(evidence: Evidence, files: Iterable[File]) -> bool:
-    return all(
-        file.is_disused and all(e.placement in evidence.subvolumes for e in file.entries.values())
-        for file in files
-    )
+    """Return whether these are only link files that no client uses, and that point to known sets."""
+    for file in files:
+        targets = {entry.placement for entry in file.entries.values()}
+        if not file.is_disused or not targets.issubset(evidence.subvolumes):
+            return False
+    return True
 
 
 def _keeper(
@@ -228,46 +244,59 @@ def _keeper(
     if spread.kind != "duplicate":
         return None
     keeper = distribution.target_of_move(evidence.subvolumes, {n: entries[n] for n in spread.bad})
-    looks = [look for number in spread.bad for look in files[number].copies.values()]
+    looks = [look for set_index in spread.bad for look in files[set_index].copies.values()]
     labels: set[object]
     if keeper is not None and holder in (None, keeper):
-        labels = {(k.owner.partition(" ")[2], k.visible) for k in looks if k.visible}
-        described = all(any(k.visible for k in files[n].copies.values()) for n in spread.bad)
-        if not described or any(v.remedy != "attributes" for v in verdicts[keeper]):
+        # A migration was cut off. The source's mode still has its flags, so leave the modes out.
+        labels = {(look.owner.partition(" ")[2], look.visible) for look in looks if look.visible}
+        for set_index in spread.bad:
+            if not any(look.visible for look in files[set_index].copies.values()):
+                return None
+        if any(each.remedy != "attributes" for each in verdicts[keeper]):
             return None
     else:
-        sound = [number for number in spread.bad if not verdicts[number]]
-        if (keeper := holder if holder in sound else min(sound, default=None)) is None:
+        sound = [set_index for set_index in spread.bad if not verdicts[set_index]]
+        keeper = holder if holder in sound else min(sound, default=None)
+        if keeper is None:
             return None
-        labels = {(k.entry.mode, k.entry.attributes) for k in looks if k.entry}
-    own = files[keeper]
+        labels = {(look.entry.mode, look.entry.attributes) for look in looks if look.entry}
+    if len(labels) != 1:
+        return None  # A client has changed the owner or the attributes of one duplicate.
     shape = evidence.sets[0].shape
-    others = (
-        file for number in spread.bad if number != keeper for file in evidence.sets[number].files
-    )
-    return keeper if len(labels) == 1 and all(same_data(shape, own, f) for f in others) else None
+    for set_index in spread.bad:
+        others = evidence.sets[set_index].files
+        if set_index != keeper and not all(
+            same_data(shape, files[keeper], file) for file in others
+        ):
+            return None
+    return keeper
 
 
 def _prevailing(found: SetEvidence, file: File, verdicts: Iterable[Verdict]) -> Entry:
     """Return a copy that shows how the file will look after the actions in its set."""
-    wrong = {at for each in verdicts if each.question in ("data", "attributes") for at in each.bad}
-    at = min(file.copies, key=lambda at: (at in wrong, at == found.shape.arbiter))
-    entry = file.entries[at]
+    wrong = set[int]()
+    for each in verdicts:
+        if each.question in ("data", "attributes"):
+            wrong.update(each.bad)
+    position = min(
+        file.copies, key=lambda position: (position in wrong, position == found.shape.arbiter)
+    )
+    entry = file.entries[position]
     return entry if file.is_directory else replace(entry, gfid=file.gfid)
 
 
-def _open(spread: Spread, verdicts: BySet, files: Mapping[int, File]) -> BySet:
-    left = {
-        number: [v if v.remedy in INDEPENDENT else withheld(v) for v in own]
-        for number, own in verdicts.items()
-    }
-    for number in spread.bad:
-        problem = verdict(spread.kind, spread.detail, files[number].named, question="sets")
-        left[number].insert(0, problem)
+def _leave_open(spread: Spread, verdicts: BySet, files: Mapping[int, File]) -> BySet:
+    """Ask for a choice among the sets, and withhold the actions that depend on it."""
+    left = {}
+    for set_index, own in verdicts.items():
+        left[set_index] = [each if each.remedy in INDEPENDENT else withheld(each) for each in own]
+    for set_index in spread.bad:
+        problem = verdict(spread.kind, spread.detail, files[set_index].named, question="sets")
+        left[set_index].insert(0, problem)
     return left
 
 
-def _by_choice(
+def _keep_chosen_set(
     evidence: Evidence,
     spread: Spread,
     verdicts: BySet,
@@ -277,18 +306,24 @@ def _by_choice(
 ) -> BySet | None:
     """Keep what the chosen set has, or return None if that settles nothing."""
     own = entries.get(holder)
-    real = [n for n, e in entries.items() if not e.is_link_file]
+    real = [set_index for set_index, entry in entries.items() if not entry.is_link_file]
     keeps = own is not None and (holder in real or holder in filled)
     has_directory = any(entry.is_directory for entry in entries.values())
-    if (real and not keeps) or has_directory != bool(own and own.is_directory):
-        return None
-    losers = [n for n, e in entries.items() if not (keeps and n == holder) and not e.is_directory]
+    if real and not keeps:
+        return None  # That a set lacks a file is normal, and no reason to remove it from another.
+    if has_directory != bool(own and own.is_directory):
+        return None  # A directory is never given up for a file.
+    losers = []
+    for set_index, entry in entries.items():
+        is_kept = keeps and set_index == holder
+        if not is_kept and not entry.is_directory:
+            losers.append(set_index)
     changed = {**verdicts, **_removals(evidence, spread, losers, CHOSEN)}
     if keeps and holder not in real:
         bricks = range(evidence.width)
         promote = verdict(spread.kind, spread.detail, bricks, "promote", proof=CHOSEN)
         changed[holder] = [*changed[holder], promote]
-    return changed if all(v.remedy for each in changed.values() for v in each) else None
+    return changed if _all_have_remedies(changed) else None
 
 
 def _removals(
@@ -297,9 +332,9 @@ def _removals(
     """Remove the name from these sets. A lookup then creates the link file that clients need."""
     removals: BySet = {}
     loss: Loss = "remnant" if spread.kind == "lost" else ""
-    for number in sets:
-        found = evidence.sets[number]
-        own = removals.setdefault(number, [])
+    for set_index in sets:
+        found = evidence.sets[set_index]
+        own = removals.setdefault(set_index, [])
         for file in found.files:
             about: dict[str, Any] = {"proof": proof, "question": "sets", "gfid": file.gfid}
             removal = verdict(spread.kind, spread.detail, file.named, "remove", **about)

@@ -28,20 +28,28 @@ def accused(shape: SetShape, file: File, counter: int) -> set[int]:
 
 
 def _accused(shape: SetShape, marks: Iterable[Marks], counter: int) -> set[int]:
-    names = {name for each in marks for name, counts in each.items() if counts[counter]}
+    names = set[str]()
+    for each in marks:
+        names.update(name for name, counts in each.items() if counts[counter])
     return {brick for brick, name in enumerate(shape.clients) if name in names}
 
 
 def outdated(shape: SetShape, file: File) -> set[int]:
     """Return the copies that self-heal would overwrite in any respect."""
     if not shape.is_dispersed:
-        return {at for counter in (DATA, METADATA, NAMES) for at in accused(shape, file, counter)}
-    versions = {at: entry.version for at, entry in file.entries.items()}
-    if (old := outvoted(versions, shape.fragments)) is None:
+        stale = set[int]()
+        for counter in (DATA, METADATA, NAMES):
+            stale |= accused(shape, file, counter)
+        return stale
+    versions = {position: entry.version for position, entry in file.entries.items()}
+    old = outvoted(versions, shape.fragments)
+    if old is None:
         return set(versions)
     # A heal cannot finish from corrupted fragments, so they do not outvote the one that it rebuilds.
-    sources = [at for at in versions.keys() - old if file.entries[at].fault != "bad-file"]
-    has_begun = any(data_version(file.entries[at])[0] & BEING_HEALED for at in old)
+    sources = [
+        position for position in versions.keys() - old if file.entries[position].fault != "bad-file"
+    ]
+    has_begun = any(data_version(file.entries[position])[0] & BEING_HEALED for position in old)
     return set(versions if has_begun and len(sources) < shape.fragments else old)
 
 
@@ -51,7 +59,9 @@ def is_split(shape: SetShape, file: File, counter: int) -> bool:
         return False
     if shape.is_dispersed:
         return counter == DATA and outdated(shape, file) == file.copies.keys()
-    sources = file.copies.keys() - ({shape.arbiter} if counter == DATA else set())
+    sources = set(file.copies)
+    if counter == DATA:
+        sources -= {shape.arbiter}
     return bool(sources) and sources <= accused(shape, file, counter)
 
 
@@ -85,7 +95,7 @@ def self_heal_settles(shape: SetShape, looks: Mapping[int, Look]) -> bool:
         return False
     if not any(look.parent and look.parent_indexed for look in looks.values()):
         return False
-    identities = {at: look.entry.identity for at, look in looks.items() if look.entry}
+    identities = {position: look.entry.identity for position, look in looks.items() if look.entry}
     foreign = not any(gfid for _, gfid in identities.values())
     if foreign and (shape.is_dispersed or stale.isdisjoint(identities)):
         return False  # Self-heal does not copy a file that has no gfid.

@@ -42,46 +42,55 @@ class Naming(msgspec.Struct, frozen=True):
     proof: str = ""
 
 
-def by_proof(found: SetEvidence, around: Around) -> Naming:
+def decide_by_proof(found: SetEvidence, around: Around) -> Naming:
     """Bricks that lack a file do not prove that it was deleted, so they never win alone."""
     shape = found.shape
     files = sorted(found.files, key=_rank, reverse=True)
     for file in files:
-        equal = (other.backers for other in files if other is file or same_data(shape, file, other))
-        backers = frozenset[int]().union(*equal)
+        backers = set(file.backers)
+        for other in files:
+            if other is not file and same_data(shape, file, other):
+                backers |= other.backers
         if len(backers) >= shape.quorum() or backers == found.looks.keys():
             return Naming(file, majority(shape, len(backers)))
-    lacking = found.looks.keys() - files[0].named
-    stale = marks.stale_names(shape, found.looks)
-    if (
-        len(files) == 1
-        and stale
-        and lacking <= stale
-        and len(lacking) < shape.quorum()
-        and not shape.is_dispersed
-    ):
-        return Naming(files[0], "the marks of its directory say that the others have missed it")
+
+    # No file has a majority. It keeps the name only if something else speaks for it.
+    first = files[0]
+    is_only_file = len(files) == 1
+    if is_only_file and _was_missed_by_minority(found, first):
+        return Naming(first, "the marks of its directory say that the others have missed it")
     if all(file.is_disused for file in files):
         return Naming(None, "the link file holds no data, and no client uses it")
-    usable = (file for file in files if len(file.named) >= shape.fragments)
-    if needed := next((file for file in usable if file.points_to(around.targets)), None):
-        settled = needed.points_to([target for target, sure in around.targets.items() if sure])
-        return (
-            Naming(needed, "clients find the file through this link file") if settled else Naming()
-        )
+    for file in files:
+        if len(file.named) >= shape.fragments and file.points_to(around.targets):
+            proven_targets = [target for target, is_sure in around.targets.items() if is_sure]
+            if file.points_to(proven_targets):
+                return Naming(file, "clients find the file through this link file")
+            return Naming()  # The link file waits for the choice about its target.
     if all(file.is_disused or (around.has_file and file.is_pointer) for file in files):
         return Naming(None, "the link file holds no data")
-    if len(files) == 1 and files[0].is_directory and around.has_directory:
-        return Naming(files[0], "another subvolume has it")
+    if is_only_file and first.is_directory and around.has_directory:
+        return Naming(first, "another subvolume has it")
     # What GlusterFS has written to an arbiter or to a few fragments is not a whole file.
-    partial_copy = shape.is_dispersed or files[0].named == {shape.arbiter}
-    fragmentary = partial_copy and any(look.served for look in files[0].copies.values())
-    if len(files) == 1 and files[0].is_foreign and not fragmentary:
-        return Naming(files[0], "it exists nowhere else")
+    partial_copy = shape.is_dispersed or first.named == {shape.arbiter}
+    fragmentary = partial_copy and any(look.served for look in first.copies.values())
+    if is_only_file and first.is_foreign and not fragmentary:
+        return Naming(first, "it exists nowhere else")
     return Naming()
 
 
-def by_choice(found: SetEvidence, around: Around, source: int) -> Naming:
+def _was_missed_by_minority(found: SetEvidence, file: File) -> bool:
+    """Return whether the replicas that lack a file are few, and are marked as having missed names."""
+    shape = found.shape
+    lacking = found.looks.keys() - file.named
+    stale = marks.stale_names(shape, found.looks)
+    if shape.is_dispersed or not stale:
+        return False
+    return lacking <= stale and len(lacking) < shape.quorum()
+
+
+def decide_by_choice(found: SetEvidence, around: Around, source: int) -> Naming:
+    """Give the name to the file that the brick `source` has, or remove it if that has none."""
     file = found.named_at(source) or next((f for f in found.files if source in f.backers), None)
     if file is None and around.is_shard:  # Without the shard, its file would have a hole.
         return Naming(max(found.files, key=_rank), CHOSEN)
@@ -151,13 +160,16 @@ def needs_import(shape: SetShape, file: File) -> bool:
 
 
 def _labels(file: File, gfid: str, *, chosen: bool) -> Iterator[Verdict]:
-    entries = {at: entry for at, entry in file.entries.items() if at in file.named}
-    wrong = {at for at, entry in entries.items() if entry.gfid != gfid}
+    entries = {
+        position: entry for position, entry in file.entries.items() if position in file.named
+    }
+    wrong = {position for position, entry in entries.items() if entry.gfid != gfid}
     if wrong and file.is_directory:
         detail = "the bricks disagree about the gfid of the directory"
         yield verdict("gfid", detail, wrong, "merge", gfid=gfid)
     elif wrong:
         yield verdict("gfid", "its gfid is wrong or lost", wrong, "label")
     for fault, (detail, remedy) in LINKS.items():
-        if bad := {at for at, entry in entries.items() if entry.fault == fault} - wrong:
+        bad = {position for position, entry in entries.items() if entry.fault == fault} - wrong
+        if bad:
             yield verdict("gfid-link", detail, bad, remedy, question="names", chosen=chosen)

@@ -6,6 +6,7 @@ the same one that was shown.
 
 from __future__ import annotations
 
+import enum
 import posixpath
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -28,6 +29,16 @@ AFTER_CHECK = (
 NOT_PROVEN = "A schedule repairs only what is proven."
 NO_EFFECT = "The chosen brick has no copy that could settle this."
 NOT_NAMED = "The chosen brick lacks it. To give it up, name its own path."
+
+
+class Rank(enum.IntEnum):
+    """The groups of steps, in the order in which they run."""
+
+    RENAME_DIRECTORY = 0
+    RESTORE_DIRECTORY = 1
+    ADD_FILE = 2
+    REPLACE_FILE = 3
+    FINISH_DIRECTORY = 4
 
 
 class Wish(msgspec.Struct, frozen=True, kw_only=True):
@@ -61,7 +72,9 @@ class Step(msgspec.Struct, frozen=True):
     choice: Choice = Choice()
 
     def does(self, *remedies: str, directory: bool = False) -> bool:
-        return any(a.remedy in remedies and a.directory >= directory for a in self.actions)
+        """Return whether any action has one of the remedies. `directory` requires a directory."""
+        matching = [action for action in self.actions if action.remedy in remedies]
+        return any(action.directory for action in matching) if directory else bool(matching)
 
 
 class Plan(msgspec.Struct, frozen=True):
@@ -90,9 +103,11 @@ def make(sites: Sequence[Site], wish: Wish) -> Plan:
     for place, why in _waiting(sites, steps, wish):
         step = steps.pop(place)
         postponed[place] = why
-        if why == AFTER_CONTENTS and len(parts := _parts(step)) > 1:
+        parts = _parts(step)
+        if why == AFTER_CONTENTS and len(parts) > 1:
             steps[place] = parts[0]
-    return Plan(_in_order(part for step in steps.values() for part in _parts(step)), postponed)
+    all_parts = [part for step in steps.values() for part in _parts(step)]
+    return Plan(_sort_steps(all_parts), postponed)
 
 
 def _parts(step: Step) -> list[Step]:
@@ -114,9 +129,13 @@ def _step(site: Site, wish: Wish, *, emptied: bool, overrides: bool) -> tuple[St
     plain = Step(site, site.actions)
     fitting = [option for option in site.options if option.choice.bricks <= wish.source]
     option = max(fitting, key=lambda each: len(each.choice.bricks), default=None)
-    if option is None or not (site.is_open or emptied or (overrides and wish.names(site))):
-        return plain, NO_EFFECT if site.is_open and wish.source and not site.actions else ""
-    if _gives_up_for_absence(option) and not (emptied or site.looks_deleted or wish.names(site)):
+    choice_applies = site.is_open or emptied or (overrides and wish.names(site))
+    if option is None or not choice_applies:
+        is_in_vain = site.is_open and wish.source and not site.actions
+        return plain, NO_EFFECT if is_in_vain else ""
+    # Choosing a brick for a whole tree must not remove every file that this brick has missed.
+    may_give_up = emptied or site.looks_deleted or wish.names(site)
+    if _gives_up_for_absence(option) and not may_give_up:
         kept = site.kept()  # Files with different names do not conflict.
         return Step(site, kept.actions), NOT_NAMED if kept.is_open else ""
     return Step(site, option.actions, option.choice), ""
@@ -126,11 +145,14 @@ def _directories_above(
     sites: Sequence[Site], steps: dict[str, Step], wish: Wish
 ) -> dict[str, Step]:
     """Return the steps that restore the directories which lead to the named paths."""
-    needed = {
-        p for s in steps.values() if s.does(*NEEDS_DIRECTORY) for p in ancestors(s.site.place)
-    }
+    needed = set[str]()
+    for step in steps.values():
+        if step.does(*NEEDS_DIRECTORY):
+            needed.update(ancestors(step.site.place))
     above = {}
-    for site in (s for s in sites if s.place in needed and not wish.includes(s.path, s.place)):
+    for site in sites:
+        if site.place not in needed or wish.includes(site.path, site.place):
+            continue
         chosen = any(o.is_additive and o.choice.bricks <= wish.source for o in site.options)
         step = Step(site, site.kept().actions if chosen else site.actions)
         if step.does("create", "adopt", "merge", "move") and not wish.proven_only:
@@ -148,9 +170,13 @@ def _waiting(
     sites: Sequence[Site], steps: dict[str, Step], wish: Wish
 ) -> Iterator[tuple[str, str]]:
     """Yield the steps that depend on something that this plan does not do. Remove each at once."""
-    moves = (a for step in steps.values() for a in step.actions if a.remedy == "move")
-    moved = {path for move in moves for path in move.paths}
+    moved = set[str]()
+    for step in steps.values():
+        for action in step.actions:
+            if action.remedy == "move":
+                moved.update(action.paths)
     left = {site.place: site for site in sites if not _settles(steps.get(site.place), site)}
+    # A shard looks ownerless if the check has not seen its file.
     hidden = not wish.whole or any(site.hides_shards for site in sites)
     lacking = {place for place, site in left.items() if _is_lacking(site)}
     for place, step in list(steps.items()):
@@ -160,9 +186,11 @@ def _waiting(
             yield place, AFTER_DIRECTORY
         elif hidden and any(action.kind == "shard" for action in step.actions):
             yield place, AFTER_CHECK
-    unrepaired = {
-        p for s in sites if not _settles(steps.get(s.place), s) for p in ancestors(s.place)
-    }
+    # Removing or healing a directory would also decide the open problems inside it.
+    unrepaired = set[str]()
+    for site in sites:
+        if not _settles(steps.get(site.place), site):
+            unrepaired.update(ancestors(site.place))
     for place, step in list(steps.items()):
         if place in unrepaired and step.does("index", "remove", directory=True):
             yield place, AFTER_CONTENTS
@@ -181,7 +209,8 @@ def _is_lacking(site: Site) -> bool:
 
 def ancestors(place: str) -> Iterator[str]:
     while place.startswith("/") and place != "/":
-        yield (place := posixpath.dirname(place))
+        place = posixpath.dirname(place)
+        yield place
 
 
 def together(steps: Sequence[Step]) -> int:
@@ -196,20 +225,24 @@ def together(steps: Sequence[Step]) -> int:
     return len(steps)
 
 
-def _rank(step: Step) -> int:
+def _rank(step: Step) -> Rank:
     if step.does("move"):
-        return 0
+        return Rank.RENAME_DIRECTORY
     if step.does("remove", "index", directory=True):
-        return 4
+        return Rank.FINISH_DIRECTORY
     if any(action.directory for action in step.actions):
-        return 1
-    return 2 if all(action.remedy in ADDITIVE for action in step.actions) else 3
+        return Rank.RESTORE_DIRECTORY
+    if all(action.remedy in ADDITIVE for action in step.actions):
+        return Rank.ADD_FILE
+    return Rank.REPLACE_FILE
 
 
-def _in_order(steps: Iterable[Step]) -> list[Step]:
+def _sort_steps(steps: Iterable[Step]) -> list[Step]:
     """Order steps so that nothing is replaced before everything has been added.
 
     Directories are created from the top, and emptied from the bottom.
     """
     ordered = sorted(steps, key=_rank)
-    return [s for s in ordered if _rank(s) < 4] + [s for s in reversed(ordered) if _rank(s) == 4]
+    top_down = [step for step in ordered if _rank(step) is not Rank.FINISH_DIRECTORY]
+    bottom_up = [step for step in reversed(ordered) if _rank(step) is Rank.FINISH_DIRECTORY]
+    return top_down + bottom_up

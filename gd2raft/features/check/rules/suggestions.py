@@ -27,19 +27,23 @@ class Suggestion(NamedTuple):
 
 def suggest(evidence: Evidence, options: Sequence[Option]) -> Suggestion | None:
     by_choice = {option.choice.bricks: option for option in options}
-    holders = [
-        (n, s) for n, s in enumerate(evidence.sets) if not all(f.is_pointer for f in s.files)
-    ]
+    holders = []
+    for set_index, found in enumerate(evidence.sets):
+        if not all(file.is_pointer for file in found.files):
+            holders.append((set_index, found))
     files = [file for _, found in holders for file in found.files]
     if len(holders) > 1 and not all(file.is_directory for file in files):
         return None  # Nothing within a set says which of two sets has the right file.
-    for number, found in holders or enumerate(evidence.sets):
-        for at, reason, may_give_up in _candidates(found):
-            option = by_choice.get(frozenset({brick := number * evidence.width + at}))
-            if option and (
-                may_give_up or not any(a.loss in ("name", "file") for a in option.actions)
-            ):
-                return Suggestion(brick, reason, all(a.remedy == "remove" for a in option.actions))
+    for set_index, found in holders or enumerate(evidence.sets):
+        for position, reason, may_give_up in _candidates(found):
+            brick = set_index * evidence.width + position
+            option = by_choice.get(frozenset({brick}))
+            if option is None:
+                continue
+            gives_up = any(action.loss in ("name", "file") for action in option.actions)
+            if may_give_up or not gives_up:
+                only_removes = all(action.remedy == "remove" for action in option.actions)
+                return Suggestion(brick, reason, only_removes)
     return None
 
 
@@ -51,13 +55,15 @@ def _candidates(found: SetEvidence) -> Iterator[tuple[int, str, bool]]:
         yield min(filled), UNFILLED, False
     elif found.crashed and _agree(found, running):
         is_majority = len(running) >= found.shape.quorum()
-        yield from ((at, RUNNING, is_majority) for at in sorted(running - {found.shape.arbiter}))
+        yield from (
+            (position, RUNNING, is_majority) for position in sorted(running - {found.shape.arbiter})
+        )
     if len(found.files) == 1 and _is_left_over(found, found.files[0]):
         yield min(found.looks.keys() - found.files[0].named), LEFT_OVER, True
 
 
 def _agree(found: SetEvidence, bricks: frozenset[int]) -> bool:
-    entries = (found.looks[at].entry for at in bricks)
+    entries = (found.looks[position].entry for position in bricks)
     differing = (pair for file in found.files for pair in file.vote.differing)
     alike = len({e and (e.gfid, e.mode, e.attributes) for e in entries}) == 1
     return alike and not any(map(bricks.issuperset, differing))
@@ -70,10 +76,10 @@ def _is_left_over(found: SetEvidence, file: File) -> bool:
     the same file, rename(2) then succeeds and does nothing. The brick still erases its record of
     the name. All other bricks must have the file under recorded names only.
     """
-    others = [look for at, look in file.copies.items() if at not in file.named]
+    others = [look for position, look in file.copies.items() if position not in file.named]
     return (
         not found.shape.is_dispersed
         and len(file.copies) == len(found.shape.clients) > len(file.named)
-        and all(file.copies[at].unrecorded for at in file.named)
+        and all(file.copies[position].unrecorded for position in file.named)
         and all(look.names and not look.unrecorded for look in others)
     )

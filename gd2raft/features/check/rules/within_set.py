@@ -52,6 +52,7 @@ def judge(found: SetEvidence, around: Around, choice: Choice = Choice()) -> Outc
         unsettled = {v.question for v in outcome.verdicts if not v.remedy} - settled - {""}
         if not choice.bricks or not unsettled:
             return _all_or_nothing(outcome)
+        # The other questions are about the file that keeps the name, so that one is settled first.
         settled |= {"names"} if "names" in unsettled else unsettled
 
 
@@ -63,9 +64,9 @@ def _judge(
 
     if _names_differ(found) and marks.self_heal_settles(found.shape, found.looks):
         return _left_to_self_heal(found, None)
-    naming = names.by_proof(found, around)
+    naming = names.decide_by_proof(found, around)
     if chosen("names"):
-        naming = names.by_choice(found, around, min(bricks))
+        naming = names.decide_by_choice(found, around, min(bricks))
     if not naming.proof:
         return Outcome(verdicts=(names.problem(found),), decided=False)
     file = naming.file
@@ -73,18 +74,18 @@ def _judge(
     if file is not None and not names.needs_import(found.shape, file):
         if not proposed and _self_heal_continues(found, file):
             return _left_to_self_heal(found, file)
-        proposed = _with_copies(found, naming, proposed, chosen("data"), chosen("attributes"))
+        proposed = _judge_copies(found, naming, proposed, chosen("data"), chosen("attributes"))
         if _self_heal_guesses(found, file, proposed):
             return _left_to_self_heal(found, file)
     gfid = file.gfid if file else ""
     directory = bool(file and file.is_directory)
-    verdicts = [
-        v if v.remedy == "remove" else replace(v, gfid=v.gfid or gfid, directory=directory)
-        for v in proposed
-    ]
-    admitted = tuple(each for v in verdicts for each in _admitted(found, file, v))
-    decided = all(v.remedy or v.question != "names" for v in admitted)
-    return Outcome(verdicts=admitted, file=file, decided=decided)
+    admitted = list[Verdict]()
+    for each in proposed:
+        if each.remedy != "remove":  # A removal is about another file than the one that stays.
+            each = replace(each, gfid=each.gfid or gfid, directory=directory)
+        admitted += _admitted(found, file, each)
+    decided = all(each.remedy or each.question != "names" for each in admitted)
+    return Outcome(verdicts=tuple(admitted), file=file, decided=decided)
 
 
 def _admitted(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[Verdict]:
@@ -98,7 +99,7 @@ def _names_differ(found: SetEvidence) -> bool:
     return len(identities) > 1 or found.files[0].is_foreign
 
 
-def _with_copies(
+def _judge_copies(
     found: SetEvidence,
     naming: Naming,
     proposed: list[Verdict],
@@ -109,24 +110,24 @@ def _with_copies(
     shape = found.shape
     file = naming.file
     assert file is not None
-    of_attributes = attributes.rule(found, file, for_attributes)
-    of_data = data.Ruling(frozenset(file.copies))
+    attribute_ruling = attributes.rule(found, file, for_attributes)
+    data_ruling = data.Ruling(frozenset(file.copies))
     more = list[Verdict]()
-    if not file.is_directory and (file.is_regular or any(e.size for e in file.entries.values())):
-        of_data = data.rule(found, file, for_data)
-        more += data.actions(found, file, of_data)
-    more += attributes.actions(shape, file, of_attributes)
+    has_data = file.is_regular or any(entry.size for entry in file.entries.values())
+    if has_data and not file.is_directory:
+        data_ruling = data.rule(found, file, for_data)
+        more += data.actions(found, file, data_ruling)
+    more += attributes.actions(shape, file, attribute_ruling)
     outdated = marks.outdated(shape, file)
-    if (
-        outdated
-        and not marks.is_listed(file)
-        and not any(v.remedy in ("", "data", "align") for v in more)
-    ):
+    # Self-heal must not follow the existing marks while the data is in dispute or gets new marks.
+    marks_stand = not any(each.remedy in ("", "data", "align") for each in more)
+    if outdated and marks_stand and not marks.is_listed(file):
         more.append(verdict("unhealed", UNLISTED, outdated & found.looks.keys(), "index"))
-    return [*_with_sources(found, file, proposed, of_data), *(v for v in more if v.bad)]
+    more = [each for each in more if each.bad]
+    return [*_name_sources(found, file, proposed, data_ruling), *more]
 
 
-def _with_sources(
+def _name_sources(
     found: SetEvidence, file: File, proposed: Iterable[Verdict], ruling: data.Ruling
 ) -> Iterator[Verdict]:
     """Name the copies that new ones are made from."""
@@ -166,11 +167,14 @@ def _self_heal_guesses(found: SetEvidence, file: File, proposed: Collection[Verd
         return False
     if found.shape.is_dispersed:
         return file.is_directory
-    return not all(each.remedy for v in proposed for each in losses.admit(found, file, v))
+    for action in proposed:
+        if not all(each.remedy for each in losses.admit(found, file, action)):
+            return True  # No copy is proven, so self-heal's guess is as good as any.
+    return False
 
 
 def _left_to_self_heal(found: SetEvidence, file: File | None) -> Outcome:
-    if bad := [at for at, look in found.looks.items() if look.immutable]:
+    if bad := [position for position, look in found.looks.items() if look.immutable]:
         detail = "self-heal cannot change it, because of an immutable or append-only flag"
         unprotect = verdict("immutable", detail, bad, "unprotect")
         return Outcome(verdicts=(unprotect,), file=file, decided=file is not None)

@@ -295,7 +295,9 @@ class Changes:
             raise Busy(IN_USE)
 
     def _require_no_deleted_copy(self, gfid: str) -> None:
-        for link in (link for link, status in self._open_files() if status.st_nlink == 0):
+        for link, status in self._open_files():
+            if status.st_nlink > 0:
+                continue
             with contextlib.suppress(OSError):
                 if os.getxattr(link, GFID) == uuid.UUID(gfid).bytes:
                     raise Busy(IN_USE)

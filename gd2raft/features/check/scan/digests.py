@@ -47,22 +47,22 @@ def reading(name: bytes) -> Iterator[int | None]:
         yield file
 
 
-def of_range(file: int, offset: int, *, fragment: bool) -> str:
+def digest_range(file: int, offset: int, *, fragment: bool) -> str:
     if is_hole(file, offset):
-        return _of_zeros(fragment)
+        return _digest_zeros(fragment)
     try:
         data = _buffer[: os.preadv(file, [_buffer], offset)]
     except OSError as error:
         if error.errno not in DISK_ERRORS:
             raise
         return UNREADABLE
-    return _of_data(data, fragment)
+    return _digest_data(data, fragment)
 
 
 def pieces(file: int, offset: int, ends: list[int], *, fragment: bool) -> list[Piece]:
     data = os.pread(file, RANGE_BYTES, offset)
     parts = (data[start:end] for start, end in itertools.pairwise([0, *ends]) if end <= len(data))
-    return [Piece(_of_data(memoryview(part), fragment), _zeros(part)) for part in parts]
+    return [Piece(_digest_data(memoryview(part), fragment), _zeros(part)) for part in parts]
 
 
 def _zeros(data: bytes) -> list[int]:
@@ -82,11 +82,11 @@ def is_hole(file: int, offset: int) -> bool:
 
 
 @functools.cache
-def _of_zeros(fragment: bool) -> str:
-    return _of_data(memoryview(bytes(RANGE_BYTES)), fragment)
+def _digest_zeros(fragment: bool) -> str:
+    return _digest_data(memoryview(bytes(RANGE_BYTES)), fragment)
 
 
-def _of_data(data: memoryview, fragment: bool) -> str:
+def _digest_data(data: memoryview, fragment: bool) -> str:
     return f"{len(data)}:{plane_sums(data) if fragment else xxhash.xxh3_128_hexdigest(data)}"
 
 

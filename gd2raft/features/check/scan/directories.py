@@ -130,6 +130,7 @@ def _pour(tree: Tree, source: bytes, target: bytes, gfid: str) -> None:
                 if dropped:
                     continue
             os.rename(one, other)
-        for name in os.listdir(there) if gfid else ():
-            links.reparent(tree, there + name, old, gfid)
+        if gfid:
+            for name in os.listdir(there):
+                links.reparent(tree, there + name, old, gfid)
     os.rmdir(source)

@@ -25,8 +25,10 @@ from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, NAME_INDEX, ha
 from gd2raft.features.check.scan.requests import ListNameless, Nameless, Resolved
 
 INDICES = (INDEX, DIRTY_INDEX)
-STILL_OPEN, LOSING_SHARDS = ".glusterfs/unlink", ".shard/.remove_me"
-"""These list deleted files that are still open, and those whose shards a client is to remove."""
+STILL_OPEN = ".glusterfs/unlink"
+"""This directory lists the deleted files that are still open."""
+LOSING_SHARDS = ".shard/.remove_me"
+"""This directory lists the deleted files whose shards a client is to remove."""
 SEARCH_S = 20.0
 EXAMINED_MAX = 5000
 FOUND_MAX = 200

@@ -79,6 +79,8 @@ def reparent(tree: Tree, child: bytes, old: str, new: str) -> None:
 
 def unlist(tree: Tree, gfid: str) -> None:
     """Take a file that is gone off self-heal's lists."""
-    for index in handles.INDICES if gfid else ():
+    if not gfid:
+        return
+    for index in handles.INDICES:
         with contextlib.suppress(FileNotFoundError):
             os.unlink(f"{index}/{gfid}", dir_fd=tree.root)

@@ -33,7 +33,8 @@ async def windows(
 
     async def refill(brick: B) -> None:
         wanted = replace(start, after=cursors[brick])
-        pages[brick] = page = await read(brick, wanted)
+        page = await read(brick, wanted)
+        pages[brick] = page
         waiting[brick] = page.entries
         cursors[brick] = page.entries[-1].path if page.entries else ""
 

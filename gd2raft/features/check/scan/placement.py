@@ -25,7 +25,7 @@ class Placement(NamedTuple):
         return not self.bypasses(name) if self.is_trusted else None
 
 
-def of_directory(tree: Tree, setup: Setup, directory: int) -> Placement:
+def read_placement(tree: Tree, setup: Setup, directory: int) -> Placement:
     """Read a directory's layout. Clients trust one that carries the volume's commit hash."""
     if not setup.usual_hashes or len(layout := attribute(directory, LAYOUT)) != 16:
         return Placement()

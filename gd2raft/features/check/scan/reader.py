@@ -41,7 +41,7 @@ from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.features.check.scan import digests, flags, handles, usage_counts
 from gd2raft.features.check.scan.attributes import LAYOUT, is_compared
-from gd2raft.features.check.scan.placement import Placement, of_directory
+from gd2raft.features.check.scan.placement import Placement, read_placement
 from gd2raft.features.check.scan.requests import CHANGED, Busy, ListPage, Page, Setup
 
 PAGE_ENTRIES_MAX = 1000
@@ -117,7 +117,8 @@ class Reader:
             if parent is None:
                 return
             with opened(parent, own_name) as directory:
-                for name, _, _ in () if directory is None else sorted_names(directory, after):
+                names = () if directory is None else sorted_names(directory, after)
+                for name, _, _ in names:
                     if top or not is_internal(name):
                         yield Entry(f"{top}/{name}", 0)
 
@@ -128,7 +129,7 @@ class Reader:
             entry = self._entry(wanted.top, name, gfid_of(directory), wanted.deep)
             if entry is not None and not wanted.after:
                 yield self._for_listing(
-                    entry, name, of_directory(self._tree, self._setup, directory)
+                    entry, name, read_placement(self._tree, self._setup, directory)
                 )
             if entry is not None and entry.is_directory:
                 top = wanted.top.rstrip("/")
@@ -151,7 +152,7 @@ class Reader:
                     return
                 gfid = gfid_of(directory)
                 first = after[0] if after else ""
-                placed = of_directory(self._tree, self._setup, directory)
+                placed = read_placement(self._tree, self._setup, directory)
                 for text, place, share in sorted_names(directory):
                     if text < first or (not path and is_hidden(text)):
                         continue
@@ -195,7 +196,8 @@ class Reader:
         try:
             status = os.lstat(name)
             keys = os.listxattr(name, follow_symlinks=False)
-            gfid, is_directory = gfid_of(name), stat.S_ISDIR(status.st_mode)
+            gfid = gfid_of(name)
+            is_directory = stat.S_ISDIR(status.st_mode)
             attributes = f"{status.st_uid}:{status.st_gid}"
             placement = ""
             accuses = False
@@ -249,7 +251,11 @@ class Reader:
             return ""
         self._bytes_read += status.st_size
         with digests.reading(name) as file:
-            return "" if file is None else digests.of_range(file, 0, fragment=self._setup.dispersed)
+            return (
+                ""
+                if file is None
+                else digests.digest_range(file, 0, fragment=self._setup.dispersed)
+            )
 
     def looks(self, paths: list[str], *, deep: bool) -> list[Look]:
         """Describe paths. Neighbours in one directory share what is read about it."""
@@ -263,7 +269,7 @@ class Reader:
             if directory is None:
                 return [Look(free=self._free())] * len(paths)
             parent = ROOT_GFID if paths[0] == "/" else gfid_of(directory)
-            placed = of_directory(self._tree, self._setup, directory)
+            placed = read_placement(self._tree, self._setup, directory)
             found = [self._look(directory, parent, placed, path, deep) for path in paths]
             # The marks are read last, so that they cover every change that the names reflect.
             shared = {
@@ -301,7 +307,8 @@ class Reader:
             entry = self._entry(path, handle, "", deep)
             # A link without a gfid counts only if a name leads to it. A directory's has none.
             if entry and (entry.gfid == gfid or os.lstat(handle).st_nlink > 1):
-                found, names = self._details(handle, entry), self._tree.link_count(handle) - 1
+                found = self._details(handle, entry)
+                names = self._tree.link_count(handle) - 1
                 unrecorded = names > len(recorded_entries(handle))
                 return replace(found, by_gfid=True, names=names, unrecorded=unrecorded)
         return Look()

@@ -35,8 +35,10 @@ DRIFTING = "/.shard/.remove_me"
 """GlusterFS often subtracts one of this directory's short-lived empty files twice."""
 QUIET_S = 0.05
 """The time that the brick gets to subtract a name that it has removed from the disk."""
-HOLD_S, PATIENCE_S = 10.0, 5.0
-"""The longest that clients wait for a lock, and the time after which no new attempt begins."""
+HOLD_S = 10.0
+"""The longest that clients wait for a lock."""
+PATIENCE_S = 5.0
+"""No new attempt begins after this time."""
 
 
 class Counts(msgspec.Struct, frozen=True):
@@ -220,7 +222,8 @@ class Recount:
         """Find the subdirectories that this directory, or their own first child, does not know."""
         found = []
         with _entered(self._tree, path, self._version) as directory:
-            for child in directory.children() if directory else ():
+            children = directory.children() if directory else ()
+            for child in children:
                 if directory and stat.S_ISDIR(child.status.st_mode):
                     with opened(directory.descriptor, child.name) as inner:
                         below = Directory(inner, self._version).children() if inner else ()

@@ -217,7 +217,9 @@ class Worker:
                 request.offset, request.offset + request.count * RANGE_BYTES, RANGE_BYTES
             )
             read = sum(not digests.is_hole(file, at) for at in offsets) * RANGE_BYTES
-            values = [digests.of_range(file, at, fragment=self._setup.dispersed) for at in offsets]
+            values = [
+                digests.digest_range(file, at, fragment=self._setup.dispersed) for at in offsets
+            ]
             size = os.fstat(file).st_size
             return requests.Digests(values, min(read, size), hole_end(file, offsets.stop))
 
