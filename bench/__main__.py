@@ -35,10 +35,6 @@ BENCHMARKS = {
         "bench.peers.run",
         "Measure a large pool of real daemons. With --glusterd, measure glusterd.",
     ),
-    "observe": (
-        "bench.observe.run",
-        "Measure what an open dashboard and a scrape every 15 s cost an idle pool.",
-    ),
     "tree": (
         "bench.simulation.tree",
         "Simulate how changes and peer failures propagate among 10,000 peers.",
@@ -99,10 +95,6 @@ BENCHMARKS = {
         "bench.georep.run",
         "Compare the set-up time, lag and idle cost of geo-replication with glusterd.",
     ),
-    "georep-speed": (
-        "bench.georep.throughput",
-        "Compare the throughput of geo-replication with an earlier release.",
-    ),
     "integrity": (
         "bench.integrity.run",
         "Check that no operation loses or corrupts data, on every volume type.",
@@ -130,10 +122,6 @@ BENCHMARKS = {
     "commit": (
         "bench.commit.run",
         "Compare commits on three daemons with etcd, both with fsync.",
-    ),
-    "commit-path": (
-        "bench.commit.commit_path",
-        "Break down the time of one commit.",
     ),
     "growth": (
         "bench.peers.growth",

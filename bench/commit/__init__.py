@@ -1,1 +1,1 @@
-"""`bench commit` and `bench commit-path`: the cost of a commit, compared with etcd."""
+"""`bench commit`: the cost of a commit, compared with etcd."""

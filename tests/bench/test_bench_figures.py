@@ -40,11 +40,6 @@ def test_in_a_larger_pool_a_join_sends_more_only_to_the_new_peer():
     assert large["join_learner_kib"] < 2 * small["join_learner_kib"]
 
 
-def test_the_parts_of_a_commit_take_longer_than_its_lower_bound():
-    found = figures("commit-path")
-    assert len(found["parts_us"]) > 3 and found["over_floor"] > 1
-
-
 def test_the_footprint_covers_three_programs():
     found = figures("footprint")
     assert [name.split()[0] for name in found["sides"]] == ["gd2raft", "glusterd", "etcd"]

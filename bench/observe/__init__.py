@@ -1,1 +1,0 @@
-"""`bench observe`: what dashboards and Prometheus scrapes cost an idle pool."""
