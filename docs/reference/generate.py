@@ -41,6 +41,7 @@ MADE = "<!-- Written by ./dev docs: do not edit. -->\n"
 def pages() -> dict[str, str]:
     """{file: its text}."""
     made = {
+        "command-hooks.md": command_hooks(),
         "commands.md": commands(),
         "configuration.md": configuration(),
         "errors.md": errors(),
@@ -86,6 +87,26 @@ def _leaves(group: click.Group, words: str) -> Iterator[tuple[str, click.Command
 
 def _help(command: click.Command, parameter: click.Parameter) -> tuple[str, str] | None:
     return parameter.get_help_record(click.Context(command))
+
+
+def command_hooks() -> str:
+    found = runpy.run_path(str(HERE / "command_hooks.py"))["files_by_command"]()
+    parts = [
+        "# The parts of each command",
+        "This page is for contributors. It lists the files that attach a check or a change to each"
+        " command. Paths are below `gd2raft/`. The plan, its amendments and added commands run on the"
+        " leader. The other parts are [admission hooks](../../gd2raft/extension/admission.py), which"
+        " run on the peer that received the request. In addition,"
+        " [graph_switch.py](../../gd2raft/daemon/admission/graph_switch.py) checks every command for"
+        " whether it gives clients a new graph.",
+    ]
+    for name, stages in found.items():
+        rows = []
+        for stage, files in stages.items():
+            if files:
+                rows.append((stage, ", ".join(f"[{f}](../../gd2raft/{f})" for f in files)))
+        parts += [f"## `{name}`", _table(("part", "files"), rows)]
+    return "\n\n".join(parts)
 
 
 def configuration() -> str:

@@ -39,13 +39,17 @@ def amended(command: Command[Any], amend: Amend) -> Command[Any]:
 
 def combined(*tables: Mapping[str, Amend]) -> dict[str, Amend]:
     """Merge tables of amendments. Those for the same command run in turn."""
+    by_name: dict[str, list[Amend]] = {}
+    for table in tables:
+        for name, amend in table.items():
+            by_name.setdefault(name, []).append(amend)
+    return {name: functools.partial(_amend_in_turn, amends) for name, amends in by_name.items()}
 
-    def in_turn(name: str, view: View, request: Any, plan: Plan) -> Plan:
-        for table in tables:
-            plan = table[name](view, request, plan) if name in table else plan
-        return plan
 
-    return {name: functools.partial(in_turn, name) for table in tables for name in table}
+def _amend_in_turn(amends: Iterable[Amend], view: View, request: Any, plan: Plan) -> Plan:
+    for amend in amends:
+        plan = amend(view, request, plan)
+    return plan
 
 
 def _by_name(view: View, request: Any) -> Any:
@@ -67,6 +71,7 @@ class Departure(NamedTuple):
 def on_departure(follow: Callable[[View, Departure], Iterable[Change]]) -> dict[str, Amend]:
     """Return the amendments that add changes to every command by which a peer leaves the pool."""
 
+    @functools.wraps(follow)
     def amend(view: View, request: Any, plan: Plan) -> Plan:
         deleted = (change.key for change in plan.changes if change.record is None)
         (gone,) = (key.removeprefix(model.PEERS) for key in deleted if key.startswith(model.PEERS))

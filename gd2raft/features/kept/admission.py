@@ -35,9 +35,9 @@ async def _find_item(context: FeatureContext, request: KeptRestore) -> KeptResto
         why = "the repair that kept it is still running"
     if why:
         gaps = listed(found.gaps(view, volume), 3, "; ")
-        detail = f" ({gaps})" if gaps else ""
+        message = f"{item.path[:200]} cannot be restored: {why}"
         raise Refused(
-            f"{item.path[:200]} cannot be restored: {why}{detail}",
+            f"{message} ({gaps})" if gaps else message,
             hint=f"`gd2 volume kept {volume.name} list` shows what was kept",
             code="not-restorable",
         )

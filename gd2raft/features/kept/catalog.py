@@ -32,9 +32,9 @@ class Catalog(NamedTuple):
     def find(self, view: model.View, volume: model.Volume, wanted: str) -> Item:
         if (item := self.items.get(wanted)) is None:
             gaps = listed(self.gaps(view, volume), 3, "; ")
-            detail = f" ({gaps})" if gaps else ""
+            message = f"volume {volume.name} has no kept copy {wanted[:40]}"
             raise NotFound(
-                f"volume {volume.name} has no kept copy {wanted[:40]}{detail}",
+                f"{message} ({gaps})" if gaps else message,
                 hint=f"`gd2 volume kept {volume.name} list` shows the ids",
                 code="kept-not-found",
             )
