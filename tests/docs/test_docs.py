@@ -6,6 +6,7 @@ run.
 
 from __future__ import annotations
 
+import ast
 import contextlib
 import itertools
 import re
@@ -202,11 +203,18 @@ def literals(line: str) -> frozenset[str]:
     return frozenset({name, *(word for word in words if word in known)})
 
 
+def arguments_of_calls(source: str) -> Iterator[frozenset[str]]:
+    """Yield the literal arguments of each call, with the name of a helper such as `recover`."""
+    for call in ast.walk(ast.parse(source)):
+        if isinstance(call, ast.Call) and call.args:
+            nodes = (node for argument in call.args for node in ast.walk(argument))
+            literal = {node.value for node in nodes if isinstance(node, ast.Constant)}
+            yield frozenset({getattr(call.func, "id", ""), *literal})
+
+
 @pytest.mark.fast
 def test_every_command_of_the_docs_is_run_here_or_end_to_end() -> None:
-    """A command that no executed block contains must have all its literals in one file of
-    tests/e2e.
-    """
+    """A command that no executed block contains must have its literals in one call in tests/e2e."""
     here = {
         literals(step.command)
         for block in runnable()
@@ -215,8 +223,9 @@ def test_every_command_of_the_docs_is_run_here_or_end_to_end() -> None:
     }
     # tests/deploy/test_shares.py runs these.
     here |= set(map(literals, (*THREE_COMMANDS, *GROUP_COMMANDS)))
-    texts = [path.read_text() for path in (ROOT / "tests" / "e2e").glob("test_*.py")]
-    quoted = [set(re.findall(r'"([a-z][a-z-]*)"', text)) for text in texts]
+    quoted = set[frozenset[str]]()
+    for path in (ROOT / "tests" / "e2e").glob("test_*.py"):
+        quoted.update(arguments_of_calls(path.read_text()))
     spelt = [
         line
         for page in PAGES

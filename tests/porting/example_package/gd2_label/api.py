@@ -61,7 +61,9 @@ READ_BRICKS = Query("label-read", read_bricks)
 ROUTES = Routes()
 
 
-@ROUTES.read("GET /v1/volumes/{volume}/label", "volume-label-get", dict[str, BrickLabels])
+@ROUTES.read(
+    "GET /v1/volumes/{volume}/label", "volume-label-get", dict[str, BrickLabels], errors=(404,)
+)
 async def get_labels(call: Call) -> Reply:
     """Show the labels that the bricks of a volume carry, by peer id."""
     volume = lookup.volume(call.view(), call.fields["volume"])

@@ -14,4 +14,5 @@ LABEL = Spec(
     Grammar("VOLUME TEXT", names=("VOLUME", "TEXT")),
     "Write a label on every brick of a volume.",
     label,
+    examples=("gd2 volume label vol1 archive",),
 )
