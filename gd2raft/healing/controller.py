@@ -196,7 +196,7 @@ class Healing:
         async with self._queries:
             replies = await HEAL_STATISTICS.send(self._context, volume, Nothing(), peers=peers)
         found = replies.merged()
-        crawls = []
+        crawls: list[dict[str, str]] = []
         for brick in bricks:
             crawls += found.get(brick.id, {}).get("crawls", ())
         return not replies.failures and all(crawl["in-progress"] != "1" for crawl in crawls)

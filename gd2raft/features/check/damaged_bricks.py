@@ -153,7 +153,8 @@ class Tally:
             is_earlier = id(finding) in self._earlier
             parts += self._sets.damage_of(finding, self._before if is_earlier else ())
         compared_all = progress.deep and progress.ended and run.checked == progress.ended
-        parts += () if compared_all else self._unlisted
+        if not compared_all:  # Earlier damage stays on record until every file has been compared.
+            parts += self._unlisted
         sets = (*_merged(parts), *_unexamined(run, self._before))
         summary = DamageSummary(run=run.id, problems=progress.problem_count, sets=sets)
         return replace(run, damage=summary if summary.problems or summary.sets else None)
@@ -167,7 +168,8 @@ def _affected(damage: SetDamage, sets: _Sets) -> tuple[list[str], list[str]]:
     places = {member.index for member in damage.members}
     ids = {member.id for member in damage.members}
     members = next((s for s in sets.contents if any(m.id in ids for m in s)), None)
-    members = members or next((s for s in sets.contents if {m.index for m in s} == places), ())
+    if not members:  # Every brick has been replaced, and only their indices identify the set.
+        members = next((s for s in sets.contents if {m.index for m in s} == places), ())
     damaged = [m.id for m in members if m in damage.members and m.id in damage.damaged]
     new = sorted((m for m in members if m not in damage.members), key=lambda m: m.emptied_at)
     bad_places = [member.index for member in damage.members if member.id in damage.damaged]
@@ -212,9 +214,10 @@ def problem_count(view: model.View, run: Run) -> int:
     if not count or volume is None or volume.kind == "distribute":
         return count
     sets = _Sets(view, volume)
-    found = _recorded(
-        sets, run.earlier if run.earlier and run.standing is not run.progress else run
-    )
+    standing: Run | Earlier = run
+    if run.earlier and run.standing is not run.progress:
+        standing = run.earlier
+    found = _recorded(sets, standing)
     gone = sum(damage.problems for damage in found) == count
     return 0 if gone and not any(any(_affected(damage, sets)) for damage in found) else count
 

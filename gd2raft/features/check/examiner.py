@@ -114,13 +114,16 @@ class Examiner:
         for exam in await all_of(FileExam(self.bricks, s, place, options).run() for s in missing):
             known[exam.subvol.number] = exam
         exams = [known[number] for number in sorted(known)]
-        holders = [
-            e for e in exams if any(f.is_regular and not f.is_pointer for f in e.found.files)
-        ]
-        await all_of(exam.sum_up() for exam in holders if len(holders) > 1)
+        holders = []
+        for exam in exams:
+            if any(file.is_regular and not file.is_pointer for file in exam.found.files):
+                holders.append(exam)
+        if len(holders) > 1:  # Only digests can show whether two sets have the same data.
+            await all_of(exam.sum_up() for exam in holders)
         evidence, deleting = await self.evidence(place, exams)
         evidence = replace(evidence, miscounted=await self._miscounted(evidence))
-        if not (judgement := judge(evidence)).verdicts and not judgement.healing:
+        judgement = judge(evidence)
+        if not judgement.verdicts and not judgement.healing:
             return None
         files = [
             (brick, look.entry.gfid, 0 if look.entry.is_directory else look.inode)
@@ -181,22 +184,23 @@ class Examiner:
             return None
         first = verdicts[0].bad[0] // width * width
         bricks = range(first, first + width)
+        options = []
+        if not verdicts[0].remedy:
+            options = list(nameless.options(self.bricks.sets[0].shape, verdicts[0], bricks))
         return Case(
             place=f"<gfid:{gfid}>",
             judgement=Judgement(tuple(verdicts)),
             stamp=_stamp(verdicts, gfid),
-            options=()
-            if verdicts[0].remedy
-            else tuple(nameless.options(self.bricks.sets[0].shape, verdicts[0], bricks)),
+            options=tuple(options),
         )
 
     async def _free_name(self, subvol: BrickSet, copies: Iterable[Resolved]) -> str:
         """Return a path that is on record for a file, and that no other file has taken."""
         for entry in sorted({entry for each in copies for entry in each.entries}):
             parent, _, name = entry.partition("/")
-            if GFID_PATH.fullmatch(f"gfid:{parent}") and (
-                above := await self.bricks.path_of(parent)
-            ):
+            if not GFID_PATH.fullmatch(f"gfid:{parent}"):
+                continue
+            if above := await self.bricks.path_of(parent):
                 path = posixpath.join(above, name)
                 looks = await all_of(
                     self.bricks.look(s, path, deep=False) for s in self.bricks.sets
@@ -214,11 +218,8 @@ class Examiner:
         path = case.place
         prefix = ""
         verdicts = case.judgement.verdicts
-        if (
-            verdicts
-            and (shard := shard_of(path))
-            and (whole := await self.bricks.path_of(shard[0]))
-        ):
+        shard = shard_of(path) if verdicts else None
+        if shard and (whole := await self.bricks.path_of(shard[0])):
             path = whole
             prefix = f"shard {shard[1]}: "
         if any(verdict.remedy == "merge" for verdict in verdicts):
