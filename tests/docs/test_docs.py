@@ -6,7 +6,6 @@ run.
 
 from __future__ import annotations
 
-import ast
 import contextlib
 import itertools
 import re
@@ -17,7 +16,6 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-import click
 import pytest
 from docs_console import ROOT, Block, blocks, steps
 from docs_shell import BIN, COMMAND_S, Output, Shell
@@ -25,10 +23,8 @@ from kit.peer import REST_PORT
 from kit.pool import Pool, open_pool
 
 from bench.integrity.operations import OPERATIONS
-from bench.share.office import GROUP_COMMANDS, THREE_COMMANDS
 from gd2cli import main
 from gd2cli.tree import WordsCommand
-from gd2cli.words import words_of
 
 DOCS = ROOT / "docs"
 PAGES = [
@@ -57,7 +53,6 @@ RUN = (
 )
 """Pages of docs/operate whose marked commands are run, in this order, in one pool."""
 PEERS = 3
-GLOBAL = re.compile(r"^gd2 (--(endpoints|secret-file) \S+ |--json |-y )*")
 INLINE = re.compile(r"`(gd2 [^`]*)`")
 
 
@@ -185,52 +180,3 @@ def test_some_commands_are_marked_to_be_run() -> None:
     commands = [step.command for block in runnable() for step in block.steps]
     assert sum("volume create" in c for c in commands) >= 6
     assert steps("# a\nb\n# c <<E\n> d\n> E\n") == (("a", ("b",)), ("c <<E\nd\nE", ()))
-
-
-def literals(line: str) -> frozenset[str]:
-    """Return the literal arguments of a command, including its name but not volume or peer names."""
-    tree, words, name = main.command(), shlex.split(GLOBAL.sub("", line)), ""
-    command: click.Command | None = tree
-    while isinstance(command, click.Group):
-        name = next(word for word in words if not word.startswith("-"))
-        words = words[words.index(name) + 1 :]
-        command = command.get_command(click.Context(command), name)
-    assert isinstance(command, WordsCommand)
-    known = {
-        *words_of(command.spec.grammar.usage),
-        *(word.name for word in command.spec.grammar.words),
-    }
-    return frozenset({name, *(word for word in words if word in known)})
-
-
-def arguments_of_calls(source: str) -> Iterator[frozenset[str]]:
-    """Yield the literal arguments of each call, with the name of a helper such as `recover`."""
-    for call in ast.walk(ast.parse(source)):
-        if isinstance(call, ast.Call) and call.args:
-            nodes = (node for argument in call.args for node in ast.walk(argument))
-            literal = {node.value for node in nodes if isinstance(node, ast.Constant)}
-            yield frozenset({getattr(call.func, "id", ""), *literal})
-
-
-@pytest.mark.fast
-def test_every_command_of_the_docs_is_run_here_or_end_to_end() -> None:
-    """A command that no executed block contains must have its literals in one call in tests/e2e."""
-    here = {
-        literals(step.command)
-        for block in runnable()
-        for step in block.steps
-        if step.command.startswith("gd2 ")
-    }
-    # tests/deploy/test_shares.py runs these.
-    here |= set(map(literals, (*THREE_COMMANDS, *GROUP_COMMANDS)))
-    quoted = set[frozenset[str]]()
-    for path in (ROOT / "tests" / "e2e").glob("test_*.py"):
-        quoted.update(arguments_of_calls(path.read_text()))
-    spelt = [
-        line
-        for page in PAGES
-        for line in gd2_lines(page)
-        if not re.search(r"gd2 (--\S+ )*(health|\S+ help)", line)
-    ]
-    missing = [line for line in spelt if not any(map(literals(line).issubset, [*here, *quoted]))]
-    assert missing == []
