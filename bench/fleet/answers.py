@@ -9,7 +9,10 @@ import msgspec
 
 from bench.fleet.state import BRICK_BYTES, Fleet
 from gd2raft.core import model
+from gd2raft.core.volumes.brick_survey import BrickReport
+from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.features.capacity import disks
+from gd2raft.gluster.evidence.zone_reports import ZONE_COPIES, VolumeReports
 from gd2raft.peers.relayed_queries import RELAY, Question, Relayed
 from gd2raft.queries.built_in import HEAL_COUNT
 from gd2raft.queries.kind import Answered
@@ -29,10 +32,14 @@ WORKING = BrickFacts(
 
 
 class Answers:
-    """`pending` is the number of entries in the heal index of each brick."""
+    """`pending` is the number of entries in the heal index of each brick.
+
+    `revisions` has the revision of each volume's record, which a real peer would know.
+    """
 
     def __init__(self, fleet: Fleet) -> None:
         self.pending = 0
+        self.revisions: dict[str, int] = {}
         self._bricks: dict[str, list[tuple[str, model.Brick]]] = defaultdict(list)
         for volume in fleet.volumes:
             for brick in volume.bricks():
@@ -69,7 +76,20 @@ class Answers:
             return Answered(value={"bricks": {b.id: WORKING for _, b in self._bricks[peer_id]}})
         if ask == HEAL_COUNT.name:
             return Answered(value=self._for_bricks(peer_id, volume, {"entries": self.pending}))
+        if ask == ZONE_COPIES.name:
+            return Answered(value=self._copies(peer_id))
         return Answered(error="a simulated peer does not answer this query")
+
+    def _copies(self, peer_id: str) -> dict[str, Any]:
+        """Report all bricks of the peer, although a real one omits the sets outside the zone."""
+        marks = Marks(online=True, more=False)
+        report = BrickReport(
+            online=True, running=True, online_s=900.0, mounts=1, hosts=1, marks=marks
+        )
+        return {
+            name: VolumeReports(self.revisions.get(name, 0), {brick.id: report})
+            for name, brick in self._bricks[peer_id]
+        }
 
     def _for_bricks(self, peer_id: str, volume: str, value: Any) -> dict[str, Any]:
         own = [brick.id for name, brick in self._bricks[peer_id] if name == volume]

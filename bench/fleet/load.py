@@ -31,6 +31,7 @@ def usual_commands(pool: FleetPool, name: str) -> list[list[str]]:
         ["status"],
         ["health"],
         ["peer", "list"],
+        ["zone", "list"],
         ["device", "list"],
         ["volume", "list"],
         ["volume", "info", volume],

@@ -48,6 +48,7 @@ class FleetPool:
             self._answers = Answers(self.fleet)
             stand_ins.serve(self._answers.handlers)
             self._store({model.peer_key(host.id): host for host in hosts} | self.fleet.records())
+            self._answers.revisions = self._revisions()
             self._wait_until_online(self.size)
             yield
 
@@ -101,6 +102,11 @@ class FleetPool:
         _, state = snapshot.decode("export", self.download(0, "/v1/cluster/export"))
         key = model.peer_key(self.status()["peer-id"])
         return model.load(key, state.items[key].value, model.Peer)
+
+    def _revisions(self) -> dict[str, int]:
+        _, state = snapshot.decode("export", self.download(self.leader(), "/v1/cluster/export"))
+        names = (volume.name for volume in self.fleet.volumes)
+        return {name: state.items[model.volume_key(name)].modified for name in names}
 
     def _peer_address(self, number: int) -> str:
         return f"{self.crowd.address(number)}:{PEER_PORT}"

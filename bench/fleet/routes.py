@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from bench.fleet.state import Fleet
+from bench.fleet.state import ZONES, Fleet
 
 ABSENT = "absent"
 """Names a snapshot, a job or anything else of which the fleet has none."""
@@ -24,6 +24,7 @@ def reads(document: Mapping[str, Any], fleet: Fleet) -> Iterator[tuple[str, str]
     known = {
         "volume": volume.name,
         "peer": brick.peer_id,
+        "zone": ZONES[0],
         "device": brick.device,
         "option": "performance.io-cache",
     }

@@ -163,7 +163,7 @@ def _write_docs(measured: Measurement, peers: int) -> None:
     facts = [
         f"The state has {peers:,} peers in four zones, {peers * DEVICES_PER_PEER:,} devices and {peers * VOLUMES_PER_PEER:,} started replica 3 volumes. "
         "Three voters are real daemons with default timeouts and ordinary priority. The other peers are **simulated** by one thread. "
-        "They hold leases, and answer queries for capacity, brick status and heal counts over TLS. "
+        "They hold leases, and answer queries for capacity, brick status, heal counts and a zone's copies over TLS. "
         "A follower answers a relayed query for the peers below it, which saves one hop. They refuse other queries and run no steps.",
         f"The leader answers every GET route of the OpenAPI document ({len(measured.reads) // 2} requests, one at a time) and the usual commands. "
         f"This is repeated with one zone offline, `HEAL_PENDING` on the surviving bricks of its volumes, and {load.WRITERS} clients that change volumes. "

@@ -36,6 +36,7 @@ NAMES: dict[str, Callable[[Get], list[str]]] = {
     "VOLUME": _listed("volumes"),
     "PEER": _listed("peers"),
     "OLD": _listed("peers"),
+    "ZONE": _listed("zones"),
     "KEY": _listed("options"),
     "SNAPSHOT": lambda get: [
         each["snapinfo"]["name"] for volume in get("snapshots") for each in volume["snaps"]
@@ -72,6 +73,8 @@ def expected(grammar: Grammar, typed: Sequence[str]) -> tuple[list[str], list[st
     >>> [expected(grammar, typed)[0] for typed in ([], ["v"], ["v", "k"], ["v", "k", "1"])]
     [['VOLUME'], ['KEY'], ['VALUE'], ['KEY']]
     """
+    if list(typed) == ["zone"] and "| zone ZONE" in grammar.usage:
+        return ["ZONE"], []
     known = {name: word for word in grammar.words for name in (word.name, *word.aliases)}
     position, tokens = 0, iter(typed)
     for token in tokens:

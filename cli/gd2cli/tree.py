@@ -61,16 +61,20 @@ TREE = {
             ),
             "edit": Leaf("peer_commands:edit", "Change the address or zone of a peer."),
             "ok-to-stop": Leaf(
-                "maintenance_commands:ok-to-stop", "Check whether peers can be stopped now."
+                "maintenance_commands:ok-to-stop", "Check whether peers or a zone can be stopped."
             ),
             "maintenance": Leaf(
-                "maintenance_commands:maintenance", "Take a peer out of service, or bring it back."
+                "maintenance_commands:maintenance", "Take a peer or zone out of service, or back."
             ),
             "status": Leaf("peer_commands:status", "Show which peers are online and offline."),
             "list": Leaf("peer_commands:list", "List all peers."),
             "disks": Leaf("disk_commands:disks", "Show the health of each brick's disks."),
         },
         {"add": "probe", "remove": "detach", "d": "detach"},
+    ),
+    "zone": Branch(
+        "Show the groups of peers that can fail together.",
+        {"list": Leaf("zone_commands:list", "List the zones, and what the loss of each stops.")},
     ),
     "pool": Branch(
         "Commands for compatibility with `gluster pool`.",

@@ -73,7 +73,7 @@ def zone(view: View, name: str) -> list[Peer]:
     if not name or not found:
         raise NotFound(
             f"no peer is in zone {name[:300]}",
-            hint="`gd2 peer list` shows the zone of each peer",
+            hint="`gd2 zone list` shows the zones",
             code="zone-not-found",
         )
     return sorted(found, key=lambda each: each.name)

@@ -21,10 +21,7 @@ class PeerSelection(Request, frozen=True, kw_only=True):
 
     def check_body(self) -> None:
         if bool(self.peers) == bool(self.zone):
-            raise Refused(
-                "the request must name either peers or a zone",
-                hint="give exactly one of the fields `peers` and `zone`",
-            )
+            raise Refused("the request must name either peers or a zone, but not both")
 
 
 def selected_peers(view: model.View, request: PeerSelection) -> list[model.Peer]:

@@ -142,6 +142,8 @@ ACTIONS: Mapping[str, Action] = {
     "VOLUME_TLS": Action("TLS of volume {volume}", "switched"),
     "WEBHOOK_ADD": Action("webhook {url}", "added"),
     "WEBHOOK_REMOVE": Action("webhook {url}", "removed"),
+    "ZONE_MAINTENANCE_ENTER": Action("zone {zone}", "put into maintenance"),
+    "ZONE_MAINTENANCE_EXIT": Action("zone {zone}", "returned to service"),
 }
 """The action of each command, by the name of the event that reports its success."""
 FAILED = "_FAILED"

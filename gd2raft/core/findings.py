@@ -117,6 +117,7 @@ class About(enum.Enum):
     """The kind of thing that a finding concerns."""
 
     POOL = "pool"
+    ZONE = "zone"
     PEER = "peer"
     VOLUME = "volume"
     BRICK = "brick"
@@ -146,7 +147,8 @@ class Finding(NamedTuple):
     empty if they do not apply. `since` is in epoch seconds, or 0 if unknown. If `do` is set, `do`
     and `run` replace the code's advice and command. `volumes` names the volumes that are affected
     by a finding about a peer or a service. `caused_by` adds to the causes of the code, and `names`
-    holds further placeholders of the code's advice with their values.
+    holds further placeholders of the code's advice with their values. `peers` holds the ids of the
+    peers of a zone. `raised_to` makes this one finding more severe than its code.
     """
 
     code: str
@@ -161,6 +163,12 @@ class Finding(NamedTuple):
     volumes: tuple[str, ...] = ()
     caused_by: tuple[str, ...] = ()
     names: tuple[tuple[str, str], ...] = ()
+    peers: tuple[str, ...] = ()
+    raised_to: Severity | None = None
+
+    @property
+    def severity(self) -> Severity:
+        return self.raised_to or catalog()[self.code].severity
 
     @property
     def advice(self) -> str:

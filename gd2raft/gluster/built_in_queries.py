@@ -14,11 +14,19 @@ from gd2raft.gluster.diagnostics import (
     statedump,
 )
 from gd2raft.gluster.diagnostics.query import AnyQuery, Query
-from gd2raft.gluster.evidence import brick_ports, brick_reports, heal_marks, open_files, xlators
+from gd2raft.gluster.evidence import (
+    brick_ports,
+    brick_reports,
+    heal_marks,
+    open_files,
+    xlators,
+    zone_reports,
+)
 from gd2raft.queries import built_in
 
 QUERIES: tuple[AnyQuery, ...] = (
     brick_reports.BRICK_COPIES,
+    zone_reports.ZONE_COPIES,
     brick_ports.QUERY,
     Query.of(built_in.BRICK_STATUS, bricks.status),
     Query.of(built_in.PROCESS_SHARING, bricks.sharing),

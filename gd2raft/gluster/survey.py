@@ -13,8 +13,10 @@ from collections.abc import Set as AbstractSet
 from functools import partial
 from typing import NamedTuple
 
+import msgspec
 from msgspec.structs import replace
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
 from gd2raft.core.unknown import Incomplete
 from gd2raft.core.volumes import brick_survey
@@ -23,8 +25,9 @@ from gd2raft.core.volumes.brick_survey import BrickReport, Survey
 from gd2raft.core.volumes.rating import Fault, Unconfirmed
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence.brick_reports import BRICK_COPIES, Subvolumes
+from gd2raft.gluster.evidence.zone_reports import ZONE_COPIES, VolumeReports, Zone
 from gd2raft.gluster.marks_search import MarksSearch, Page, is_cut_short
-from gd2raft.queries.kind import Sender
+from gd2raft.queries.kind import Answered, Sender
 from gd2raft.rest.call import Call
 from gd2raft.tasks import loop_time
 
@@ -32,6 +35,8 @@ QUERY_S = 12.0
 SURVEY_S = 20.0
 """Volumes that have not been examined after this time count as unknown."""
 VOLUMES_AT_ONCE, ATTEMPTS = 8, 3
+ZONE_VOLUMES_AT_ONCE = 64
+"""The volumes of a zone are spread over many peers, so more of them can be examined together."""
 SEARCH_S = 12.0
 """No further page of a heal backlog is read once a survey has taken this long."""
 
@@ -68,6 +73,32 @@ class Surveyor(NamedTuple):
         bricks = {b.id for volume in volumes for b in volume.bricks() if b.peer_id in peer_ids}
         return await self.around_bricks(volumes, bricks)
 
+    async def around_zone(
+        self, frozen: model.View, zone: str, peer_ids: AbstractSet[str]
+    ) -> Survey:
+        """Do what `around_peers` does for the peers of a zone, with one query for each peer.
+
+        Only the volumes that these replies do not settle are examined one by one.
+        """
+        volumes, asked = await beside_loop(_volumes_and_their_peers, frozen, peer_ids)
+        answers = await self.ask_around_zone(zone, asked)
+        online = self.online()
+        offline = {peer: self._silence(peer, "") for peer in asked if peer not in online}
+        survey = await beside_loop(_settled, frozen, volumes, peer_ids, answers, offline)
+        left = [volume for volume in volumes if volume.name not in survey.volumes]
+        bricks = {b.id for volume in left for b in volume.bricks() if b.peer_id in peer_ids}
+        rest = await self.around_bricks(left, bricks, ZONE_VOLUMES_AT_ONCE)
+        return replace(
+            rest, volumes=survey.volumes | rest.volumes, faults=survey.faults | rest.faults
+        )
+
+    async def ask_around_zone(self, zone: str, peers: Sequence[str]) -> Mapping[str, Answered]:
+        """Send ZONE_COPIES. The replies can be large, so decode them beside the loop."""
+        arguments = msgspec.to_builtins(Zone(zone))
+        return await self.sender.query_peers(
+            None, ZONE_COPIES.name, arguments, peers=peers, timeout_s=QUERY_S
+        )
+
     async def faults(self, volume: model.Volume, brick_ids: AbstractSet[str]) -> dict[str, Fault]:
         """Return the faults of a volume, after examining the subvolumes with these bricks."""
         for _ in range(ATTEMPTS):  # A survey is void if the volume changes meanwhile.
@@ -79,10 +110,13 @@ class Surveyor(NamedTuple):
         return survey.faults_of(self.view(), volume)
 
     async def around_bricks(
-        self, volumes: Iterable[model.Volume], brick_ids: AbstractSet[str]
+        self,
+        volumes: Iterable[model.Volume],
+        brick_ids: AbstractSet[str],
+        at_once: int = VOLUMES_AT_ONCE,
     ) -> Survey:
         """Examine the subvolumes that contain one of the bricks."""
-        survey, slots = Survey(voters=tuple(self.voters)), asyncio.Semaphore(VOLUMES_AT_ONCE)
+        survey, slots = Survey(voters=tuple(self.voters)), asyncio.Semaphore(at_once)
         deadline = loop_time() + SEARCH_S
 
         async def examine(volume: model.Volume, revision: int) -> None:
@@ -144,6 +178,62 @@ class Surveyor(NamedTuple):
 
         parts = await asyncio.gather(*map(of_set, numbers))
         return {brick: fault for part in parts for brick, fault in part.items()}
+
+
+def _volumes_and_their_peers(
+    view: model.View, peer_ids: AbstractSet[str]
+) -> tuple[list[model.Volume], list[str]]:
+    volumes = brick_survey.started_volumes(view, peer_ids)
+    subvols = (subvol for volume in volumes for subvol in _sets_on(volume, peer_ids))
+    return volumes, sorted({brick.peer_id for subvol in subvols for brick in subvol.bricks})
+
+
+def _sets_on(volume: model.Volume, peer_ids: AbstractSet[str]) -> list[model.Subvolume]:
+    return [s for s in volume.subvols if any(brick.peer_id in peer_ids for brick in s.bricks)]
+
+
+def _settled(
+    view: model.View,
+    volumes: Sequence[model.Volume],
+    peer_ids: AbstractSet[str],
+    answers: Mapping[str, Answered],
+    offline: Mapping[str, Fault],
+) -> Survey:
+    """Rate the volumes of which the replies to ZONE_COPIES say all that is needed."""
+    replies = ZONE_COPIES.decode(answers).values
+    survey = Survey()
+    for volume in volumes:
+        revision = brick_survey.revision_of(view, volume)
+        faults: dict[str, Fault] = {}
+        for subvol in _sets_on(volume, peer_ids):
+            asked = [brick for brick in subvol.bricks if brick.peer_id not in offline]
+            reports = _reports_of(asked, volume.name, revision, replies)
+            if reports is None:
+                break
+            marks = brick_survey.marks_of(reports)
+            faults |= brick_survey.subvolume_faults(volume, subvol, reports, offline, marks)
+        else:
+            survey.faults.update(faults)
+            survey.volumes[volume.name] = revision
+    return survey
+
+
+def _reports_of(
+    bricks: Iterable[model.Brick],
+    volume: str,
+    revision: int,
+    replies: Mapping[str, Mapping[str, VolumeReports]],
+) -> dict[str, BrickReport] | None:
+    """Return the bricks' reports, or None if one is missing, partial or of another revision."""
+    reports = {}
+    for brick in bricks:
+        found = replies.get(brick.peer_id, {}).get(volume)
+        if found is None or found.needs_search or found.revision != revision:
+            return None
+        if brick.id not in found.bricks:
+            return None
+        reports[brick.id] = found.bricks[brick.id]
+    return reports
 
 
 def _faults_in(

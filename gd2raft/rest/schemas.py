@@ -11,9 +11,11 @@ from typing import Any, Literal, cast
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage import devices
+from gd2raft.core.storage.peer_usage import Usage
 from gd2raft.core.volumes import multi_client
 from gd2raft.core.volumes.availability import usable
 from gd2raft.rest.backend import BrickFacts, SizeInfo
@@ -64,6 +66,7 @@ class PeerInfo(Shape, frozen=True, kw_only=True):
 
     `metadata` includes the failure zone as `_zone`. `state` and `tags` apply to all of the peer's
     devices. `fingerprint` is the SHA-256 of the public key by which other peers identify the peer.
+    `version` is that of its daemon. `usage` is null unless the request for the list asked for it.
     """
 
     id: str
@@ -77,6 +80,8 @@ class PeerInfo(Shape, frozen=True, kw_only=True):
     tags: dict[str, str] = {}
     fingerprint: str = ""
     in_maintenance: bool = False
+    version: str = ""
+    usage: Usage | None = None
 
 
 class BrickInfo(Shape, frozen=True, kw_only=True):
@@ -278,7 +283,7 @@ def peer_metadata(peer: model.Peer) -> dict[str, str]:
     return {**peer.metadata, "_zone": peer.zone or peer.id}
 
 
-def peer_info(peer: model.Peer, online: Mapping[str, int]) -> PeerInfo:
+def peer_info(peer: model.Peer, online: Mapping[str, int], usage: Usage | None = None) -> PeerInfo:
     return PeerInfo(
         id=peer.id,
         name=peer.name,
@@ -291,6 +296,8 @@ def peer_info(peer: model.Peer, online: Mapping[str, int]) -> PeerInfo:
         tags=peer.tags,
         fingerprint=peer.tls_key,
         in_maintenance=peer.in_maintenance,
+        version=feature_levels.version_of(peer.steps),
+        usage=usage,
     )
 
 

@@ -134,3 +134,34 @@ def test_a_narrow_terminal_gets_one_line_for_each_peer_and_no_ids():
     assert [line.split()[0] for line in narrow] == ["Name", *(peer["name"] for peer in peers)]
     for shown, columns in ((peers, None), (peers, 200), (peers[:1], 80)):
         assert "1" * 36 in peer_table(shown, Paint(False, columns))
+
+
+def test_peer_list_shows_usage_only_in_a_pool_with_zones_or_when_sorted_by_it(gd2, peer):
+    def with_usage(number, allocated, **fields):
+        usage = {"bricks": number, "size": 4 << 30, "allocated": allocated << 30}
+        return peer_info(f"id-{number}", f"node{number}", **fields) | {
+            "version": "1.3.0",
+            "usage": usage,
+        }
+
+    peer.answers["GET /v1/peers"] = (200, [peer_info() | {"version": "1.3.0", "usage": None}])
+    assert gd2("peer", "list", peers=peer).out.splitlines()[0].endswith("Zone")
+    assert len(peer.seen) == 1
+    peer.answers["GET /v1/peers"] = (200, [with_usage(1, 1), with_usage(2, 3, zone="a")])
+    lines = gd2("peer", "list", "sort", "used", peers=peer).out.splitlines()
+    assert lines[1].split()[-7:] == ["a", "1.3.0", "2", "3.0", "GiB", "(75", "%)"]
+    assert gd2("peer", "list", "sort", "colour", peers=peer).code == 2
+
+
+def test_ok_to_stop_still_takes_a_peer_called_zone_beside_another_peer(gd2, peer):
+    verdict = {"ok": True, "waiting-helps": False, "obstacles": [], "warnings": []}
+    peer.answers["GET /v1/zones/rack/ok-to-stop"] = (200, verdict)
+    assert (
+        gd2("peer", "ok-to-stop", "zone", "rack", peers=peer).out == "ok to stop zone rack: yes\n"
+    )
+    assert gd2("peer", "ok-to-stop", "zone", "node2", peers=peer).code != 0
+    peer.answers["GET /v1/peers/zone"] = (200, peer_info(name="zone"))
+    peer.answers["GET /v1/peers/zone/ok-to-stop"] = (200, verdict)
+    for more in (["node2"], ["node2", "node3"]):
+        ran = gd2("peer", "ok-to-stop", "zone", *more, peers=peer)
+        assert ran.out == f"ok to stop zone, {', '.join(more)}: yes\n"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Sequence
 from types import SimpleNamespace
 from typing import Any
@@ -14,9 +15,10 @@ from pool_kit import Pool, host, peer_id, peer_record
 from gd2raft.core import model
 from gd2raft.core.kv import Commit
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes.brick_survey import BrickReport
+from gd2raft.core.volumes.brick_survey import BrickReport, revision_of, started_volumes
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
+from gd2raft.gluster.evidence.zone_reports import VolumeReports
 from gd2raft.rest.backend import Answered
 
 
@@ -33,6 +35,7 @@ class Fleet:
         self.stale: set[str] = set()
         self.listening: set[str] = set()
         self.moved: list[str] = []
+        self.queries = Counter[str]()
         self.store = SimpleNamespace(
             get=self.pool.get,
             list=self.pool.list,
@@ -106,9 +109,12 @@ class Fleet:
     async def query_peers(
         self, volume: model.Volume, name: str, arguments: Any, *, peers: Any, timeout_s: float
     ) -> dict[str, Answered]:
+        self.queries[name] += len(peers)
         answers = dict.fromkeys(peers, Answered(error="the peer is offline"))
         for peer in set(peers) & self.pool.online:
-            if name == "brick-port":
+            if name == "zone-copies":
+                answers[peer] = Answered(value=msgspec.to_builtins(self._reports_of(peer)))
+            elif name == "brick-port":
                 brick = next(b for b in volume.bricks() if b.id == arguments["brick"])
                 answers[peer] = Answered(value={"listening": brick.peer_id in self.listening})
             elif name == "brick-copies":
@@ -120,6 +126,13 @@ class Fleet:
                 marks = {brick.id: self._report(volume, brick).marks for brick in own}
                 answers[peer] = Answered(value=msgspec.to_builtins(marks))
         return answers
+
+    def _reports_of(self, peer: str) -> dict[str, VolumeReports]:
+        found = {}
+        for volume in started_volumes(self.view(), [peer]):
+            own = {b.id: self._report(volume, b) for b in volume.bricks() if b.peer_id == peer}
+            found[volume.name] = VolumeReports(revision_of(self.view(), volume), own)
+        return found
 
     def _report(self, volume: model.Volume, brick: model.Brick) -> BrickReport:
         accused = [b.id for b in volume.subvol_of(brick).bricks if b.id in self.stale]

@@ -8,13 +8,16 @@ from typing import Any
 import pytest
 from devices_kit import GIB, refused
 from evacuation_kit import Fleet
+from pool_kit import peer_id
 
 from gd2raft.commands import sizing
 from gd2raft.commands.peer_selection import PeerSelection, selected_peers
-from gd2raft.core.monitoring import health_checks
+from gd2raft.core.findings import Finding
+from gd2raft.core.monitoring import causes, health_checks
 from gd2raft.core.plan import NotFound, Refused
 from gd2raft.core.records import Maintenance
 from gd2raft.daemon.admission import zone_overlaps
+from gd2raft.features.zones.rest import zone_infos
 
 pytestmark = pytest.mark.fast
 WIDE = {"disperse": 6, "disperse_redundancy": 2, "size": 4 * GIB}
@@ -68,13 +71,13 @@ def test_a_peer_in_maintenance_gets_no_new_brick(keep_bricks: bool) -> None:
 
 
 @pytest.mark.parametrize("strict", [{}, STRICT])
-def test_a_zone_that_breaks_a_set_is_warned_of_and_stays_a_finding_if_strict(
+def test_a_zone_that_breaks_a_set_is_warned_of_and_is_a_notice_unless_strict(
     strict: dict[str, bool],
 ) -> None:
     fleet = Fleet(4, "abcd")
     fleet.create("v", (1, 2, 3), replica=3, **strict)
 
-    def edit(zone: str) -> tuple[list[str], list[str]]:
+    def edit(zone: str) -> tuple[list[str], list[tuple[str, str]]]:
         fleet.pool.do("peer-edit", None, peer="node2", zone=zone)
         request = fleet.pool.request("peer-edit", peer="node2", zone=zone)
         hooks = [entry.cautions for entry in zone_overlaps.ENTRIES if entry.applies_to(request)]
@@ -82,12 +85,12 @@ def test_a_zone_that_breaks_a_set_is_warned_of_and_stays_a_finding_if_strict(
         found = health_checks.findings(fleet.view(), seen)
         return (
             [text for hook in hooks if hook for text in hook(fleet.view(), request)],
-            [each.what for each in found if each.code == "ZONE_OVERLAP"],
+            [(each.what, each.severity.value) for each in found if each.code == "ZONE_OVERLAP"],
         )
 
     warnings, findings = edit("a")
     assert len(warnings) == 1 and "volume v cannot lose zone a" in warnings[0]
-    assert findings == (warnings if strict else [])
+    assert findings == [(warnings[0], "warning" if strict else "info")]
     assert edit("d") == ([], [])
 
 
@@ -101,3 +104,61 @@ def test_a_request_names_either_peers_or_a_zone() -> None:
     for wrong in (PeerSelection(), PeerSelection(peers=[first.name], zone="b")):
         with pytest.raises(Refused, match="either peers or a zone"):
             wrong.check_body()
+
+
+def findings_of(fleet: Fleet, quorum: bool = True) -> list[Finding]:
+    seen = health_checks.Seen(quorum=quorum, leader="l", voters=3, online=fleet.online())
+    return health_checks.findings(fleet.view(), seen)
+
+
+def causes_of(fleet: Fleet, quorum: bool = True) -> list[tuple[str, str]]:
+    found = findings_of(fleet, quorum)
+    roots = causes.root_causes(found)
+    return [(each.code, each.name) for each in found if each not in roots]
+
+
+def test_a_pool_with_two_zones_gets_no_notice_about_them() -> None:
+    fleet = Fleet(4, "abab")
+    fleet.create("v", (1, 2, 3), replica=3)
+    assert findings_of(fleet) == []
+
+
+def test_a_zone_without_power_is_one_cause_and_nobody_is_advised_to_move_its_bricks() -> None:
+    fleet = Fleet(6, "abcabc")
+    fleet.create("v", (1, 2, 3), replica=3)
+    fleet.create("plain", (6,))
+    fleet.switch_off(3)
+    assert causes_of(fleet) == [("PEER_OFFLINE", "node3")]
+    fleet.switch_off(6)
+    assert causes_of(fleet) == [("ZONE_OFFLINE", "c")]
+    found = findings_of(fleet)
+    assert {"PEER_OFFLINE", "VOLUME_DEGRADED", "VOLUME_UNKNOWN"} < {each.code for each in found}
+    assert not any(word in each.advice for each in found for word in ("peer replace", "drain"))
+    assert causes_of(fleet, quorum=False) == [("NO_QUORUM", "")]
+
+
+def test_a_zone_of_one_peer_or_in_maintenance_is_not_reported_as_offline() -> None:
+    fleet = Fleet(5, "aabbc")
+    for number in (3, 4):
+        fleet.edit_peer(number, maintenance=Maintenance(since=1.0))
+    fleet.switch_off(3, 4, 5)
+    assert "ZONE_OFFLINE" not in {each.code for each in findings_of(fleet)}
+
+
+def test_the_list_of_zones_shows_what_the_loss_of_each_would_stop() -> None:
+    fleet = Fleet(6, "abcabc")
+    fleet.create("even", (1, 2, 3), replica=3)
+    fleet.create("uneven", (1, 4, 5), replica=3)
+    voters = [peer_id(number) for number in (1, 2, 5)]
+
+    def losses() -> dict[str, tuple[list[str], bool]]:
+        infos = zone_infos(fleet.view(), fleet.online(), voters)
+        return {info.name: (info.needed_by, info.needed_for_quorum) for info in infos}
+
+    assert losses() == {"a": (["uneven"], False), "b": ([], True), "c": ([], False)}
+    first = zone_infos(fleet.view(), fleet.online(), voters)[0]
+    assert (first.peers, first.online, first.voters, first.bricks) == (2, 2, 1, 3)
+    assert 3 * GIB <= first.size - first.free < 4 * GIB
+    fleet.switch_off(3, 6)
+    assert losses() == {"a": (["even", "uneven"], False), "b": (["even"], True), "c": ([], False)}
+    assert zone_infos(Fleet(3).view(), set(), []) == []

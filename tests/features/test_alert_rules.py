@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Severity
@@ -164,3 +165,12 @@ def test_a_message_is_given_up_only_an_hour_after_a_newer_one_was_accepted() -> 
     assert ledger.failing_since == 1e6 and outbox.reaches_someone(ledger)
     assert outbox.after_attempt(ledger, *ledger.outbox, "refused", set(), 2e6 + 3599) == ledger
     assert outbox.after_attempt(ledger, *ledger.outbox, "refused", set(), 2e6 + 3600) == Ledger()
+
+
+def test_a_zone_with_thousands_of_volumes_gives_one_message_and_one_all_clear() -> None:
+    site = Site()
+    names = [f"v{number}" for number in range(rules.CONSEQUENCES_MAX + 100)]
+    degraded = [replace(finding("DEGRADED", "ZONE"), id=name) for name in names]
+    assert site.run(2, finding("ZONE"), *degraded) == ["ZONE"]
+    assert site.run(3, *(replace(each, cause="") for each in degraded[-50:])) == []
+    assert site.run(2) == ["ZONE has cleared"]

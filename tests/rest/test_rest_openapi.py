@@ -34,6 +34,7 @@ BODIES: dict[str, Any] = {
     "webhook-add": {"url": "http://127.0.0.1:9/"},
     "webhook-remove": {"url": "http://127.0.0.1:9/"},
     "peer-edit": {"zone": "z"},
+    "zone-maintenance-enter": {"force": True},
     "volume-create": {
         "name": "v2",
         "bricks": ["node1:/new", "node2:/new"],
@@ -137,6 +138,7 @@ def fill(path: str) -> str:
         .replace("{peer}", "node2")
         .replace("{option}", "performance.io-cache")
         .replace("{transaction}", "t1")
+        .replace("{zone}", "z")
         .replace("{group}", "own")
         .replace("{code}", "PEER_OFFLINE")
         .replace("{file}", "index.html")
@@ -239,7 +241,16 @@ def test_the_described_parameters_are_the_accepted_ones(rest: Rest) -> None:
         for p in document["paths"]["/v1/volumes"]["get"]["parameters"]
         if p["in"] == "query"
     ]
-    assert volumes == ["min-revision", "consistency", "limit", "cursor", "key", "value"]
+    assert volumes == [
+        "min-revision",
+        "consistency",
+        "limit",
+        "cursor",
+        "key",
+        "value",
+        "peer",
+        "zone",
+    ]
     start = {
         p["name"] for p in document["paths"]["/v1/volumes/{volume}/start"]["post"]["parameters"]
     }

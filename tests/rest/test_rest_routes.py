@@ -34,6 +34,8 @@ def test_peers_have_glusterd2s_shape(rest: Rest) -> None:
         "tags": {},
         "fingerprint": "",
         "in-maintenance": False,
+        "version": peers[0]["version"],
+        "usage": None,
     }
     assert [p["id"] for p in peers] == [PEER, OTHER]
 

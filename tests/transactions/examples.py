@@ -196,6 +196,8 @@ REPLACED = {
     "force": True,
 }
 IN_MAINTENANCE = ("peer-maintenance-enter", {"peer": "node2", "force": True})
+ZONED = tuple(("peer-edit", {"peer": name, "zone": "b"}) for name in ("node2", "node3"))
+ZONE_IN_MAINTENANCE = ("zone-maintenance-enter", {"zone": "b", "force": True})
 SNAPSHOT_READY = (all_features, CREATED, STARTED)
 SNAPSHOT = ("snapshot-create", {"volname": "v1", "snapname": "s1"})
 S1 = {"snapshot": "s1"}
@@ -231,6 +233,8 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "cluster-rekey": (Example({}, (all_features,)),),
     "peer-maintenance-enter": (Example(IN_MAINTENANCE[1], (all_features,)),),
     "peer-maintenance-exit": (Example({"peer": "node2"}, (all_features, IN_MAINTENANCE)),),
+    "zone-maintenance-enter": (Example(ZONE_IN_MAINTENANCE[1], (all_features, *ZONED)),),
+    "zone-maintenance-exit": (Example({"zone": "b"}, (all_features, *ZONED, ZONE_IN_MAINTENANCE)),),
     "cluster-voters": (Example({"voters": 3}),),
     "takeover-back": (Example({"peer": "node1"}, (taken_over,)),),
     "takeover-finish": (Example({}, (taken_over,)),),

@@ -6,14 +6,17 @@ interrupted and repeated at any time.
 
 from __future__ import annotations
 
+import shlex
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
+from gd2cli.output.health_text import more
 from gd2cli.output.progress import LINE_EVERY_S
 from gd2cli.output.tables import Paint
-from gd2cli.problems import Problem, clean
+from gd2cli.peer_selection import ZONE, PeerSelection, select_peers
+from gd2cli.problems import NOT_FOUND, Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.times import ago, parse_duration
 from gd2cli.words import Grammar, Parsed, Word, WordError, action
@@ -24,12 +27,16 @@ if TYPE_CHECKING:
 
 POLL_S, POLL_MAX_S = 0.2, 5.0
 LINES_MAX = 6
+ITEMS_MAX = 30
+"""A large zone can have thousands of obstacles, of which --json shows all."""
+ACTIONS = ("enter", "exit", "status")
 HAND_OVER_S = 120
 WAIT_S = 24 * 3600
 STUCK_S = 300.0
 """How long `exit --wait` tolerates a problem that waiting does not fix, such as an offline peer."""
 STATES = {
     "none": "is not in maintenance",
+    "partial": "is partly in maintenance",
     "entering": "is entering maintenance",
     "active": "is in maintenance and can be stopped",
     "healing": "has left maintenance and is being healed",
@@ -37,84 +44,118 @@ STATES = {
 
 
 def ok_to_stop(session: Session, words: Parsed) -> None:
-    peers = (*words.names, *words.rest)
-    for answer in _verdicts(session, peers, words, time.monotonic() + _wait_s(words)):
+    try:
+        _check(session, select_peers(words)[0], words)
+    except (Problem, WordError) as error:
+        # Up to 1.2.0, `zone node2` named two peers. It still does if there is no such zone.
+        is_no_zone = isinstance(error, WordError) or error.exit_code == NOT_FOUND
+        if not (is_no_zone and words.name(0) == ZONE and words.rest and _has_peer(session, ZONE)):
+            raise
+        _check(session, PeerSelection(peers=(*words.names, *words.rest)), words)
+
+
+def _has_peer(session: Session, name: str) -> bool:
+    try:
+        session.get("peers", name)
+    except Problem:
+        return False
+    return True
+
+
+def _check(session: Session, chosen: PeerSelection, words: Parsed) -> None:
+    for answer in _verdicts(session, chosen, words, time.monotonic() + _wait_s(words)):
         if answer.data["ok"] or not answer.data["waiting-helps"]:
             break
-    session.show(answer, lambda verdict: verdict_text(", ".join(peers), verdict, session.paint))
+    names = str(chosen) if chosen.zone else ", ".join(chosen.peers)
+    session.show(answer, lambda verdict: verdict_text(names, verdict, session.paint))
     if not answer.data["ok"]:
-        raise Problem(f"{', '.join(peers)} cannot be stopped now")
+        raise Problem(f"{names} cannot be stopped now")
 
 
 def verdict_text(peers: str, verdict: dict[str, Any], paint: Paint) -> str:
     answer = paint("good", "yes") if verdict["ok"] else paint("bad", "no")
     lines = [f"ok to stop {peers}: {answer}"]
-    for obstacle in verdict["obstacles"]:
+    for obstacle in verdict["obstacles"][:ITEMS_MAX]:
         prospect = "This is temporary, so try again later. " if obstacle["waiting-helps"] else ""
         label = "warning: " if obstacle["acceptable"] else ""
         lines += [f"  {label}{clean(obstacle['what'])}", f"    {prospect}{clean(obstacle['do'])}"]
-    for warning in verdict["warnings"]:
+    lines += more(len(verdict["obstacles"]) - ITEMS_MAX, "  ")
+    for warning in verdict["warnings"][:ITEMS_MAX]:
         lines.append(
             f"  {'accepted' if warning['acceptable'] else 'note'}: {clean(warning['what'])}"
         )
         lines += [] if warning["acceptable"] else [f"    {clean(warning['do'])}"]
+    lines += more(len(verdict["warnings"]) - ITEMS_MAX, "  ")
     return "\n".join(lines)
 
 
 def maintenance(session: Session, words: Parsed) -> None:
-    verb, more = action(words.rest or ("status",), ("enter", "exit", "status"))
+    chosen, verb = select_peers(words, ACTIONS)
+    if len(chosen.peers) > 1:
+        word, _ = action(chosen.peers[1:], ACTIONS)
+        raise WordError(f"{words.rest[1]!r} cannot be used with {word}")
+    verb = verb or "status"
     allowed = {"enter": words.values.keys(), "exit": {"wait", "for"}}.get(verb, set())
-    if wrong := [*more, *sorted(words.values.keys() - allowed)]:
+    if wrong := sorted(words.values.keys() - allowed):
         raise WordError(f"{wrong[0]!r} cannot be used with {verb}")
     run = {"enter": _enter, "exit": _exit, "status": _status}[verb]
-    session.show(run(session, words.name(0), words), status_text)
+    noun = "zone" if chosen.zone else "peer"
+    session.show(run(session, chosen, words), lambda info: status_text(info, noun))
 
 
-def status_text(info: dict[str, Any]) -> str:
+def status_text(info: dict[str, Any], noun: str = "peer") -> str:
     state = STATES[info["state"]]
     if info["state"] == "none" and not info["pending"]:
         state = "is in service and fully healed"
     elif info["since"]:
         state += f" (maintenance began {ago(info['since'], time.time())} ago)"
-    pending = (f"  {clean(item['what'])}. {item['do']}".rstrip() for item in info["pending"])
-    return "\n".join([f"peer {info['name']} {state}", *pending])
+    lines = [f"{noun} {clean(info['name'])} {state}"]
+    for item in info["pending"][:ITEMS_MAX]:
+        lines.append(f"  {clean(item['what'])}. {item['do']}".rstrip())
+    return "\n".join([*lines, *more(len(info["pending"]) - ITEMS_MAX, "  ")])
 
 
-def _status(session: Session, peer: str, _: Parsed) -> Response:
-    return session.get("peers", peer, "maintenance")
+def _path(chosen: PeerSelection) -> tuple[str, str]:
+    return ("zones", chosen.zone) if chosen.zone else ("peers", chosen.peers[0])
 
 
-def _enter(session: Session, peer: str, words: Parsed) -> Response:
+def _status(session: Session, chosen: PeerSelection, _: Parsed) -> Response:
+    return session.get(*_path(chosen), "maintenance")
+
+
+def _enter(session: Session, chosen: PeerSelection, words: Parsed) -> Response:
     if words.flag("force"):
-        session.confirm(f"Peer {peer} will be taken out of service even if volumes go offline.")
-    _claim(session, peer, words)
-    for answer in _watch(session, peer, time.monotonic() + HAND_OVER_S):
+        subject = f"Zone {chosen.zone}" if chosen.zone else f"Peer {chosen.peers[0]}"
+        session.confirm(f"{subject} will be taken out of service even if volumes go offline.")
+    _claim(session, chosen, words)
+    for answer in _watch(session, chosen, time.monotonic() + HAND_OVER_S):
         if answer.data["state"] == "active":
             return answer
         if answer.data["state"] != "entering":
             raise Problem(
-                f"someone else has ended the maintenance of peer {peer}; see `gd2 events` for who "
-                "did, and do not stop the peer until it is in maintenance again"
+                f"someone else has ended the maintenance of {chosen}; see `gd2 events` for who "
+                "did, and do not stop it until it is in maintenance again"
             )
+    names = (ZONE, chosen.zone) if chosen.zone else chosen.peers
+    command = f"gd2 peer maintenance {shlex.join(names)}"
     raise Problem(
-        f"peer {peer} is in maintenance, but cannot be stopped yet: {_pending(answer)}",
-        hint=f"watch `gd2 peer maintenance {peer} status`, or give up with `gd2 peer maintenance "
-        f"{peer} exit`",
+        f"{chosen} is in maintenance, but cannot be stopped yet: {_pending(answer)}",
+        hint=f"watch `{command} status`, or give up with `{command} exit`",
     )
 
 
-def _claim(session: Session, peer: str, words: Parsed) -> None:
+def _claim(session: Session, chosen: PeerSelection, words: Parsed) -> None:
     """Send the request. With `wait`, repeat it for as long as waiting helps."""
     body = {"accept": _accepted(words), **words.given("keep-bricks"), **words.given("force")}
     deadline = time.monotonic() + _wait_s(words)
     while True:
         try:
-            session.write("POST", "peers", peer, "maintenance", "enter", body=body)
+            session.write("POST", *_path(chosen), "maintenance", "enter", body=body)
             return
         except Problem as problem:
             if problem.code != "not-ok-to-stop" or time.monotonic() >= deadline:
                 raise
-            for answer in _verdicts(session, (peer,), words, deadline):
+            for answer in _verdicts(session, chosen, words, deadline):
                 if answer.data["ok"]:
                     break
                 if not answer.data["waiting-helps"]:
@@ -122,17 +163,18 @@ def _claim(session: Session, peer: str, words: Parsed) -> None:
                     break
 
 
-def _exit(session: Session, peer: str, words: Parsed) -> Response:
+def _exit(session: Session, chosen: PeerSelection, words: Parsed) -> Response:
     wait_s = _wait_s(words)
-    session.write("POST", "peers", peer, "maintenance", "exit", body={})
+    session.write("POST", *_path(chosen), "maintenance", "exit", body={})
     hopeful_at = time.monotonic()
-    for answer in _watch(session, peer, time.monotonic() + wait_s):
+    for answer in _watch(session, chosen, time.monotonic() + wait_s):
         state, pending = answer.data["state"], answer.data["pending"]
         if not wait_s or (state == "none" and not pending):
             return answer
-        if state in ("entering", "active"):
+        if state in ("partial", "entering", "active"):
+            subject = f"a peer of {chosen}" if state == "partial" else chosen
             raise Problem(
-                f"someone else has put peer {peer} into maintenance again; ask them before you "
+                f"someone else has put {subject} into maintenance again; ask them before you "
                 "end it (`gd2 events` shows who it was)"
             )
         needs_repair = any(item.get("stale") or item.get("disk-failed") for item in pending)
@@ -140,28 +182,28 @@ def _exit(session: Session, peer: str, words: Parsed) -> Response:
             hopeful_at = time.monotonic()
         elif time.monotonic() - hopeful_at > STUCK_S or needs_repair:
             break
-    advice = "".join(f"{do} " for do in sorted({item["do"] for item in pending} - {""}))
+    advice = "".join(f"{do} " for do in sorted({item["do"] for item in pending} - {""})[:ITEMS_MAX])
     raise Problem(
-        f"peer {peer} has left maintenance, but is not healed yet: {_pending(answer)}",
+        f"{chosen} has left maintenance, but is not healed yet: {_pending(answer)}",
         hint=f"{advice}Healing continues in the background. Repeat the command to keep waiting.",
     )
 
 
-def _watch(session: Session, peer: str, deadline: float) -> Iterator[Response]:
-    return _poll(lambda: session.get("peers", peer, "maintenance"), "pending", deadline)
+def _watch(session: Session, chosen: PeerSelection, deadline: float) -> Iterator[Response]:
+    return _poll(lambda: session.get(*_path(chosen), "maintenance"), "pending", deadline)
 
 
 def _verdicts(
-    session: Session, peers: Sequence[str], words: Parsed, deadline: float
+    session: Session, chosen: PeerSelection, words: Parsed, deadline: float
 ) -> Iterator[Response]:
     query = {
-        "also": ",".join(peers[1:]),
+        "also": ",".join(chosen.peers[1:]),
         "accept": ",".join(_accepted(words)),
         "keep-bricks": "true" if words.flag("keep-bricks") else "",
     }
     query = {name: value for name, value in query.items() if value}
     return _poll(
-        lambda: session.get("peers", peers[0], "ok-to-stop", query=query), "obstacles", deadline
+        lambda: session.get(*_path(chosen), "ok-to-stop", query=query), "obstacles", deadline
     )
 
 
@@ -196,7 +238,8 @@ def _shortened(lines: list[str]) -> list[str]:
 
 
 def _pending(answer: Response) -> str:
-    return "; ".join(item["what"] for item in answer.data["pending"]) or "the last check is pending"
+    lines = _shortened([item["what"] for item in answer.data["pending"]])
+    return "; ".join(lines) or "the last check is pending"
 
 
 def _accepted(words: Parsed) -> list[str]:
@@ -244,23 +287,27 @@ CHECK = (
 COMMANDS = {
     "ok-to-stop": Spec(
         Grammar(
-            "PEER... [accept VOLUME[,VOLUME...]] [keep-bricks] [--wait [for TIME]]",
+            "(PEER... | zone ZONE) [accept VOLUME[,VOLUME...]] [keep-bricks] [--wait [for TIME]]",
             names=("PEER",),
             rest="PEER",
             words=(*CHECK, *WAIT),
         ),
-        "Check whether the peers can be stopped together without an outage. The exit code is 0 "
-        "for yes and 1 for no.\n\n"
+        "Check whether the peers, or all peers of a zone, can be stopped together without an "
+        "outage. The exit code is 0 for yes and 1 for no.\n\n"
         "The answer is no if a volume without redundancy would go offline, unless you name that "
         "volume after accept. With keep-bricks, the check assumes that only the daemons stop. "
         "With --wait, the check is repeated for as long as the obstacles are temporary.",
         ok_to_stop,
-        examples=("gd2 peer ok-to-stop node2", "gd2 peer ok-to-stop node2 --wait for 30m"),
+        examples=(
+            "gd2 peer ok-to-stop node2",
+            "gd2 peer ok-to-stop node2 --wait for 30m",
+            "gd2 peer ok-to-stop zone rack2",
+        ),
     ),
     "maintenance": Spec(
         Grammar(
-            "PEER enter [accept VOLUME[,VOLUME...]] [keep-bricks] [force] [--wait [for TIME]] | "
-            "PEER exit [--wait [for TIME]] | PEER [status]",
+            "(PEER | zone ZONE) (enter [accept VOLUME[,VOLUME...]] [keep-bricks] [force] "
+            "[--wait [for TIME]] | exit [--wait [for TIME]] | [status])",
             names=("PEER",),
             rest="ACTION",
             words=(
@@ -274,8 +321,13 @@ COMMANDS = {
         "bricks. When it returns, the peer can be switched off. With force, it ignores the "
         "checks.\n\n"
         "`exit` starts the bricks again. With --wait, it shows the progress of self-heal and "
-        "returns when the peer is fully healed.",
+        "returns when the peer is fully healed.\n\n"
+        "With a zone, either all of its peers enter maintenance or none does.",
         maintenance,
-        examples=("gd2 peer maintenance node2 enter", "gd2 peer maintenance node2 exit --wait"),
+        examples=(
+            "gd2 peer maintenance node2 enter",
+            "gd2 peer maintenance node2 exit --wait",
+            "gd2 peer maintenance zone rack2 enter",
+        ),
     ),
 }

@@ -7,13 +7,14 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.output.tables import Cell, Paint, table
+from gd2cli.output.tables import Cell, Paint, size, table
 from gd2cli.problems import NOT_FOUND, Problem
 from gd2cli.spec import Spec
-from gd2cli.words import Grammar, Parsed, Word, WordError
+from gd2cli.words import Grammar, Parsed, Word, WordError, one_of
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
+    from gd2cli.transport.client import Response
 
 JOIN_WORDS = "gd2 peer join "
 AT_ONCE = 100
@@ -150,6 +151,7 @@ def status(session: Session, words: Parsed) -> None:
     ask_for(
         session,
         words,
+        get_peers(session, words),
         lambda peers, everybody, stale: status_text(
             peers, everybody, session.paint, max(1, page), stale=stale
         ),
@@ -157,25 +159,40 @@ def status(session: Session, words: Parsed) -> None:
 
 
 def list_peers(session: Session, words: Parsed) -> None:
+    """List the peers. A pool with zones is large enough to need their versions and usage too."""
+    order = ORDERS[one_of(words.text("sort") or "name", tuple(ORDERS), "the order")]
+    answer = get_peers(session, words)
+    has_zones = any(zone_of(peer) != "-" for peer in answer.data)
+    # A daemon up to 1.2.0 reports neither versions nor usage.
+    if words.text("sort") == "used" or (has_zones and "version" in answer.data[0]):
+        answer = session.get("peers", query={"usage": "true"})
+    if words.text("sort"):
+        answer.data.sort(key=order)
     ask_for(
         session,
         words,
-        lambda peers, _, stale: peer_table(sorted(peers, key=by_name), session.paint, stale=stale),
+        answer,
+        lambda peers, _, stale: peer_table(sorted(peers, key=order), session.paint, stale=stale),
     )
+
+
+def get_peers(session: Session, words: Parsed) -> Response:
+    if words.flag("online") and words.flag("offline"):
+        raise WordError("online and offline cannot be combined", "omit both to show all peers")
+    return session.get("peers")
 
 
 def ask_for(
     session: Session,
     words: Parsed,
+    answer: Response,
     render: Callable[[list[dict[str, Any]], list[dict[str, Any]], bool], str],
 ) -> None:
     """Show the peers that match the filters, or the unchanged response if there are no filters.
 
     `render` receives the matching peers, all peers, and whether the response is stale.
     """
-    if words.flag("online") and words.flag("offline"):
-        raise WordError("online and offline cannot be combined", "omit both to show all peers")
-    answer, who, zone = session.get("peers"), words.name(0), words.text("zone")
+    who, zone = words.name(0), words.text("zone")
     if not (who or zone or words.flag("online") or words.flag("offline")):
         session.show(answer, lambda peers: render(peers, peers, answer.stale))
         return
@@ -248,6 +265,10 @@ def peer_table(peers: list[dict[str, Any]], paint: Paint, *, stale: bool = False
         for p in peers
     ]
     heads = ["UUID", "Name", "Address", "State", "Zone"]
+    if peers and all(peer.get("usage") for peer in peers):
+        heads += ["Version", "Bricks", "Allocated"]
+        for row, peer in zip(rows, peers, strict=True):
+            row += [peer["version"], peer["usage"]["bricks"], allocated_text(peer["usage"])]
     text = table(heads, rows, paint, title=1)
     if len(peers) > 1 and text.count("\n") > len(peers):  # The terminal is too narrow for the ids.
         return table(heads[1:], [row[1:] for row in rows], paint)
@@ -257,6 +278,21 @@ def peer_table(peers: list[dict[str, Any]], paint: Paint, *, stale: bool = False
 def by_name(peer: dict[str, Any]) -> list[str | int]:
     """Return a natural sort key, which puts node9 before node10."""
     return [int(part) if part.isdecimal() else part for part in re.split(r"([0-9]+)", peer["name"])]
+
+
+def fullest_first(peer: dict[str, Any]) -> tuple[float, int, list[str | int]]:
+    """Return a sort key: the allocated share of the peer's devices, and then its bricks."""
+    usage = peer.get("usage") or {"allocated": 0, "size": 0, "bricks": 0}
+    return -usage["allocated"] / (usage["size"] or 1), -usage["bricks"], by_name(peer)
+
+
+ORDERS: dict[str, Callable[[dict[str, Any]], Any]] = {"name": by_name, "used": fullest_first}
+
+
+def allocated_text(usage: dict[str, int]) -> str:
+    if not usage["size"]:
+        return "-"
+    return f"{size(usage['allocated'])} ({100 * usage['allocated'] // usage['size']} %)"
 
 
 def state_cell(peer: dict[str, Any], *, stale: bool) -> Cell:
@@ -383,10 +419,16 @@ COMMANDS = {
         examples=("gd2 peer status offline",),
     ),
     "list": Spec(
-        Grammar("[PEER] [online|offline] [zone ZONE]", optional=("PEER",), words=FILTERS),
+        Grammar(
+            "[PEER] [online|offline] [zone ZONE] [sort name|used]",
+            optional=("PEER",),
+            words=(*FILTERS, Word("sort", "text", help="With used, the fullest peers come first.")),
+        ),
         "List the peers of the pool, optionally filtered by state or zone. PEER is an id, name "
-        "or address.",
+        "or address.\n\n"
+        "In a pool with zones, or with `sort used`, the list also shows each peer's version, its "
+        "number of bricks, and the space that bricks have allocated on its devices.",
         list_peers,
-        examples=("gd2 peer list zone rack2",),
+        examples=("gd2 peer list zone rack2", "gd2 peer list sort used"),
     ),
 }

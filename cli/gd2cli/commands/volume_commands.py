@@ -94,9 +94,11 @@ def info(session: Session, words: Parsed) -> None:
 
 
 def list_volumes(session: Session, words: Parsed) -> None:
-    volumes = session.get("volumes")
+    query = {name: words.text(name) for name in ("peer", "zone") if words.text(name)}
+    volumes = session.get("volumes", query=query)
     session.show(volumes, lambda found: "\n".join(v["name"] for v in found))
-    say_if_none(volumes.data)
+    if not query:
+        say_if_none(volumes.data)
 
 
 STATUS_WORDS = {
@@ -243,7 +245,16 @@ COMMANDS = {
         examples=("gd2 volume info data",),
     ),
     "list": Spec(
-        Grammar(""), "List the names of all volumes.", list_volumes, examples=("gd2 volume list",)
+        Grammar(
+            "[peer PEER] [zone ZONE]",
+            words=(
+                Word("peer", "text", help="Show only the volumes with a brick on this peer."),
+                Word("zone", "text", help="Show only the volumes with a brick in this zone."),
+            ),
+        ),
+        "List the names of all volumes, or of those that a peer or a zone has bricks of.",
+        list_volumes,
+        examples=("gd2 volume list", "gd2 volume list peer node2"),
     ),
     "status": Spec(
         Grammar(

@@ -51,6 +51,8 @@ def _explains(cause: Finding) -> Iterator[_Place]:
     yield from (("volume", name) for name in cause.affected_volumes)
     if cause.about is About.POOL:
         yield ("pool",)
+    elif cause.about is About.ZONE:
+        yield from (("peer", peer_id) for peer_id in cause.peers)
     elif cause.about is About.BRICK:
         yield "brick", cause.name
     elif cause.about is About.VOLUME:

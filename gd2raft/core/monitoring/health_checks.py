@@ -46,11 +46,9 @@ def findings(
         *feature_checks.findings(view),
     ]
     found = [finding if finding.since else _dated(finding, facts.conditions) for finding in found]
-    rank = {
-        code.name: (list(Severity).index(code.severity), position)
-        for position, code in enumerate(catalog().values())
-    }
-    return sorted(found, key=lambda finding: rank[finding.code])
+    severities = list(Severity)
+    position = {name: number for number, name in enumerate(catalog())}
+    return sorted(found, key=lambda each: (severities.index(each.severity), position[each.code]))
 
 
 def reset_bricks(view: model.View) -> list[str]:

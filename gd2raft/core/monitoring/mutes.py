@@ -39,8 +39,9 @@ def holding(view: model.View, now: float) -> list[Mute]:
 
 def acknowledged(view: model.View, found: Iterable[Finding], now: float) -> set[Finding]:
     """Return the notices that still read as they did when they were acknowledged."""
-    known = {mute.code: mute.notices for mute in _unexpired(view, now)}
-    return {f for f in found if f.code in known and digest_of(f.what) in known[f.code]}
+    known = {mute.code: set(mute.notices) for mute in _unexpired(view, now)}
+    notices = (f for f in found if f.code in known and not f.raised_to)
+    return {f for f in notices if digest_of(f.what) in known[f.code]}
 
 
 def _unexpired(view: model.View, now: float) -> list[Mute]:

@@ -13,6 +13,8 @@ from gd2raft.core.volumes import availability
 from gd2raft.core.wording import listed
 
 NAMED_MAX = 4
+ZONES_MIN = 3
+"""With fewer zones, most sets cannot lose one wherever they are placed."""
 
 
 class Overlap(NamedTuple):
@@ -39,7 +41,16 @@ def zone_of(view: model.View, peer_id: str) -> str:
 
 def named_zones(view: model.View) -> dict[str, str]:
     """Return the zone of each peer that was given one, by peer id."""
-    return {peer.id: peer.zone for peer in view.peers() if peer.zone and peer.zone != peer.id}
+    return {peer.id: peer.zone for peer in view.peers() if peer.named_zone}
+
+
+def members(view: model.View) -> dict[str, list[model.Peer]]:
+    """Return the peers of each named zone."""
+    found: dict[str, list[model.Peer]] = {}
+    for peer in view.peers():
+        if peer.named_zone:
+            found.setdefault(peer.zone, []).append(peer)
+    return found
 
 
 def is_strict(volume: model.Volume) -> bool:

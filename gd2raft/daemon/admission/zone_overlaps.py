@@ -13,8 +13,6 @@ from gd2raft.core import model
 from gd2raft.core.storage import zones
 from gd2raft.extension.admission import Admission
 
-ZONES_MIN = 3
-"""With fewer zones, most sets cannot lose one wherever they are placed."""
 WARNINGS_MAX = 5
 
 
@@ -29,7 +27,7 @@ def _warn_about_volumes(view: model.View, names: Iterable[str], peer_id: str = "
                 found.append(overlap)
                 break
     # Only a command that makes an overlap pays for a look at all peers.
-    if found and len(set(zones.named_zones(view).values())) < ZONES_MIN:
+    if found and len(set(zones.named_zones(view).values())) < zones.ZONES_MIN:
         found = [overlap for overlap in found if zones.is_strict(overlap.volume)]
     warnings = [overlap.describe(view) for overlap in found]
     if len(warnings) > WARNINGS_MAX:

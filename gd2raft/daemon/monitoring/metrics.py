@@ -2,8 +2,8 @@
 
 Values are read at scrape time. Labels come from the code, such as RPC method names, and never name
 volumes or peers. Otherwise each peer in a pool of a thousand would export a thousand series. The
-exceptions are this peer's own id and the few peers that are in maintenance. Features add
-series for this peer's own bricks (feature_metrics.py).
+exceptions are this peer's own id, the zones and the few peers that are in maintenance. Features
+add series for this peer's own bricks (feature_metrics.py).
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from gd2raft.core.monitoring import mutes
 from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.exposition import gauge, head, sample
 from gd2raft.core.monitoring.health_checks import PoolObservation, findings
+from gd2raft.core.storage import zones
 from gd2raft.core.transactions.phases import Phase, Transaction
 from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
 from gd2raft.daemon.monitoring.loop_stalls import LoopStalls
@@ -30,6 +31,8 @@ from gd2raft.rpc.traffic import Traffic
 HEALTH = "gd2raft_health_findings"
 LONGEST_STALL = "gd2raft_event_loop_longest_stall_seconds"
 IDENTITY, MAINTENANCE = "gd2raft_peer_info", "gd2raft_peer_maintenance"
+OWN_ZONE = "gd2raft_zone_info"
+ZONE_PEERS, ZONE_ONLINE = "gd2raft_zone_peers", "gd2raft_zone_peers_online"
 
 
 class Number(NamedTuple):
@@ -92,6 +95,7 @@ class DaemonMetrics:
             lines = [gauge(f"gd2raft_{name}", text, value) for name, text, value in numbers]
             lines.append(_of_health(view, seen, leads=leads))
             lines.append(_of_maintenance(view, peer_id, leads=leads))
+            lines.append(_of_zones(view, seen, peer_id, leads=leads))
             return "".join(lines)
 
         return await beside_loop(render)
@@ -189,13 +193,34 @@ def _of_health(view: model.View, seen: PoolObservation, *, leads: bool) -> str:
         return family
     found = findings(view, seen)
     explained = expected(view, found) | mutes.acknowledged(view, found, seen.now)
-    number = Counter(finding.code for finding in found if finding not in explained)
+    number = Counter({(code.name, code.severity): 0 for code in catalog().values()})
+    number.update((each.code, each.severity) for each in found if each not in explained)
     muted = _muted(view)
     return family + "".join(
-        sample(HEALTH, number[code.name], code=code.name, severity=code.severity.value)
-        for code in catalog().values()
-        if code.name not in muted and not code.on_request
+        sample(HEALTH, count, code=code, severity=severity.value)
+        for (code, severity), count in number.items()
+        if code not in muted and not catalog()[code].on_request
     )
+
+
+def _of_zones(view: model.View, seen: PoolObservation, peer_id: str, *, leads: bool) -> str:
+    """Return the series with the label `zone`. A pool without zones has none."""
+    lines = []
+    own = view.peer(peer_id)
+    if own is not None and own.named_zone:
+        lines.append(head(OWN_ZONE, "gauge", "Always 1. The label is the zone of this peer."))
+        lines.append(sample(OWN_ZONE, 1, zone=own.zone))
+    members = zones.members(view) if leads else {}
+    if members:
+        lines.append(head(ZONE_PEERS, "gauge", "Peers of each zone, reported by the leader."))
+        lines += [sample(ZONE_PEERS, len(peers), zone=zone) for zone, peers in members.items()]
+        lines.append(
+            head(ZONE_ONLINE, "gauge", "Online peers of each zone, reported by the leader.")
+        )
+        for zone, peers in members.items():
+            online = sum(peer.id in seen.online for peer in peers)
+            lines.append(sample(ZONE_ONLINE, online, zone=zone))
+    return "".join(lines)
 
 
 def _of_maintenance(view: model.View, peer_id: str, *, leads: bool) -> str:

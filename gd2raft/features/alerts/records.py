@@ -29,7 +29,8 @@ class Incident(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
     `id` and `consequences` are ids of findings. `severity` is the highest that was reported.
     `reported` is the time of the last message in epoch seconds. A `cleared` incident is remembered
-    for a while, and is `flapping` if it returns.
+    for a while, and is `flapping` if it returns. `unlisted` has the codes of the consequences
+    for whose ids there was no room.
     """
 
     id: str
@@ -39,6 +40,7 @@ class Incident(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     reported: float
     peer_id: str = ""
     consequences: tuple[str, ...] = ()
+    unlisted: tuple[str, ...] = ()
     cleared: bool = False
     flapping: bool = False
 

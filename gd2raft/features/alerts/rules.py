@@ -110,10 +110,12 @@ def review(
     reports, aftermath = [], set[str]()
     for each in [each for each in known.values() if not each.cleared]:
         absent_s, left = seen.absent_s(each.id), unreported.intersection(each.consequences)
+        if each.unlisted:
+            left |= {id_ for id_ in unreported if causes[id_].finding.code in each.unlisted}
         if left and 0 < absent_s < AFTERMATH_S and not _is_worse(each, [causes[i] for i in left]):
             aftermath |= left
         elif absent_s >= (FLAP_S if each.flapping else CLEAR_S):
-            known[each.id] = replace(each, cleared=True, reported=now, consequences=())
+            known[each.id] = replace(each, cleared=True, reported=now, consequences=(), unlisted=())
             reports.append(Report(Change.CLEARED, each))
     for id_, cause in causes.items():
         if id_ in unreported:
@@ -155,9 +157,11 @@ def _incident(old: Incident | None, cause: Cause, now: float) -> Incident:
 
 
 def _with_consequences(incident: Incident, cause: Cause | None, most: int) -> Incident:
-    current = (each.id for each in cause.consequences) if cause and not incident.cleared else ()
-    ids = tuple(dict.fromkeys((*incident.consequences, *current)))
-    return replace(incident, consequences=ids[:most])
+    current = cause.consequences if cause and not incident.cleared else []
+    ids = tuple(dict.fromkeys((*incident.consequences, *(each.id for each in current))))
+    left_out = set(ids[most:])  # A large zone has thousands of volumes.
+    codes = {*incident.unlisted, *(each.code for each in current if each.id in left_out)}
+    return replace(incident, consequences=ids[:most], unlisted=tuple(sorted(codes)))
 
 
 def printable(text: str) -> str:

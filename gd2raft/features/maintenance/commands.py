@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Annotated, Any
 
 import msgspec
@@ -48,14 +49,11 @@ def plan_enter(view: View, request: PeerMaintenanceEnter, ids: Ids) -> Plan:
             hint=f"when the work is done, run `gd2 peer maintenance {peer.name} exit --wait`",
             code="in-maintenance",
         )
-    # The commit fails if any peer or volume has changed, and the plan is then made again. That is
-    # why two requests cannot both count on the same spare copy.
-    view.peers()
-    view.reader.get(model.VOLUMES_GUARD)
+    depend_on_all_copies(view)
     stop = Stop({peer.id}, view.online, request.keep_bricks, request.accept)
     verdict = judge(view.glance, request.survey, stop)
     if not verdict.ok and not request.force:
-        raise _refusal(peer, verdict, request.accept)
+        raise refusal(f"peer {peer.name}", verdict, request.accept)
     return _stored(view, peer, Maintenance(since=ids.now, keep_bricks=request.keep_bricks))
 
 
@@ -73,7 +71,17 @@ def _stored(view: View, peer: model.Peer, maintenance: Maintenance) -> Plan:
     )
 
 
-def _refusal(peer: model.Peer, verdict: Verdict, accepted: list[str]) -> Refused:
+def depend_on_all_copies(view: View) -> None:
+    """Make the commit fail if any peer or volume has changed. The plan is then made again.
+
+    That is why two requests cannot both count on the same spare copy.
+    """
+    view.peers()
+    view.reader.get(model.VOLUMES_GUARD)
+
+
+def refusal(subject: str, verdict: Verdict, accepted: Sequence[str]) -> Refused:
+    """Explain why the `subject`, such as "peer node2", cannot be stopped."""
     reasons = listed([obstacle.what for obstacle in verdict.obstacles], OBSTACLES_NAMED, "; ")
     first = next((o for o in verdict.obstacles if not o.waiting_helps), verdict.obstacles[0])
     do = first.do.removesuffix(accept_advice([first.volume]))
@@ -81,12 +89,12 @@ def _refusal(peer: model.Peer, verdict: Verdict, accepted: list[str]) -> Refused
         do += accept_advice([*accepted, *(o.volume for o in verdict.obstacles if o.acceptable)])
     prospect = "This is temporary, so try again later. " if verdict.waiting_helps else ""
     return Refused(
-        f"peer {peer.name} cannot be stopped now: {reasons}",
+        f"{subject} cannot be stopped now: {reasons}",
         hint=f"{prospect}{do}",
         code="not-ok-to-stop",
         fields={
             "waiting-helps": str(verdict.waiting_helps).lower(),
-            "summary": f"peer {peer.name} cannot be stopped now",
+            "summary": f"{subject} cannot be stopped now",
             "obstacles": listed([o.what for o in verdict.obstacles], OBSTACLES_NAMED, "\n"),
         },
     )

@@ -11,14 +11,21 @@ from gd2raft.features.maintenance import (
     hung_bricks,
     isolation,
     rest,
+    zone_commands,
 )
 
 FEATURE = Feature(
     name="maintenance",
-    commands=(commands.ENTER, commands.EXIT, isolation.COMMAND),
+    commands=(
+        commands.ENTER,
+        commands.EXIT,
+        zone_commands.ENTER,
+        zone_commands.EXIT,
+        isolation.COMMAND,
+    ),
     amend=dict.fromkeys(commands.NEED_BRICKS, commands.check_peers_in_service),
     health=(health.CHECK,),
-    admission=(*admission.ENTRIES, hung_bricks.ADMISSION),
+    admission=(*admission.ENTRIES, zone_commands.ADMISSION, hung_bricks.ADMISSION),
     routes=rest.ROUTES,
     steps=(isolation.STEP,),
     controllers=(healing.CONTROLLER, hung_bricks.CONTROLLER),

@@ -50,12 +50,14 @@ class Stop(NamedTuple):
     """The question: can the peers with these ids stop, given the peers that are online?
 
     With `keep_bricks`, only their daemons stop. `accept` names the volumes that may go offline.
+    `spared` names the volumes whose copies have just been judged, and need not be rated again.
     """
 
     peers: AbstractSet[str]
     online: AbstractSet[str]
     keep_bricks: bool = False
     accept: Sequence[str] = ()
+    spared: AbstractSet[str] = frozenset()
 
 
 def judge(view: model.View, survey: Survey, stop: Stop) -> Verdict:
@@ -63,15 +65,16 @@ def judge(view: model.View, survey: Survey, stop: Stop) -> Verdict:
     accepted = {lookup.volume(view, name).name for name in stop.accept}
     staying = {p.id for p in view.peers() if p.id in stop.online and not p.in_maintenance}
     staying -= stop.peers
+    volumes = [] if stop.keep_bricks else started_volumes(view, stop.peers)
     found = [
-        *(() if stop.keep_bricks else _of_volumes(view, survey, stop, staying)),
+        *(() if stop.keep_bricks else _of_volumes(view, volumes, survey, stop, staying)),
         *(() if stop.keep_bricks else _of_duties(view, stop, staying)),
         *_of_server_quorum(view, stop, staying),
         *_of_voters(view, survey.voters, stop, staying),
     ]
     waived = [o for o in found if o.acceptable and o.volume in accepted]
-    found = [_with_accept(obstacle) for obstacle in found if obstacle not in waived]
-    damage = () if stop.keep_bricks else _of_damage(view, stop, [*found, *waived])
+    damage = list(_of_damage(view, volumes, stop, found))
+    found = [_with_accept(o) for o in found if not (o.acceptable and o.volume in accepted)]
     return verdict_of(found, [*waived, *damage, *_sole_voter(view, survey.voters, stop, staying)])
 
 
@@ -93,14 +96,19 @@ def accept_advice(volumes: Sequence[str]) -> str:
 
 
 def _of_volumes(
-    view: model.View, survey: Survey, stop: Stop, staying: AbstractSet[str]
+    view: model.View,
+    volumes: Sequence[model.Volume],
+    survey: Survey,
+    stop: Stop,
+    staying: AbstractSet[str],
 ) -> Iterator[Obstacle]:
-    codes = codes_around(view, volumes := started_volumes(view, stop.peers))
+    codes = codes_around(view, (volume for volume in volumes if volume.name not in stop.spared))
     for volume in volumes:
         own = [brick for brick in volume.bricks() if brick.peer_id in stop.peers]
-        faults = survey.faults_of(view, volume, codes)
-        yield from obstacles.of_bricks(view, volume, faults, {brick.id for brick in own})
-        yield from _of_work(view, volume, brick_name(view, own[0]) if own else "")
+        if volume.name not in stop.spared:
+            faults = survey.faults_of(view, volume, codes)
+            yield from obstacles.of_bricks(view, volume, faults, {brick.id for brick in own})
+        yield from _of_work(view, volume, own)
     for volume in view.volumes():
         if volume.state is model.VolumeState.STARTED:
             yield from _of_thin_arbiters(view, volume, stop, staying)
@@ -111,19 +119,26 @@ def _of_duties(view: model.View, stop: Stop, staying: AbstractSet[str]) -> Itera
         yield Obstacle(reason="duty", acceptable=True, **duty._asdict())
 
 
-def _of_damage(view: model.View, stop: Stop, given: Sequence[Obstacle]) -> Iterator[Obstacle]:
-    for volume in started_volumes(view, stop.peers):
-        own = {brick.id for brick in volume.bricks() if brick.peer_id in stop.peers}
-        yield from obstacles.damage_warnings(view, volume, own, given)
+def _of_damage(
+    view: model.View, volumes: Sequence[model.Volume], stop: Stop, given: Sequence[Obstacle]
+) -> Iterator[Obstacle]:
+    given = [obstacle for obstacle in given if obstacle.reason == obstacles.DAMAGED]
+    for volume in volumes:
+        if volume.name not in stop.spared:
+            own = {brick.id for brick in volume.bricks() if brick.peer_id in stop.peers}
+            yield from obstacles.damage_warnings(view, volume, own, given)
 
 
-def _of_work(view: model.View, volume: model.Volume, brick: str) -> Iterator[Obstacle]:
+def _of_work(
+    view: model.View, volume: model.Volume, own: Sequence[model.Brick]
+) -> Iterator[Obstacle]:
     if (job := jobs.under_way(view, volume)) is not None:
         what, do = f"a running {job.kind.value}", f"See `gd2 job show {job.id}`."
     elif (lock := view.lock(f"volume/{volume.name}")) is not None:
         what, do = f"the running command {lock.command}", "See `gd2 transaction list`."
     else:
         return
+    brick = brick_name(view, own[0]) if own else ""
     yield Obstacle(
         reason="job",
         what=f"volume {volume.name}: brick {brick} is needed by {what}",

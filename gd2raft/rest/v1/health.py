@@ -39,7 +39,7 @@ ROUTES = Routes()
 class AboutInfo(Shape, frozen=True, kw_only=True):
     """The object that a finding is about.
 
-    `name` is the name of a peer or volume, or PEER:/path for a brick or device. `peer-id` and
+    `name` is the name of a zone, peer or volume, or PEER:/path for a brick or device. `peer-id` and
     `volume` identify the peer and volume that the object belongs to, and are "" if there is none.
     """
 
@@ -178,7 +178,7 @@ class HealthRoutes:
         return Reply(
             headers=headers,
             body=Health(
-                healthy=not any(counts(f.code, quiet) for f in found if f not in explained),
+                healthy=not any(counts(f, quiet) for f in found if f not in explained),
                 peers=len(status["peers"]),
                 volumes=len(volumes),
                 started=len(started),
@@ -215,14 +215,14 @@ class HealthRoutes:
 
 
 def place_of(finding: Finding) -> tuple[int, str]:
-    return list(findings.Severity).index(catalog()[finding.code].severity), finding.key
+    return list(findings.Severity).index(finding.severity), finding.key
 
 
-def counts(code: str, muted: Set[str]) -> bool:
-    """Return whether a finding with this code makes the pool unhealthy."""
-    if catalog()[code].always_counts:
+def counts(finding: Finding, muted: Set[str]) -> bool:
+    """Return whether a finding makes the pool unhealthy."""
+    if catalog()[finding.code].always_counts:
         return True
-    return code not in muted and catalog()[code].severity is not findings.Severity.INFO
+    return finding.code not in muted and finding.severity is not findings.Severity.INFO
 
 
 class _Questions(NamedTuple):
@@ -344,10 +344,9 @@ async def failing_parts(call: Call) -> list[FailingPart]:
 
 
 def finding_info(finding: Finding, first_seen: float, cause: Finding | None) -> FindingInfo:
-    code = catalog()[finding.code]
     return FindingInfo(
-        code=code.name,
-        severity=code.severity,
+        code=finding.code,
+        severity=finding.severity,
         what=finding.what,
         do=finding.advice,
         command=finding.command,

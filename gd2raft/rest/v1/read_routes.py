@@ -5,12 +5,13 @@ They read this peer's copy of the state and change nothing.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.storage import peer_usage
 from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import modified
@@ -18,14 +19,20 @@ from gd2raft.rest.pages import from_cursor, paged, wants_page
 from gd2raft.rest.peer_queries import chosen_bricks
 from gd2raft.rest.plain_http import may_be_overheard
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import BRICK, KEY, ONLINE, PAGED, READ, VALUE, Routes
+from gd2raft.rest.routes import BRICK, KEY, ONLINE, PAGED, READ, VALUE, Parameter, Routes
 from gd2raft.rest.v1 import options, transactions
 
 ROUTES = Routes(parameters=READ)
+USAGE = Parameter("usage", "Also count each peer's bricks and allocated space.", "boolean")
+ON_PEER = Parameter("peer", "Return only volumes with a brick on this peer.", reach="volume")
+IN_ZONE = Parameter("zone", "Return only volumes with a brick in this zone.", reach="volume")
 
 
 @ROUTES.read(
-    "GET /v1/peers", "peer-list", list[schemas.PeerInfo], parameters=(*PAGED, KEY, VALUE, ONLINE)
+    "GET /v1/peers",
+    "peer-list",
+    list[schemas.PeerInfo],
+    parameters=(*PAGED, KEY, VALUE, ONLINE, USAGE),
 )
 async def list_peers(call: Call) -> Reply:
     """List the peers of the pool."""
@@ -40,7 +47,9 @@ def _peer_list(call: Call, view: model.View, online: Mapping[str, int]) -> Reply
         if online_only in (None, p.id in online) and wanted(call, schemas.peer_metadata(p))
     )
     page, headers = paged(call, peers, lambda p: p.id)
-    return Reply(body=[schemas.peer_info(p, online) for p in page], headers=headers)
+    usages = {p.id: peer_usage.of_peer(view, p.id) for p in page} if call.truth("usage") else {}
+    infos = [schemas.peer_info(peer, online, usages.get(peer.id)) for peer in page]
+    return Reply(body=infos, headers=headers)
 
 
 @ROUTES.read("GET /v1/peers/{peer}", "peer-get", schemas.PeerInfo, etag=True, errors=(404,))
@@ -57,20 +66,32 @@ async def get_peer(call: Call) -> Reply:
     "GET /v1/volumes",
     "volume-list",
     list[schemas.VolumeInfo],
-    parameters=(*PAGED, KEY, VALUE),
+    parameters=(*PAGED, KEY, VALUE, ON_PEER, IN_ZONE),
+    errors=(404,),
     scope="any",
 )
 async def list_volumes(call: Call) -> Reply:
     """List the volumes."""
+    if "peer" in call.query:
+        await call.look_up(call.query["peer"])
     return await beside_loop(_volume_list, call, call.frozen_view())
 
 
 def _volume_list(call: Call, view: model.View) -> Reply:
     own = (v for v in from_cursor(call, view, model.VOLUMES, view.volume) if call.access.sees(v.id))
-    volumes = (v for v in own if wanted(call, v.metadata))
+    volumes: Iterator[model.Volume] = (v for v in own if wanted(call, v.metadata))
+    if "peer" in call.query:
+        volumes = _on_peers(volumes, [lookup.peer(view, call.query["peer"])])
+    if "zone" in call.query:
+        volumes = _on_peers(volumes, lookup.zone(view, call.query["zone"]))
     page, headers = paged(call, volumes, lambda v: v.name)
     infos = [schemas.volume_info(view, v) for v in page]
     return Reply(body=infos, headers=headers)
+
+
+def _on_peers(volumes: Iterator[model.Volume], peers: list[model.Peer]) -> Iterator[model.Volume]:
+    ids = {peer.id for peer in peers}
+    return (volume for volume in volumes if not ids.isdisjoint(volume.peer_ids()))
 
 
 @ROUTES.read("GET /v1/volumes/{volume}", "volume-get", schemas.VolumeInfo, etag=True, errors=(404,))

@@ -5,7 +5,7 @@ The codes without a check here arrive as notices from gd2raft/peers.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 from gd2raft.core import model
 from gd2raft.core.findings import (
@@ -18,7 +18,9 @@ from gd2raft.core.findings import (
 )
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.monitoring import recovery_advice
+from gd2raft.core.monitoring.conditions import POOL
 from gd2raft.core.monitoring.observations import Facts, PoolObservation, peer_name
+from gd2raft.core.storage import zones
 
 ADVISED_MAX = 2
 """If more peers are offline, only the first one's finding says how to give it up."""
@@ -92,6 +94,17 @@ NO_LEADER = Code(
     "gd2 cluster status",
     caused_by=("STATE_DISK_SLOW",),
 )
+ZONE_OFFLINE = Code(
+    "ZONE_OFFLINE",
+    Severity.WARNING,
+    "All peers of a zone are offline, which points to its power or its network. The findings about "
+    "those peers and their volumes follow from this one. A zone of one peer is reported only as "
+    "`PEER_OFFLINE`. See [large pools](../operate/large-pools.md#when-a-zone-is-offline).",
+    "Check the zone's power and its network. Leave the bricks where they are, because self-heal "
+    "copies only what they have missed when the zone returns. Until then, do not stop peers in "
+    "other zones.",
+    "gd2 peer status offline zone {name}",
+)
 PEER_OFFLINE = Code(
     "PEER_OFFLINE",
     Severity.WARNING,
@@ -102,7 +115,7 @@ PEER_OFFLINE = Code(
     "ssh {peer} systemctl restart gd2raft",
     expected=Expected.IN_MAINTENANCE,
     events=Events("PEER_DISCONNECT", "PEER_CONNECT"),
-    caused_by=("PEER_STRANGER", "NO_QUORUM", "HISTORY_DIVERGED"),
+    caused_by=("PEER_STRANGER", "NO_QUORUM", "HISTORY_DIVERGED", "ZONE_OFFLINE"),
 )
 PEER_STRANGER = Code(
     "PEER_STRANGER",
@@ -174,7 +187,7 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         what = f"the disk that holds the pool's state is read-only or full on peer {name}"
         yield Finding(DISK_FULL.name, what, About.PEER, name, peer_id)
     yield from _of_leadership(seen)
-    yield from _of_peers(view, seen)
+    yield from _of_peers(view, facts)
 
 
 def _of_leadership(seen: PoolObservation) -> Iterator[Finding]:
@@ -191,7 +204,21 @@ def _of_leadership(seen: PoolObservation) -> Iterator[Finding]:
         yield Finding(NO_LEADER.name, "no leader is known for the pool", About.POOL)
 
 
-def _of_peers(view: model.View, seen: PoolObservation) -> Iterator[Finding]:
+def _of_zones(view: model.View, facts: Facts, excused: Container[str]) -> Iterator[Finding]:
+    """Report the zones without an online peer, unless `excused` peers or maintenance explain it."""
+    for name, peers in sorted(zones.members(view).items()):
+        if any(peer.id in facts.seen.online for peer in peers):
+            continue
+        lost = [peer.id for peer in peers if not peer.in_maintenance and peer.id not in excused]
+        if len(lost) > 1:
+            what = f"zone {name} is offline: none of its {len(peers)} peers answers"
+            stored = (facts.conditions.get((PEER_OFFLINE.name, POOL, each)) for each in lost)
+            since = max((condition.since for condition in stored if condition), default=0.0)
+            yield Finding(ZONE_OFFLINE.name, what, About.ZONE, name, since=since, peers=tuple(lost))
+
+
+def _of_peers(view: model.View, facts: Facts) -> Iterator[Finding]:
+    seen = facts.seen
     # Only a leader knows who is offline, and giving up a running peer loses its bricks.
     is_known = seen.quorum and bool(seen.leader)
     if is_known:
@@ -204,6 +231,12 @@ def _of_peers(view: model.View, seen: PoolObservation) -> Iterator[Finding]:
         )
     going = takeover.of(view.reader) or takeover.Takeover()
     offline = [peer for peer in view.peers() if peer.id not in seen.online]
+    lost_zones = list(_of_zones(view, facts, going.glusterds)) if is_known and offline else []
+    yield from lost_zones
+    # The peers of a lost zone are expected back, so nobody is advised to give them up.
+    with_zone = {peer_id for zone in lost_zones for peer_id in zone.peers}
+    alone = [peer.id for peer in offline if peer.id not in with_zone]
+    advised = alone if len(alone) <= ADVISED_MAX else alone[:1]
     for peer in offline:
         volumes = tuple(view.bricks_of(peer.id).volumes)
         if peer.id in going.glusterds:
@@ -222,7 +255,7 @@ def _of_peers(view: model.View, seen: PoolObservation) -> Iterator[Finding]:
             found = Finding(
                 PEER_OFFLINE.name, what, About.PEER, peer.name, peer.id, volumes=volumes
             )
-            if is_known and (len(offline) <= ADVISED_MAX or peer is offline[0]):
+            if is_known and peer.id in advised:
                 restart = f"{PEER_OFFLINE.do.removesuffix('.')} with the command below."
                 do = f"{restart} {recovery_advice.advise_on_lost_peer(view, peer.id, seen.online)}"
                 found = found._replace(do=do, run=found.command)

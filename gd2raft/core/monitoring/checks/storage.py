@@ -118,9 +118,11 @@ DEVICE_RENAMED = Code(
 )
 ZONE_OVERLAP = Code(
     "ZONE_OVERLAP",
-    Severity.WARNING,
-    "A volume that was created with `zones strict` would stop if one zone were lost. A peer has "
-    "moved to another zone, or a brick was put there by hand.",
+    Severity.INFO,
+    "A volume would stop if one zone were lost, because too many bricks of one set are there. This "
+    "is a warning if the volume was created with `zones strict`. For other volumes it is a notice, "
+    "which appears only in a pool with at least three zones "
+    "([large pools](../operate/large-pools.md)).",
     "If a peer's zone is wrong, correct it with `gd2 peer edit`. Otherwise move one of the named "
     "bricks to another zone, with `gd2 volume replace-brick` or by marking its device as failed.",
     "gd2 volume info {volume}",
@@ -135,10 +137,15 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
 def _find_zone_overlaps(view: model.View) -> Iterator[Finding]:
     if not (named := zones.named_zones(view)):
         return
-    for volume in filter(zones.is_strict, view.volumes()):
+    has_enough_zones = len(set(named.values())) >= zones.ZONES_MIN
+    for volume in view.volumes():
+        is_strict = zones.is_strict(volume)
+        if not (has_enough_zones or is_strict):
+            continue
         if overlap := next(zones.overlaps(volume, named), None):
-            what = overlap.describe(view)
-            yield Finding(ZONE_OVERLAP.name, what, About.VOLUME, volume.name, volume=volume.name)
+            what, name = overlap.describe(view), volume.name
+            found = Finding(ZONE_OVERLAP.name, what, About.VOLUME, name, volume=name)
+            yield found._replace(raised_to=Severity.WARNING) if is_strict else found
 
 
 def _find_in_devices(view: model.View, facts: Facts) -> Iterator[Finding]:

@@ -184,13 +184,15 @@ def _hand_over(view: View, request: Any, planned: Plan) -> Plan:
     """
     if not (serving := serving_peers(view)):
         return planned
-    peer = lookup.peer(view, request.peer)
-    if peer.id not in serving or peer.id not in view.online or request.keep_bricks:
+    entering = {change.key for change in planned.changes}
+    leaving = [each for each in serving if model.peer_key(each) in entering and each in view.online]
+    if not leaving or request.keep_bricks:
         return replace(planned, locks=(*planned.locks, LOCK))
+    steps = tuple(HAND_OVER.at(peer_id, Arguments(), must=False) for peer_id in leaving)
     return replace(
         planned,
-        locks=(*planned.locks, LOCK, records.hand_over_lock(peer.id)),
-        before=(*planned.before, (HAND_OVER.at(peer.id, Arguments(), must=False),)),
+        locks=(*planned.locks, LOCK, *map(records.hand_over_lock, leaving)),
+        before=(*planned.before, steps),
     )
 
 
@@ -219,4 +221,5 @@ AMENDMENTS: dict[str, Amend] = {
     "volume-reset": _keep_options,
     "peer-remove": _refuse_detach,
     "peer-maintenance-enter": _hand_over,
+    "zone-maintenance-enter": _hand_over,
 }
