@@ -31,7 +31,8 @@ def test_the_forms_add_a_peer_show_warnings_and_name_only_their_own_controls(
     with open_page() as page:
         page.log_in(pool[0].address, (pool[0].state / "auth").read_text().strip())
         for part in (
-            *(add_peers, see_a_warning_before_the_change, see_a_warning_after_the_change),
+            *(add_peers, maintain_a_zone),
+            *(see_a_warning_before_the_change, see_a_warning_after_the_change),
             *(read_the_hints, see_repeats_folded, set_up_shares, read_the_manual),
         ):
             part(page, pool)
@@ -64,6 +65,22 @@ def add_peers(page: Page, pool: Pool) -> None:
     page.find("tr:has(.status.busy)", f"{leader.address} leader")
     page.find("td", MARKUP)
     scene(page, "peers")
+
+
+def maintain_a_zone(page: Page, pool: Pool) -> None:
+    page.find("[data-key=Zones] td", "the quorum")
+    page.click("[data-key=Zones] button", "Enter")
+    page.click(SUBMIT)
+    page.find(".wrong", "cannot be stopped now")
+    page.click("dialog button", "Cancel")
+    pool[0].must("POST", f"/v1/peers/{pool[2].id}", {"zone": "rack2"})
+    page.click("[data-key=Zones] [data-key=rack2] button", "Enter")
+    page.click(SUBMIT)
+    page.find("[data-key=Zones] [data-key=rack2] .status", "maintenance")
+    scene(page, "zones")
+    page.click("[data-key=Zones] [data-key=rack2] button", "Exit")
+    page.click(SUBMIT)
+    page.find("[data-key=Zones] [data-key=rack2] .status", "online")
 
 
 def see_a_warning_before_the_change(page: Page, pool: Pool) -> None:

@@ -7,10 +7,12 @@ import { all_findings, live } from "./live.js";
 import { may } from "./me.js";
 import { act, action, command, field, loading, pager, status, table } from "./parts.js";
 import { state_of } from "./peer.js";
+import { load_zones, zone_card } from "./zones.js";
 
 const SHOWN = 30;
 const MANY = 200;
 let peers = null;
+let named_zones = [];
 let voters = new Set();
 let leader = "";
 let wanted = "";
@@ -20,6 +22,7 @@ export async function load() {
   const [found, consensus] = await Promise.all([all("/v1/peers"), get("/v1/cluster/status?limit=1")]);
   voters = new Set(consensus.data.voters);
   leader = consensus.data.quorum ? consensus.data.leader : "";
+  named_zones = found.some((p) => p.metadata._zone !== p.id) ? await load_zones() : [];
   peers = found.sort((a, b) => by_name(a.name, b.name));
 }
 
@@ -51,6 +54,7 @@ export function show(redraw) {
           (zone || zones.size > 1) && h("figcaption", {}, zone || "No zone", " ", h("span", { class: "quiet whole" }, "· ", part_of(members.filter((p) => p.online).length, members.length))),
           h("div", { class: "squares", role: "img", "aria-label": `${members.filter((p) => p.online).length} of ${members.length} online` },
             members.map((p) => h("i", { class: p.online ? "ok" : "bad", title: `${p.name}: ${p.online ? "online" : "offline"}` }))))))),
+    zone_card(named_zones),
     h("section", { class: "card" },
       h("label", { class: "search" }, "Find", h("input", { type: "search", value: wanted, placeholder: "name, address, zone or id", oninput: (e) => { wanted = e.target.value; page = 1; redraw(); } })),
       table(["Peer", "State", "Zone", "Address", "Id"], rows.map((p) => ({

@@ -21,6 +21,8 @@ const SAFE = [
   [/^gd2 volume check ([\w.-]+)(?: --wait)?$/, "Check now", "The copies are compared in the background. No file is changed.", (name) => act(volume(name, "/check"))],
   [/^gd2 peer maintenance ([\w.-]+) exit(?: --wait)?$/, "Exit maintenance", "The peer's bricks start again, and self-heal copies what they have missed.",
     (name) => act(`/v1/peers/${part(name)}/maintenance/exit`)],
+  [/^gd2 peer maintenance zone ([\w.-]+) exit(?: --wait)?$/, "Exit maintenance", "The zone's bricks start again, and self-heal copies what they have missed.",
+    (name) => act(`/v1/zones/${part(name)}/maintenance/exit`)],
 ];
 
 export function remedy(text) {
