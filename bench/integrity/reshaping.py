@@ -65,9 +65,12 @@ def _move_files(cell: Cell, *command: str, busy: bool = True) -> None:
 
 
 def until_moving(cell: Cell) -> None:
-    """Read the rebalance's logs, because its status can lag until a short one has ended."""
+    """Read the peers' files, because the status can lag until a short rebalance has ended."""
 
     def has_begun() -> bool:
+        for host in cell.pool.hosts:
+            if any(host.directory.glob("state/moves/*/*")):  # This is the careful mover's journal.
+                return True
         name = f"log/*/{cell.volume}-rebalance.log"
         logs = [log.read_bytes() for host in cell.pool.hosts for log in host.directory.glob(name)]
         moving = [log for log in logs if b"attempting to move" in log]

@@ -12,24 +12,29 @@ TIMED = "small-tree", "tree", "saves", "saves-shrink", "touches"
 WAIT_MAX_S = 10
 TREES = ("small-tree", "tree", "idle")
 TREE_SLOWDOWN_MAX = 1.5
-"""The mover `first` can become the default only if it is this fast in `tree`."""
+"""With default options, `tree` may take this many times as long as under glusterd."""
 
 
 class Attempt(records.Record, frozen=True, kw_only=True):
-    """`cell` is ROW/TYPE/MOVER. `unfinished` is the reason why the data was not judged."""
+    """`cell` is ROW/TYPE/MOVER. `unfinished` is the reason why the data was not judged.
+
+    `is_careful` tells the attempts of today's default from those of release 1.2 and before, whose
+    default was GlusterFS's process.
+    """
 
     cell: str
     harm: dict[str, int] = {}
     examples: list[str] = []
     figures: dict[str, float] = {}
     unfinished: str = ""
+    is_careful: bool = False
 
     @property
     def has_failed(self) -> bool:
         """No mover protects a program that saves in its working directory."""
         row, _, mover = self.cell.split("/")
         forbidden = () if mover == "glusterd" else ROWS[row].forbidden
-        if mover in ("careful", "first") and row != "working-directory":
+        if (mover == "careful" or self.is_careful) and row != "working-directory":
             forbidden += (BYTES, MISSING)
         is_slow = mover != "glusterd" and row in TIMED and self.figures.get(LONGEST, 0) > WAIT_MAX_S
         return bool(self.unfinished or self.harm.keys() & forbidden or is_slow)
@@ -66,9 +71,9 @@ def _worse_figure(cell: str, own: Sequence[Attempt], theirs: Sequence[Attempt]) 
     allowed_factors = {}
     if mover != "careful":  # That mover leaves files on purpose, and says so.
         allowed_factors[LEFT] = 1.0
-    if row == "frozen-brick" and mover != "default":  # The default runs glusterd's own process.
+    if row == "frozen-brick":
         allowed_factors[LONGEST] = 1.0
-    if row == "tree" and mover == "first":
+    if row == "tree" and mover == "default":
         allowed_factors["seconds"] = TREE_SLOWDOWN_MAX
     for figure, factor in allowed_factors.items():
         our_worst = max(attempt.figures.get(figure, 0) for attempt in own)
@@ -135,7 +140,8 @@ def section(attempts: Sequence[Attempt]) -> str:
         "The table shows passes and attempts at all commits. An attempt has passed if it had none "
         "of the harms that its mover promises to prevent. "
         "Nothing is promised in `fill-fast`, `fill-images` and `working-directory`, or for "
-        "GlusterFS's process in `open-directory` and `touches`.",
+        "GlusterFS's process in `open-directory` and `touches`. That process was the default "
+        "until release 1.2.",
         "In parentheses is the most harm in one attempt at a cell's latest commit. It adds up "
         "wrong files, missing and surplus names, double locks and failed calls.",
         *(f"{each}." for each in violations(attempts)),

@@ -167,7 +167,7 @@ class Row(NamedTuple):
 
     run: Callable[[Scene], None]
     types: tuple[str, ...] = ("replica2",)
-    movers: tuple[str, ...] = ("glusterd", "default", "careful", "first")
+    movers: tuple[str, ...] = ("glusterd", "default", "careful")
     forbidden: tuple[str, ...] = ()
     sites: int = 1
 
@@ -193,7 +193,7 @@ ROWS = {
     "renamed-directories": Row(obstacles.renamed_directories, forbidden=LOSSES),
     "root-squashing": Row(obstacles.root_squashing, forbidden=HARMS),
     "slow-file": Row(obstacles.slow_file, forbidden=HARMS),
-    "full-set": Row(obstacles.nearly_full_set, movers=(*_STOCK, "first"), forbidden=HARMS),
+    "full-set": Row(obstacles.nearly_full_set, movers=_STOCK, forbidden=HARMS),
     "frozen-brick": Row(obstacles.frozen_brick, ("replica3",)),
     **{
         name: Row(partial(faults.at_each_step, fault=f), movers=_CAREFUL)

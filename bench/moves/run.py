@@ -1,7 +1,7 @@
 """Grows and shrinks volumes under running programs, and counts the harm.
 
-A cell is named ROW/TYPE/MOVER. The mover is `glusterd`, gd2raft's `default`, or `careful` and `first`
-for user.careful-migration `on` and `first`. A run with stored attempts continues with the missing ones.
+A cell is named ROW/TYPE/MOVER. The mover is `glusterd`, gd2raft's `default`, or `careful` for
+user.careful-migration `on`. A run with stored attempts continues with the missing ones.
 """
 
 from __future__ import annotations
@@ -95,7 +95,8 @@ def _run(ahead: list[str], origin: Attempt, log: records.Log[Attempt], keep: boo
         first = len(log.attempts)
         with _lab(directory, *needs) as lab:
             for cell in [cell for cell in ahead if _needs(cell) == needs]:
-                attempt = replace(origin, cell=cell, began=records.now())
+                is_careful = _needs(cell)[0] == GD2RAFT
+                attempt = replace(origin, cell=cell, began=records.now(), is_careful=is_careful)
                 outcome = replace(attempt, unfinished="it was interrupted")
                 try:
                     outcome = _judge(attempt, *lab)

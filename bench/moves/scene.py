@@ -22,8 +22,6 @@ from bench.rig.sides import NotDone, wait_for
 MIGRATION_S, CACHES_S, REMOVALS_MAX = 3600.0, 3.0, 3
 SMALL_DISK = "320M"
 ENDED = "completed", "failed", "fix-layout completed", "fix-layout failed"
-CAREFUL_VALUES = {"careful": "on", "first": "first"}
-"""By mover, the value of user.careful-migration."""
 
 
 class Scene(contextlib.ExitStack):
@@ -60,8 +58,8 @@ class Scene(contextlib.ExitStack):
         self.pool.create(self.kind, sets, [brick for _ in range(sets) for brick in self._new_set()])
         self.callback(self.pool.gluster, "volume", "stop", self.volume, "force", check=False)
         self.pool.stop_spinning(self.volume)
-        if self._mover in CAREFUL_VALUES:
-            self.command("set", "user.careful-migration", CAREFUL_VALUES[self._mover])
+        if self._mover == "careful":
+            self.command("set", "user.careful-migration", "on")
         if options:
             self.command("stop", "force")
             for name, value in options.items():

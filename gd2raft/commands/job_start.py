@@ -41,7 +41,7 @@ def new_job(
         bricks=tuple(b.id for b in bricks),
         preparing=feature_levels.enabled(view, "prepared-moves"),
         careful=movers is not Movers.GLUSTERFS,
-        hands_over=movers is Movers.CAREFUL_FIRST and kind is jobs.Kind.REMOVE_BRICK,
+        hands_over=movers is Movers.CAREFUL_FIRST,
     )
     changes = (plan.put(view, jobs.job_key(job.id), job), *forgotten(view, volume))
     return msgspec.structs.replace(volume, job=job.id), job, changes

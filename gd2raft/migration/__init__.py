@@ -1,7 +1,7 @@
 """The worker process that prepares a rebalance or a shrink, and can also move its files.
 
 `preparation` runs on one peer before any file moves, and writes the layouts that `layouts` computes.
-With `user.careful-migration`, `mover` then runs on each peer in place of GlusterFS's process. It
+In a careful job, `mover` then runs on each peer in place of GlusterFS's process. It
 hands each regular file to `move` and each other file to `special_files`. After an interruption,
 `recovery` finishes or undoes the move that the journal names.
 

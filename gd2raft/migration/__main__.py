@@ -32,7 +32,7 @@ def _work(config: WorkerConfig, reporter: Reporter) -> None:
     if config.task == "prepare":
         Preparation(VolumeConnection(config), reporter).run()
     elif os.uname().machine not in STAT_LAYOUTS:
-        raise OSError(f"user.careful-migration works only on {' and '.join(STAT_LAYOUTS)}")
+        raise OSError(f"the careful mover works only on {' and '.join(STAT_LAYOUTS)}")
     elif config.task == "settle":
         Mover(VolumeConnection(config), reporter).settle(LAST_SETTLE_S)
     elif config.how is not How.FIX_LAYOUT:

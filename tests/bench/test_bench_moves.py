@@ -37,6 +37,7 @@ def test_a_later_pass_does_not_hide_a_failure_and_glusterd_is_the_measure():
     assert results.violations([attempt("careful", harm=wrong), attempt("careful")])
     assert results.violations([attempt("default", harm=wrong), attempt("glusterd")])
     assert not results.violations([attempt("default", harm=wrong), attempt("glusterd", harm=wrong)])
+    assert attempt("default", harm=wrong, is_careful=True).has_failed
 
 
 @pytest.mark.real
@@ -61,7 +62,7 @@ def test_files_left_behind_long_waits_and_slow_trees_are_violations(
 ):
     def violations(ours):
         origin = {"commit": "c", "machine": "m", "glusterfs": "10.3"}
-        pairs = ("glusterd", theirs), ("first", ours)
+        pairs = ("glusterd", theirs), ("default", ours)
         return results.violations(
             [Attempt(cell=f"{row}/{mover}", figures={figure: n}, **origin) for mover, n in pairs]
         )

@@ -113,12 +113,12 @@ def test_endangered_files_are_not_handed_back_to_our_mover(pool: Pool) -> None:
 @pytest.mark.parametrize(
     ("options", "careful", "hands_over"),
     [
-        ({}, False, False),
+        ({}, True, True),
         ({CAREFUL: "on"}, True, False),
-        ({CAREFUL: "first"}, True, True),
-        ({CAREFUL: "first", "cluster.force-migration": "off"}, True, True),
-        ({CAREFUL: "first", "cluster.rebal-throttle": "lazy"}, False, False),
-        ({CAREFUL: "first", "features.worm": "on"}, False, False),
+        ({CAREFUL: "off"}, False, False),
+        ({"cluster.force-migration": "off"}, True, True),
+        ({"cluster.rebal-throttle": "lazy"}, False, False),
+        ({"features.worm": "on"}, False, False),
     ],
 )
 def test_our_mover_goes_first_only_where_it_may(pool: Pool, options, careful, hands_over) -> None:
@@ -130,10 +130,49 @@ def test_our_mover_goes_first_only_where_it_may(pool: Pool, options, careful, ha
     assert not careful_migration.too_late(pool.view(), "v")
 
 
-def test_a_half_upgraded_pool_cannot_hand_a_shrink_over(pool: Pool) -> None:
+def test_a_job_of_a_half_upgraded_pool_keeps_glusterfs_after_the_upgrade(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3, 4), replica=2)
-    with pytest.raises(Refused, match="on every peer"):
-        pool.plan("volume-set", volume="v", options={CAREFUL: "first"})
+    pool.do("remove-brick-start", volume="v", bricks=bricks(3, 4))
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
+    assert not job(pool).careful and not job(pool).hands_over
+    assert not careful_migration.too_late(pool.view(), "v")
+
+
+def test_a_volume_without_redundancy_keeps_glusterfs(pool: Pool) -> None:
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
+    started(pool, *bricks(1, 2))
+    pool.do("rebalance-start", volume="v")
+    assert not job(pool).careful
+
+
+@pytest.mark.parametrize("option", [{CAREFUL: "off"}, {"cluster.rebal-throttle": "lazy"}])
+def test_choosing_glusterfs_during_a_default_job_says_that_it_is_too_late(pool, option) -> None:
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    pool.do("rebalance-start", volume="v")
+    pool.do("volume-set", volume="v", options=option)
+    (warning,) = careful_migration.too_late(pool.view(), "v")
+    assert next(iter(option)) in warning and "start it again" in warning
+
+
+@pytest.mark.parametrize(
+    ("result", "unprepared", "is_handed_over"),
+    [
+        (jobs.Progress(status=jobs.Status.COMPLETED, skipped=3, failures=1), False, False),
+        (jobs.Progress(status=jobs.Status.COMPLETED), True, True),
+        (jobs.Progress(status=jobs.Status.FAILED), False, True),
+        (jobs.Progress(status=jobs.Status.STOPPED), True, False),
+    ],
+)
+def test_a_rebalance_is_handed_over_only_if_our_worker_has_failed(
+    pool: Pool, result, unprepared, is_handed_over
+) -> None:
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    pool.do("rebalance-start", volume="v")
+    rebalance = replace(job(pool), unprepared=unprepared)
+    parts = dict.fromkeys(rebalance.peers, result)
+    assert jobs.must_hand_over(rebalance, parts) is is_handed_over
 
 
 def test_only_the_inspection_decides_the_commit_of_a_shrink_that_was_handed_over(

@@ -212,6 +212,8 @@ def test_a_hole_in_one_fragment_loses_no_data(pool):
     pool[0].gd2_done(*removal, "stop")
 
     pool[0].gd2_done("volume", "reset", "v", "user.careful-migration")
+    # With an option of GlusterFS's process, the job begins as one for that process.
+    pool[0].gd2_done("volume", "set", "v", "cluster.rebal-throttle", "lazy")
     pool[0].gd2_done(*removal, "start")
     job = over(pool[0], "v", "remove-brick")
     assert job["careful"] and "holes in some fragments" in job["parts"][0]["note"]
@@ -219,14 +221,18 @@ def test_a_hole_in_one_fragment_loses_no_data(pool):
     assert contents(pool.mount("v").path) == before
 
 
-def test_growing_a_full_volume_says_what_still_fails_and_the_advice_helps(pool):
-    old, new = on_disks(pool, "disk", [40, 40])
-    start(pool, "v", [old], {**NO_SPINNING, "storage.reserve": "20"})
+@pytest.mark.parametrize("shape", [{}, {"replica": 2}], ids=["distribute", "replica"])
+def test_growing_a_full_volume_says_what_still_fails_and_the_advice_helps(pool, shape):
+    width = shape.get("replica", 1)
+    old = on_disks(pool, "old", [40] * width)
+    new = on_disks(pool, "new", [40] * width)
+    start(pool, "v", old, {**NO_SPINNING, "storage.reserve": "20"}, **shape)
     root = pool.mount("v").path
     files = {f"file{number}": os.urandom(MIB) for number in range(24)}
     for name, data in files.items():
         (root / name).write_bytes(data)
-    (brick_path(pool, old).parent / "filler").write_bytes(bytes(10 * MIB))
+    for name in old:
+        (brick_path(pool, name).parent / "filler").write_bytes(bytes(10 * MIB))
 
     def can_create_directories() -> bool:
         try:
@@ -238,7 +244,7 @@ def test_growing_a_full_volume_says_what_still_fails_and_the_advice_helps(pool):
         return True
 
     until(lambda: not can_create_directories(), "the brick refuses changes")
-    assert "gd2 volume rebalance v start" in grow(pool, [new]).prose
+    assert "gd2 volume rebalance v start" in grow(pool, new).prose
     assert not can_create_directories()
     pool[0].gd2_done("volume", "rebalance", "v", "start")
     assert over(pool[0], "v")["files"]

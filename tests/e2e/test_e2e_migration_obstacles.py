@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import signal
 import struct
@@ -24,6 +25,16 @@ SLOW_WRITES = {
     "delay-gen.delay-duration": "1",
     "delay-gen.enable": "write",
 }
+MOVER_CANNOT_RUN = """
+from gd2raft.gluster.rebalance import tracker, workers
+tracker.CLIENTS_LEARN_S = 1.0
+tracker.FAILED_RUNS_MAX = 1
+def start(self, job, config, real=workers.Workers._start):
+    if config.task == "move":
+        raise OSError("this machine is not supported")
+    return real(self, job, config)
+workers.Workers._start = start
+"""
 ENTRIES = (1, 7, -1), (4, 7, -1), (32, 0, -1)
 NOTHING_FOR_OTHERS = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *e) for e in ENTRIES)
 
@@ -157,6 +168,50 @@ def test_old_marks_odd_names_and_a_fifo_under_a_default_acl_are_no_dead_ends(poo
     assert {(root / name).stat().st_mode & 0o777 for name in fifos} == {0o666}
 
 
+def with_default_options(pool) -> tuple[list[str], dict[str, bytes]]:
+    """Fill one replicated set, and add another. Return the old bricks and the files."""
+    pool.made("v", peers=[0, 0], replica=2, options=NO_SPINNING)
+    old = list(pool.online("v"))
+    root = pool.mount("v").path
+    files = {f"file{number}": os.urandom(8192) for number in range(16)}
+    for name, data in files.items():
+        (root / name).write_bytes(data)
+    add_set(pool, 2)
+    return old, files
+
+
+def test_glusterfs_takes_a_locked_file_and_the_status_names_it(pool):
+    pool[0].gd2_done("volume", "set", "all", "cluster.brick-multiplex", "on")
+    old, files = with_default_options(pool)
+    with (pool.mount("v").path / "file0").open("r+b") as locked:
+        fcntl.lockf(locked, fcntl.LOCK_EX)
+        assert pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})["careful"]
+        until(
+            lambda: not job_of(pool[0], "v", "remove-brick")["careful"],
+            "the job is handed over",
+            JOB_S,
+            every=0.5,
+        )
+    job = over(pool[0], "v", "remove-brick")
+    assert "after the careful mover (not moved: '/file0')" in job["parts"][0]["note"]
+    assert job["files"] == len(files)
+    finish(pool, old)
+    root = pool.mount("v").path
+    assert {name: (root / name).read_bytes() for name in files} == files
+
+
+def test_glusterfs_takes_a_rebalance_if_our_mover_cannot_run(make_pool: MakePool):
+    pool = make_pool(1)
+    pool[0].altered(f"exec({MOVER_CANNOT_RUN!r})", after_imports=True)
+    _, files = with_default_options(pool.start())
+    assert pool[0].must("POST", "/v1/volumes/v/rebalance/start", {"option": "force"})["careful"]
+    job = over(pool[0], "v")
+    assert job["files"] and not job["careful"]
+    assert "this machine is not supported" in job["parts"][0]["note"]
+    root = pool.mount("v").path
+    assert {name: (root / name).read_bytes() for name in files} == files
+
+
 @pytest.mark.long
 def test_glusterfs_takes_the_files_that_do_not_fit_on_their_own_set(make_pool: MakePool):
     pool = make_pool(2, "namespaces")
@@ -169,8 +224,7 @@ def test_glusterfs_takes_the_files_that_do_not_fit_on_their_own_set(make_pool: M
             path = peer.bricks / name
             shell(peer, f"mkdir {path}; mount -t tmpfs -o size=40m none {path}")
     bricks = [peer.brick(f"{name}/brick") for name in names for peer in pool.peers]
-    options = {**NO_SPINNING, "user.careful-migration": "first"}
-    request = {"name": "v", "bricks": bricks, "replica": 2, "force": True, "options": options}
+    request = {"name": "v", "bricks": bricks, "replica": 2, "force": True, "options": NO_SPINNING}
     pool[0].must("POST", "/v1/volumes", request)
     pool[0].must("POST", "/v1/volumes/v/start")
     pool.online("v")

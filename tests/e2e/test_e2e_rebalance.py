@@ -14,6 +14,7 @@ from kit.waiting import pause, until
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 AT_ONCE = "from gd2raft.gluster.rebalance import tracker; tracker.CLIENTS_LEARN_S = 0.0"
+GLUSTERFS_MOVES = {"user.careful-migration": "off"}
 UNPREPARED = (
     "from gd2raft.core.pool.feature_levels import FEATURES; FEATURES['prepared-moves'] = 99"
 )
@@ -76,7 +77,7 @@ def test_no_file_is_moved_by_two_peers_when_a_daemon_was_down_at_the_start_of_th
 ) -> None:
     """Each process counts the peers of a set at its start. The first covers for missing peers."""
     pool = make_pool(3).start().form()
-    pool.made("v", replica=3)
+    pool.made("v", replica=3, options=GLUSTERFS_MOVES)
     pool.online("v")
     filler = Writer(pool.mount("v").path)
     for number in range(REPLICATED_FILES):
@@ -232,7 +233,7 @@ def test_a_removal_pauses_while_a_brick_is_offline_and_is_followed_by_a_check(
     pool = make_pool(1)
     peer, soon = pool[0], "from gd2raft.features.check import due_checks; due_checks.QUIET_S = 1.0"
     peer.altered(f"{AT_ONCE}; {soon}", after_imports=True)
-    pool.start().made("v", peers=[0] * 4, replica=2)
+    pool.start().made("v", peers=[0] * 4, replica=2, options=GLUSTERFS_MOVES)
     pids, root = pool.online("v"), pool.mount("v").path
     bricks = list(pids)
     filler = Writer(root)

@@ -583,3 +583,35 @@ def test_no_process_starts_if_the_preparation_has_found_a_danger(
     view = KnownPool(ME, peer, peers={ME}).view()
     result = jobs.results(view, peer.job)[ME]
     assert result.status is Status.STOPPED and says in result.note
+
+
+@pytest.mark.parametrize(("failures", "is_handed_over"), [(0, False), (1, True)])
+def test_a_directory_that_was_not_prepared_is_left_to_glusterfs(
+    peer: Peer, monkeypatch: pytest.MonkeyPatch, failures: int, is_handed_over: bool
+) -> None:
+    monkeypatch.setattr(tracker, "CLIENTS_LEARN_S", 0)
+    no_bricks = model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=())
+    peer.has((no_bricks,), preparing=True, careful=True, hands_over=True)
+
+    class Workers:
+        async def run(self, *_: object) -> Report:
+            return Report(Progress(status=Status.COMPLETED, failures=failures))
+
+        async def settle(self, _: object) -> None:
+            pass
+
+    async def commit(commit: Commit, *, timeout_s: float) -> None:
+        peer.state.apply(Operation(commit=commit))
+
+    peer.commit = commit  # type: ignore[method-assign]
+
+    async def work(made: Rebalances) -> None:
+        made.workers = Workers()  # type: ignore[assignment]
+        made.tend(peer.volume)
+        await until(lambda: peer.get(jobs.result_key("job-1", ME)))
+
+    during(peer, work)
+    job = jobs.find(KnownPool(ME, peer, peers={ME}).view(), "job-1")
+    assert job is not None
+    parts = dict.fromkeys(job.peers, Progress(status=Status.COMPLETED))
+    assert jobs.must_hand_over(job, parts) is is_handed_over

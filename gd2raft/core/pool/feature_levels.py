@@ -104,7 +104,7 @@ Feature = Literal[
     "kept-formats",
     "prepared-moves",
     "fragment-holes",
-    "handed-over-shrinks",
+    "handed-over-jobs",
     "sharded-subdirectories",
     "former-bricks",
     "adopted-bricks",
@@ -222,8 +222,8 @@ FEATURES: Mapping[Feature, int] = {
     # A job changes to the careful mover for a file whose fragments have different holes. An older
     # daemon's careful mover would corrupt that file, as GlusterFS's process does.
     "fragment-holes": 10,
-    # An older daemon would report a shrink as finished, and never start GlusterFS's process for it.
-    "handed-over-shrinks": 10,
+    # An older daemon would report a job as finished, and never start GlusterFS's process for it.
+    "handed-over-jobs": 10,
     # An older leader would keep the record of these mounts when it deletes the volume.
     "sharded-subdirectories": 9,
     # An older daemon would neither watch for a replaced server nor report its bricks' clients.

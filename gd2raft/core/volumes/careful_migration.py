@@ -13,8 +13,6 @@ from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted
 
 OPTION = "user.careful-migration"
-FIRST = "first"
-DEFAULT = "off"
 _GLUSTERFS_MOVER_DEFAULTS = {
     "cluster.rebal-throttle": "normal",
     "cluster.force-migration": "off",
@@ -44,22 +42,17 @@ class Movers(enum.Enum):
     GLUSTERFS = enum.auto()
     CAREFUL = enum.auto()
     CAREFUL_FIRST = enum.auto()
-    """GlusterFS's process takes whatever our mover leaves of a shrink."""
+    """GlusterFS's process finishes the job if our mover cannot. See jobs.must_hand_over."""
 
 
 def chosen_movers(view: model.View, volume: model.Volume) -> Movers:
     """Return the movers of a new job. Raises Refused if the option cannot have its value."""
-    value = volume.options.get(OPTION, DEFAULT)
-    if value == FIRST:
-        feature_levels.require(
-            view, "handed-over-shrinks", f"{OPTION} {FIRST} needs gd2raft 1.3 on every peer"
-        )
-        if _obstacle(volume) or _changed_option(volume, _GLUSTERFS_MOVER_DEFAULTS):
-            return Movers.GLUSTERFS
-        return Movers.CAREFUL_FIRST
+    value = volume.options.get(OPTION)
+    if value is None:
+        return _default_movers(view, volume)
     if truth(value) is None:
         raise Refused(
-            f"option {OPTION} must be on or off, or {FIRST}",
+            f"option {OPTION} must be on or off",
             hint=f"gd2 volume set {volume.name} {OPTION} on",
             code="bad-option",
         )
@@ -75,12 +68,20 @@ def chosen_movers(view: model.View, volume: model.Volume) -> Movers:
     return Movers.CAREFUL
 
 
+def _default_movers(view: model.View, volume: model.Volume) -> Movers:
+    if not feature_levels.enabled(view, "handed-over-jobs"):
+        return Movers.GLUSTERFS
+    if _obstacle(volume) or _changed_option(volume, _GLUSTERFS_MOVER_DEFAULTS):
+        return Movers.GLUSTERFS
+    return Movers.CAREFUL_FIRST
+
+
 def check_change(view: model.View, before: model.Volume, after: model.Volume) -> None:
     """Raise Refused for new options that the chosen or the running mover cannot work with."""
     if (job := jobs.under_way(view, before)) and job.careful and (obstacle := _obstacle(after)):
         raise Refused(
-            f"files are being moved with {OPTION}, which is not known to be safe {obstacle}",
-            hint="wait until `gd2 job list` shows that the job has ended",
+            f"files are being moved by the careful mover, which is not known to be safe {obstacle}",
+            hint="wait until `gd2 job list` shows that the job has ended, or stop the job",
             code="job-under-way",
         )
     if before.options.get(OPTION) != after.options.get(OPTION):
@@ -147,7 +148,7 @@ def risks(view: model.View, name: str) -> list[str]:
         found.append(
             "just as a file moves, a rename or a link can fail, and a deletion can be undone"
         )
-        if job.hands_over:
+        if job.hands_over and job.bricks:
             found.append(
                 "GlusterFS's process moves the files that the careful mover leaves, and can undo "
                 "or repeat a change to one of those"
@@ -165,13 +166,13 @@ def too_late(view: model.View, name: str) -> list[str]:
     """Warn if the running job does not follow the option."""
     if (volume := view.volume(name)) is None or (job := jobs.under_way(view, volume)) is None:
         return []
+    remedy = f"does not affect the running {job.kind.value}; stop it and start it again"
     value = volume.options.get(OPTION)
-    if value is None:  # The job may be careful because of an earlier value, or by necessity.
+    if value is None:
+        ignored = _changed_option(volume, _GLUSTERFS_MOVER_DEFAULTS)
+        if ignored and job.careful and job.hands_over:
+            return [f"the setting {ignored.removeprefix('with ')} {remedy}"]
         return []
-    follows_option = job.careful == truth(value) and not job.hands_over
-    if value == FIRST:
-        chose_glusterfs = _obstacle(volume) or _changed_option(volume, _GLUSTERFS_MOVER_DEFAULTS)
-        follows_option = job.hands_over or (job.careful and not job.bricks) or bool(chose_glusterfs)
-    if follows_option:
+    if job.careful == truth(value) and not (job.careful and job.hands_over):
         return []
-    return [f"{OPTION} does not affect the running {job.kind.value}; stop it and start it again"]
+    return [f"{OPTION} {remedy}"]

@@ -91,7 +91,8 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     being emptied. `started` is in epoch seconds. `reset_by` is "replace-brick" or "reset-brick" if
     that command has changed a brick since the rebalance ended. No file moves while the job is
     `preparing`. A `careful` job uses our own mover instead of GlusterFS's process. If it
-    `hands_over` and files are left, it begins again with that process, and is then `handed_over`.
+    `hands_over` and our mover cannot finish, it begins again with that process, and is then
+    `handed_over`. Such a job is `unprepared` if the preparation has failed for a directory.
     """
 
     id: str
@@ -109,6 +110,7 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     careful: bool = False
     hands_over: bool = False
     handed_over: bool = False
+    unprepared: bool = False
 
 
 class Progress(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -193,12 +195,17 @@ def overall(job: Job, parts: Mapping[str, Progress]) -> Status:
 
 
 def must_hand_over(job: Job, parts: Mapping[str, Progress]) -> bool:
-    """Return whether our mover has ended on all peers, and has left files to GlusterFS's process."""
+    """Return whether our mover has ended on all peers, and has left work to GlusterFS's process.
+
+    A rebalance may leave files where they are, but a shrink may not.
+    """
     if not job.hands_over or not job.careful:
         return False
     status = overall(job, parts)
+    if status is not Status.COMPLETED:
+        return status is Status.FAILED
     files_are_left = any(part.failures or part.skipped for part in parts.values())
-    return status is Status.FAILED or (status is Status.COMPLETED and files_are_left)
+    return job.unprepared or (files_are_left and job.kind is Kind.REMOVE_BRICK)
 
 
 def under_way(view: model.View, volume: model.Volume) -> Job | None:

@@ -20,9 +20,9 @@ OWN_OPTIONS = (
     Option(
         name="user.careful-migration",
         type="bool",
-        default="off",
-        help="Move the files of a rebalance or a remove-brick with gd2raft's own mover instead of "
-        "GlusterFS's process.",
+        help="Choose who moves the files of a rebalance or a remove-brick: only gd2raft's own mover "
+        "(on), or GlusterFS's process (off). If this is not set, gd2raft's mover goes first where "
+        "it can, and GlusterFS's process takes what is left of a remove-brick.",
     ),
     Option(
         name="user.isolate-hung-bricks",

@@ -34,7 +34,8 @@ SERVICES = {
     "quotad": "quota",
 }
 """The work that each process name stands for."""
-THROTTLE = "`gd2 volume set {0} cluster.rebal-throttle lazy` slows it down."
+THROTTLE = " `gd2 volume set {0} cluster.rebal-throttle lazy` slows it down."
+"""This applies only to GlusterFS's process. The careful mover already moves one file at a time."""
 WORK = {
     "heal": (
         "Self-heal",
@@ -45,11 +46,8 @@ WORK = {
         "Listing the files to heal",
         "Run `heal info` less often while many files need healing.",
     ),
-    "rebalance": (
-        "A rebalance",
-        "`gd2 volume rebalance {0} status` shows its progress, and " + THROTTLE,
-    ),
-    "remove-brick": ("The removal of bricks", "Let it finish. " + THROTTLE),
+    "rebalance": ("A rebalance", "`gd2 volume rebalance {0} status` shows its progress."),
+    "remove-brick": ("The removal of bricks", "Let it finish."),
     "bitrot": ("Bitrot detection", "`gd2 volume bitrot {0} scrub-throttle lazy` slows it down."),
 }
 
@@ -161,6 +159,8 @@ def _work(
         if kind == "service" and name in WORK and traffic.load >= WORK_LOAD:
             subject = "remove-brick" if name == "rebalance" and removes else name
             title, do = WORK[subject]
+            if name == "rebalance" and not (job and job.careful):
+                do += THROTTLE
             yield _background(
                 subject,
                 traffic.load / total,

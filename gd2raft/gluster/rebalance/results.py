@@ -1,4 +1,4 @@
-"""Builds the commit that stores this peer's result of a job, or that hands a shrink over.
+"""Builds the commit that stores this peer's result of a job, or that hands the job over.
 
 GlusterFS's process must run on all peers of the job, and only after our mover has ended on all. So
 the last peer to finish replaces all results by the changed job, and the job never looks finished.

@@ -395,6 +395,8 @@ class Rebalances:
         elif last.failures or last.status is Status.FAILED:
             warning = f"some directories could not be prepared; see {job.volume}-migration.log"
             log.warning(warning, volume=job.volume, cause=last.note)
+            if job.hands_over:  # Our mover changes no layout, so it cannot make up for this.
+                changes["unprepared"] = True
         elif last.skipped:
             warning = (
                 f"open directories were skipped: {last.skipped}; see {job.volume}-migration.log"

@@ -48,7 +48,8 @@ class JobInfo(Shape, frozen=True, kw_only=True):
     the bricks that are being emptied, as PEER:/path.
 
     `started` is in seconds since the epoch, by the clock of the peer that planned the job. The
-    counts are sums over `parts`. A `careful` job uses the mover of `user.careful-migration`.
+    counts are sums over `parts`. A `careful` job uses gd2raft's own mover. That becomes false if
+    GlusterFS's process takes the job over.
     """
 
     id: str
