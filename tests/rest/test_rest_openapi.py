@@ -357,7 +357,8 @@ def test_a_request_body_is_described_without_path_and_internal_fields(rest: Rest
             document["paths"][path][method]["requestBody"]["content"]["application/json"]["schema"]
         )
 
-    assert set(body("post", "/v1/peers")["properties"]) == {"addresses", "zone", "metadata"}
+    public = {"addresses", "zone", "metadata", "list-address"}
+    assert set(body("post", "/v1/peers")["properties"]) == public
     assert body("post", "/v1/ssh-key/{volume}/push")["type"] == "array"
     assert body("post", "/v1/peers")["required"] == ["addresses"]
     assert "volume" not in body("post", "/v1/volumes/{volume}/options")["properties"]
