@@ -187,3 +187,11 @@ def test_only_the_inspection_decides_the_commit_of_a_shrink_that_was_handed_over
     ended(pool, failures=1)
     steps = kinds(pool.plan("remove-brick-commit", volume="v", bricks=bricks(3, 4)))
     assert BRICK_EMPTIED.name in steps[: steps.index("!")]
+
+
+def test_our_mover_can_be_chosen_before_a_volume_has_a_second_set(pool: Pool) -> None:
+    started(pool, *bricks(1, 2), replica=2)
+    pool.do("volume-set", volume="v", options={CAREFUL: "on"})
+    assert (
+        careful_migration.chosen_movers(pool.view(), now(pool)) is careful_migration.Movers.CAREFUL
+    )

@@ -178,3 +178,9 @@ def test_a_migration_is_never_certain_to_lack_inodes():
     before = shaped("distribute", 2)
     usages = {"b1": disk(inodes=Bounds(9, 9)), "b2": disk(inodes_free=1)}
     assert outcome(before, shrinking(before, 1), **usages) == "doubtful"
+
+
+def test_a_brick_that_was_placed_by_size_does_not_hide_the_next_new_one():
+    after = with_brick(shaped(width=4), "b3", device="placed-by-size")
+    (found,) = free_space.transfers(shaped(width=2), after)
+    assert found.targets == ((brick(4),),)

@@ -182,6 +182,18 @@ class TestOverwriting:
     def test_the_file_that_an_action_names_is_judged_and_not_its_namesake(self):
         found = holding(LONG, SAME, OTHER)
         assert decision(found, action("data", [0], [1])) == SHORTER
+        found = holding(LONG, SAME, copy(gfid="earlier"))
+        assert decision(found, action("data", [0], [1])) == SHORTER
+
+    def test_a_choice_to_overwrite_does_not_apply_to_other_differences(self):
+        def basis(kind: str, first: Look = SAME, **facts):
+            found = holding(first, SAME, SAME, **facts)
+            return admitted(found, action("rebuild", kind=kind, chosen=True)).basis
+
+        one, two = {(1, 0)}, {(1, 0), (2, 0)}
+        for kind in ("contents", "bad-file"):
+            assert basis(kind, differing=one) != basis(kind, differing=two)
+        assert basis("bad-file", shape=EC21) != basis("bad-file", copy(modified=5), shape=EC21)
 
 
 class TestRemoval:
@@ -217,7 +229,7 @@ class TestRemoval:
 
         assert of(OTHER) == of(copy(gfid="", size=0)) == of(copy(gfid="", encoding="2+1")) == ""
         assert of(OTHER, OTHER) == of(copy(gfid="")) == of(copy(mode=stat.S_IFLNK)) == ONLY_COPY
-        assert of(copy(gfid="twin"), copy(gfid="twin")) == ONLY_COPY
+        assert of(copy(gfid="twin"), copy(gfid="twin")) == of(copy(gfid="", size=1)) == ONLY_COPY
 
     def test_not_even_a_choice_removes_a_directory_of_the_majority(self):
         found, fields = (
@@ -265,6 +277,11 @@ class TestPreconditions:
         assert decision(found, action("move", target="/f\0/new"), homes=homes) == "asked"
         assert decision(found, action("move", target="/new\0/f"), homes=homes) == NO_SOURCE
 
+    def test_a_stray_directory_of_shards_is_not_moved(self):
+        found = holding(A_DIRECTORY, MISSING, MISSING)
+        move = action("move", target="/sub/.shard\0/new")
+        assert decision(found, move, homes={"g": {1: Home("/new", "")}}) == clearance.SHARDS_STAY
+
     def test_a_doubtful_copy_does_not_become_the_file(self):
         found, in_pieces = holding(SAME, SAME, MISSING), holding(SAME, copy(shards=1), MISSING)
         for proposed in (action("promote"), action("import", [0, 1])):
@@ -293,6 +310,10 @@ class TestPreconditions:
 
         assert doubt(needed * RANGE_BYTES) == doubt(9 * RANGE_BYTES) == proposed.doubt
         assert doubt(needed * RANGE_BYTES - 1) == NO_ROOM
+
+    def test_a_copy_that_was_not_compared_has_no_ranges_to_keep(self):
+        found = holding(*[copy(allocated=RANGE_BYTES, free=0)] * 3, compared=())
+        assert admitted(found, action("data")).remedy == "data"
 
     def test_what_copies_no_data_needs_no_room(self):
         full, directory = copy(allocated=8, free=0), replace(A_DIRECTORY, allocated=8, free=0)
@@ -381,6 +402,10 @@ class TestUnasked:
         for useless in (link_file(bypassed=True), link_file(gfid="x"), link_file(placement="s2")):
             assert of(useless, useless, useless) == "unasked"
 
+    def test_a_link_file_in_an_earlier_set_does_not_hide_the_file(self):
+        sets = [holding(*[link_file()] * 3), holding(SAME, SAME, SAME)]
+        assert decision(sets, action("spread")) == "unasked"
+
     def test_a_duplicate_is_removed_only_if_clients_use_an_equal_witnessed_file(self):
         def of(first: Look, others: Look, **facts):
             sets = [holding(first, others, others), holding(SAME, SAME, SAME, **facts)]
@@ -398,6 +423,7 @@ class TestThePlan:
         for same in (action("data"), action("data", good=[2]), action("index"), action("recount")):
             assert covers([action("link"), shown], [same]), same
         assert covers([], [action("spread", kind="link-file")])
+        assert not covers([], [action("recount"), action("data")])
         assert covers(
             [action("data", good=[], gfid="", chosen=True)], [action("data", doubt="new")]
         )

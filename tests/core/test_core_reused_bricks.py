@@ -192,3 +192,8 @@ def test_the_order_of_a_set_with_one_new_brick_is_still_verified():
 
 def test_the_order_of_bricks_without_data_does_not_matter():
     assert judge(shaped("disperse"), *[holding("a", size=0)] * 3) == []
+
+
+def test_a_new_brick_at_the_front_of_a_set_does_not_hide_a_wrong_order():
+    bricks = encoded(EC42, 2)
+    refusal(shaped("disperse", 6), Traces(), bricks[2], bricks[1], *bricks[3:])

@@ -97,3 +97,10 @@ def test_the_description_says_what_is_left(volume, left):
     assert heal.describe(Pool(2).view()) == (
         f"the data on node2:/b2 is incomplete and cannot be healed without node1:/b1, so {left}"
     )
+
+
+def test_among_three_replicas_only_an_accusation_shows_which_one_is_behind():
+    pool = Pool(3)
+    report_brick(pool, 1, "HEAL_PENDING", since=1.0)
+    report_offline(pool, 1, OUTAGE)
+    assert behind(pool, shaped(), "b1") == []

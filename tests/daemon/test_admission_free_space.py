@@ -95,6 +95,15 @@ def test_the_files_of_a_brick_count_as_free_only_if_it_keeps_them():
         initiator.review(request("volume-reset-brick-refill", **BRICK), shaped(), EMPTIED)
 
 
+def test_a_brick_that_keeps_its_files_can_still_lack_inodes_or_be_silent():
+    commit = request("volume-reset-brick-commit", **BRICK)
+    few_inodes = replace(FILLED, inodes=Bounds(4, 4), inodes_free=4)
+    with pytest.raises(Refused, match="about 9 inodes, and there is room for 8"):
+        peer(b1=FILLED, b3=few_inodes).review(commit, shaped(), EMPTIED)
+    (warning,) = peer(b1=FILLED).review(commit, shaped(), EMPTIED).warnings
+    assert "node3:/b3 did not answer" in warning
+
+
 def test_new_sets_warn_about_bricks_that_have_reached_their_reserve():
     initiator = peer(b1=replace(FILLED, free=10), b2=replace(FILLED, free=11))
     expand = request("volume-expand", bricks=["node4:/b4"])
