@@ -1,0 +1,108 @@
+"""No command gives up a brick whose directory is only in the wrong place."""
+
+from __future__ import annotations
+
+import pytest
+from pool_kit import Pool, peer_id
+from shapes_kit import brick, report_brick, report_offline, shaped, with_brick
+
+from gd2raft.core import model
+from gd2raft.core.plan import Refused
+from gd2raft.core.volumes import misplaced, suspect_copies
+from gd2raft.core.volumes.generations import Generation, Rollback
+from gd2raft.core.volumes.misplaced import Stray, Strays
+from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
+
+pytestmark = pytest.mark.fast
+VOLUME = shaped()
+
+
+def pool_with(volume: model.Volume = VOLUME) -> Pool:
+    pool = Pool(7)
+    pool.store(model.volume_key(volume.name), volume)
+    return pool
+
+
+def find_stray(pool: Pool, finder: int, path: str, *brick_ids: str) -> None:
+    found = dict.fromkeys(brick_ids, Stray(volume="v", path=path))
+    pool.store(misplaced.key_of(peer_id(finder)), Strays(bricks=found))
+
+
+def find_stamp(pool: Pool, place: int, owner: str) -> None:
+    suspect = Suspect(volume="v", rollback=Rollback(lacks=Generation(), held=True, owner=owner))
+    pool.store(suspect_copies.key_of(peer_id(place)), Suspects(bricks={f"b{place}": suspect}))
+
+
+def hint_of_refusal(pool: Pool, volume: model.Volume = VOLUME) -> str:
+    """Return the hint with which giving up the first brick is refused, or "" if it is allowed."""
+    try:
+        misplaced.check_not_found(pool.view().glance, volume, [next(volume.bricks())])
+    except Refused as refusal:
+        assert refusal.code == "misplaced"
+        return refusal.hint
+    return ""
+
+
+@pytest.mark.parametrize("loss", ["brick offline", "peer offline", "reset"])
+def test_an_absent_brick_whose_directory_was_found_is_not_given_up(loss):
+    volume = with_brick(VOLUME, "b1", reset=loss == "reset")
+    pool = pool_with(volume)
+    if loss == "brick offline":
+        report_brick(pool, 1, "BRICK_OFFLINE")
+    if loss == "peer offline":
+        report_offline(pool, 1)
+    assert hint_of_refusal(pool, volume) == ""
+    find_stray(pool, 7, "/found", "a deleted brick", "b2", "b1")
+    hint = hint_of_refusal(pool, volume)
+    assert "adopt-brick v node1:/b1 node7:/found" in hint and "force" not in hint
+
+
+def test_a_copy_of_a_running_brick_or_a_report_about_another_is_no_obstacle():
+    pool = pool_with()
+    find_stray(pool, 7, "/backup", "b1", "b2")
+    report_brick(pool, 2, "BRICK_OFFLINE")
+    assert hint_of_refusal(pool) == ""
+
+
+def test_only_online_peers_and_other_places_count():
+    pool = pool_with()
+    report_brick(pool, 1, "BRICK_OFFLINE")
+    find_stray(pool, 1, "/b1", "b1")
+    find_stray(pool, 6, "/found", "b1")
+    report_offline(pool, 6)
+    assert hint_of_refusal(pool) == ""
+    find_stray(pool, 7, "/found", "b1")
+    assert "node7:/found" in hint_of_refusal(pool)
+
+
+def test_a_spare_peer_with_the_disk_of_an_offline_one_succeeds_it():
+    pool = pool_with()
+    report_offline(pool, 1)
+    find_stray(pool, 7, "/b1", "b1")
+    assert "peer replace node1 node7" in hint_of_refusal(pool)
+
+
+def test_a_directory_that_another_brick_misses_is_not_overwritten():
+    pool = pool_with()
+    find_stamp(pool, 2, owner="b1")
+    misplaced.check_in_place(
+        pool.view().glance, VOLUME, VOLUME.bricks()
+    )  # It is only a copy so far.
+    find_stamp(pool, 1, owner="b2")
+    with pytest.raises(Refused, match="node2:/b2 is the directory of brick node1:/b1"):
+        misplaced.check_in_place(pool.view().glance, VOLUME, [brick(3), brick(2)])
+    assert "adopt-brick v node1:/b1 node2:/b2" in hint_of_refusal(pool)
+
+
+@pytest.mark.parametrize(
+    ("volume", "peer", "path", "shares"),
+    [
+        (VOLUME, 2, "/elsewhere", True),
+        (VOLUME, 2, "/b2", False),
+        (VOLUME, 1, "/elsewhere", False),
+        (VOLUME, 7, "/b1", False),
+        (shaped("distribute"), 2, "/elsewhere", False),
+    ],
+)
+def test_an_adoption_knows_whether_it_puts_two_copies_on_one_peer(volume, peer, path, shares):
+    assert misplaced.shares_peer(volume, brick(1), peer_id(peer), path) == shares
