@@ -116,6 +116,17 @@ def test_a_clone_starts_from_a_snapshot_that_has_the_stamp_of_its_source(tmp_pat
     assert owner_on_disk(brick) == "own"
 
 
+def test_a_restored_snapshot_starts_although_the_brick_has_run_since(tmp_path: Path) -> None:
+    at_snapshot = stamp("own")
+    brick = brick_with(tmp_path, at_snapshot)
+    later = at_snapshot.started("later-run", 0).advanced(at=2, source=False, port=0)
+    stamp_file.remember(tmp_path, "own", Memory(last=later.own))
+    restored = generations.rewritten(brick)
+    assert refusal_of(tmp_path, restored) == ""
+    on_disk = stamp_file.latest(Path(brick.path, STAMP))[1]
+    assert (on_disk.brick, on_disk.own.epoch) == ("own", restored.epoch)
+
+
 def test_the_directory_of_another_brick_neither_starts_nor_loses_its_stamp(tmp_path: Path) -> None:
     brick = brick_with(tmp_path, stamp("other"))
     for record in (brick, generations.rewritten(brick), generations.emptied(brick)):
