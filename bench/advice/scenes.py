@@ -204,6 +204,8 @@ class SizedReplicated(Plain):
         for host in self.lab.peers:
             self.lab.gd2("device", "add", host.name, BRICKS, "provisioner", "loop")
         self.lab.gd2("volume", "create", "v", "size", self.size, self.shape, str(self.lab.size))
+        if self.lab.redundancy()[0] != self.lab.size:
+            raise NotDone("a server has no brick, so the fault might miss the volume")
 
     def change_bricks(self) -> None:
         self.lab.gd2("volume", "add-brick", "v", "size", self.size)
@@ -214,7 +216,9 @@ class SizedDispersed(SizedReplicated):
 
 
 class SizedSpread(SizedReplicated):
-    shape, size, redundant = "distribute", "3GiB", False
+    """The bricks are so large that no device can take two of them."""
+
+    shape, size, redundant = "distribute", "6GiB", False
 
     def change_bricks(self) -> None:
         self.lab.gd2("volume", "add-brick", "v", "size", "1GiB")
