@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import pytest
-from pool_kit import Pool
-from shapes_kit import report_brick, report_offline, shaped, with_brick
+from pool_kit import Pool, peer_id
+from shapes_kit import report, report_brick, report_offline, shaped, with_brick
 
 from gd2raft.core import model
-from gd2raft.core.monitoring.conditions import LINKS_BROKEN
+from gd2raft.core.monitoring.conditions import COPY_BEHIND, LINKS_BROKEN
 from gd2raft.core.volumes import heal_blockers
 
 pytestmark = pytest.mark.fast
@@ -76,3 +76,11 @@ def test_replicas_heal_only_together_but_fragments_can_spare_a_brick():
     assert (blocker.cause, blocker.brick) == ("brick-absent", "node1:/b1")
     for volume in (shaped("disperse", 6), shaped("distribute")):
         assert list(heal_blockers.of_absent_bricks(pool.view(), volume)) == []
+
+
+def test_an_offline_peer_stops_the_heal_of_an_accused_replica():
+    pool = Pool()
+    report_offline(pool, 1)
+    report(pool, peer_id(2), COPY_BEHIND, brick="b3")
+    blockers = heal_blockers.of_absent_bricks(pool.view(), shaped())
+    assert [blocker.cause for blocker in blockers] == ["stopped", "brick-absent"]

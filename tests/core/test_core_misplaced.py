@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import pytest
+from devices_kit import device
 from pool_kit import Pool, peer_id
 from shapes_kit import brick, report_brick, report_offline, shaped, with_brick
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
+from gd2raft.core.storage import devices
 from gd2raft.core.volumes import misplaced, suspect_copies
 from gd2raft.core.volumes.generations import Generation, Rollback
 from gd2raft.core.volumes.misplaced import Stray, Strays
@@ -106,3 +108,33 @@ def test_a_directory_that_another_brick_misses_is_not_overwritten():
 )
 def test_an_adoption_knows_whether_it_puts_two_copies_on_one_peer(volume, peer, path, shares):
     assert misplaced.shares_peer(volume, brick(1), peer_id(peer), path) == shares
+
+
+def test_a_brick_is_not_given_up_while_the_disk_of_its_device_is_elsewhere():
+    own = device(1)
+    other = device(2)
+    volume = with_brick(VOLUME, "b1", device=own.id)
+    pool = pool_with(volume)
+    for each in (own, other):
+        pool.store(devices.device_key(each.id), each)
+    pool.store(misplaced.key_of(peer_id(7)), Strays(devices={other.id: "/other", own.id: "/own"}))
+    with pytest.raises(Refused, match="a disk of device node1:/disk is at node7:/own"):
+        misplaced.check_not_found(pool.view().glance, volume, volume.bricks())
+    pool.store(misplaced.key_of(peer_id(7)), Strays(devices={other.id: "/other"}))
+    assert hint_of_refusal(pool, volume) == ""
+
+
+def test_an_online_peer_is_not_succeeded_and_a_shared_peer_needs_force():
+    pool = pool_with()
+    report_brick(pool, 1, "BRICK_OFFLINE")
+    find_stray(pool, 7, "/b1", "b1")
+    assert "peer replace" not in hint_of_refusal(pool)
+    find_stray(pool, 2, "/found", "b1")
+    assert "node2:/found force" in hint_of_refusal(pool)
+
+
+def test_a_report_about_a_deleted_volume_is_no_obstacle():
+    pool = Pool(7)
+    report_brick(pool, 1, "BRICK_OFFLINE")
+    find_stray(pool, 7, "/found", "b1")
+    assert hint_of_refusal(pool) == ""
