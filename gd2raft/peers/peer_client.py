@@ -15,7 +15,7 @@ import msgspec
 from gd2raft.core import model, plan
 from gd2raft.core.monitoring.reachability import VolumeClients
 from gd2raft.core.plan import CommandError
-from gd2raft.core.transactions.phases import StepOutcome, StepProblem
+from gd2raft.core.transactions.phases import DISK_HANGS, StepOutcome, StepProblem
 from gd2raft.core.volumes import jobs
 from gd2raft.membership import Membership
 from gd2raft.rest.backend import Answered
@@ -208,6 +208,7 @@ class PeerClient:
                 step=call.kind,
                 error=reply.error,
                 hint=reply.hint,
+                unreachable=reply.kind == DISK_HANGS,
                 away=reply.away,
                 kind=reply.kind,
                 path=reply.path,

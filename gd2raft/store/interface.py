@@ -67,6 +67,11 @@ class StoreStatus(msgspec.Struct, frozen=True):
     # While a write to its disk is overdue, this peer's state does not follow changes.
     disk_hangs: bool = False
 
+    @property
+    def cannot_store(self) -> bool:
+        """Whether this peer's disk keeps its state from following the pool's changes."""
+        return self.disk_full or self.disk_hangs
+
 
 BATCH_MAX = 1024
 """Number of changes that a Watch returns at once. It is exceeded to keep a revision together."""

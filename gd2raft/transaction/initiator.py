@@ -243,8 +243,7 @@ class Initiator:
         while (
             self._store.revision < revision
             and (left := deadline - time.monotonic()) > 0
-            and not self._store.status().disk_full
-            and not self._store.status().disk_hangs
+            and not self._store.status().cannot_store
         ):
             with contextlib.suppress(TimeoutError):
                 await self._store.wait_revision(revision, timeout_s=min(left, DISK_CHECK_S))

@@ -12,7 +12,7 @@ import structlog
 
 from gd2raft.core import model
 from gd2raft.core.plan import StepKind
-from gd2raft.core.transactions.phases import BEHIND, StepOutcome, StepProblem, fence
+from gd2raft.core.transactions.phases import BEHIND, DISK_HANGS, StepOutcome, StepProblem, fence
 from gd2raft.membership import Membership
 from gd2raft.tasks import cancel_tasks
 from gd2raft.timeouts import scaled
@@ -122,9 +122,13 @@ class StepRunner:
                 "run the same version",
             )
         store = self._membership.store
+        wait_s = 0 if store.status().disk_hangs else scaled(STATE_WAIT_S)
         try:
-            await store.wait_revision(call.revision, timeout_s=scaled(STATE_WAIT_S))
+            await store.wait_revision(call.revision, timeout_s=wait_s)
         except TimeoutError:
+            if store.status().disk_hangs:
+                error = "the disk that holds the pool's state hangs on this peer"
+                return self._not_now(call, error, kind=DISK_HANGS)
             why = "; its disk is full or read-only" if store.status().disk_full else ""
             return self._not_now(
                 call,

@@ -151,6 +151,12 @@ def test_full_disks_and_a_missing_leader_are_reported() -> None:
     assert found[0].what.endswith("full on peer node2")
 
 
+def test_no_recovery_is_advised_while_a_voters_disk_is_full() -> None:
+    observed = seen(leader="", quorum=False, disks_full={"p1"}, voter_ids=["p1"])
+    found = next(each for each in findings(pool(), observed) if each.code == "NO_QUORUM")
+    assert "DISK_FULL" in found.advice and "recover" not in found.advice
+
+
 def test_without_a_leader_no_peer_is_called_offline_or_given_up() -> None:
     *_, found = findings(pool(), seen(leader="", online={"p1"}))
     assert found.code == "PEER_OFFLINE" and "it may still be running" in found.what

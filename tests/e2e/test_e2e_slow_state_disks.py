@@ -10,7 +10,10 @@ import pytest
 from kit.disks import mount_new_disk, shell
 from kit.peer import Peer
 from kit.pool import MakePool
+from kit.volfile import volfile
 from kit.waiting import pause, until
+
+from gd2raft.sunrpc.xdr import XdrError
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -99,6 +102,30 @@ def test_a_leader_whose_disk_hangs_is_replaced_and_named(make_pool: MakePool) ->
         assert leader.address in what and "hangs" in what
         assert findings(other, "PEER_OFFLINE") == []
     until(lambda: leader.volumes()["v"]["metadata"]["note"] == "during", "the peer catches up")
+
+
+def test_a_follower_whose_disk_hangs_blocks_no_command_and_withholds_old_volfiles(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3, "namespaces")
+    for peer in pool.peers:
+        mount_state_disk(peer)
+    pool.start().form()
+    leader = pool.leader()
+    follower = next(peer for peer in pool.peers if peer is not leader)
+    pool.made("changed", peers=[pool.peers.index(leader)])
+    pool.made("running", replica=3)
+    pool.made("v", replica=3, started=False)
+    assert volfile(follower, "changed")
+    with frozen(follower):
+        leader.gd2_done("volume", "set", "changed", "performance.cache-size", "40MB")
+        assert "hangs on this peer" in leader.gd2_done("-y", "volume", "stop", "running").err
+        assert "hangs on this peer" in leader.gd2_done("volume", "start", "v").err
+        with pytest.raises(XdrError, match="closed the connection"):
+            volfile(follower, "changed")
+    until(lambda: b"40MB" in volfile(follower, "changed"), "the peer catches up")
+    pool.online("v")
+    until(lambda: len(follower.brick_pids()) == 1, "the brick of the stopped volume stops")
 
 
 @pytest.mark.long

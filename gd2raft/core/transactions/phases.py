@@ -239,6 +239,8 @@ def touched(steps: Iterable[tuple[str, Mapping[str, Any]]]) -> tuple[str, ...]:
     )
 
 
+DISK_HANGS = "state-disk-hangs"
+"""The kind of problem of a peer that cannot store changes. It counts as unreachable."""
 BEHIND = "state-behind"
 """The `kind` of a step that did not begin, because its transaction had not reached the peer."""
 WALKING = "walking"

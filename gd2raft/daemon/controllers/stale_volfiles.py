@@ -1,4 +1,4 @@
-"""Keeps mounts from using outdated volfiles while this peer's state disk is full or read-only.
+"""Keeps mounts from using outdated volfiles while this peer's state disk cannot store changes.
 
 A client that does not know a new brick misses the files that were moved there, and creates them a
 second time. This peer therefore disconnects such clients. A running mount fails over to its next
@@ -80,7 +80,7 @@ class StaleVolfiles:
     async def _reconcile(self, context: FeatureContext) -> float | None:
         """Poll only while clients are connected, so that an idle peer is not woken."""
         self._polling = bool(self._server.connected)
-        if self._polling and (context.store.status().disk_full or self._superseded()):
+        if self._polling and (context.store.status().cannot_store or self._superseded()):
             await self._hang_up()
         return LOOK_EVERY_S if self._polling else None
 
@@ -94,10 +94,10 @@ class StaleVolfiles:
         if self._superseded():
             return True
         status = self._membership.store.status()
-        if not status.disk_full or status.leader in ("", self._membership.peer_id):
+        if not status.cannot_store or status.leader in ("", self._membership.peer_id):
             self._logged.clear()
             return False
-        # With a full disk, this peer's list of the online peers may be out of date as well.
+        # This peer's list of the online peers may be out of date as well.
         answered = await self._peers.ask(status.leader, name, QUERY.name, {}, ASK_S)
         replies = QUERY.decode({status.leader: answered}).values.values()
         if all(reply.revision <= self._revision(name) for reply in replies):
@@ -105,8 +105,8 @@ class StaleVolfiles:
         if name not in self._logged:
             self._logged.add(name)
             log.warning(
-                "cannot store volume change: state disk is full, so clients must use another "
-                "volfile server; free some space on the disk of localstatedir",
+                "cannot store volume change: state disk is full or hangs, so clients must use "
+                "another volfile server; check the disk of localstatedir",
                 volume=name,
             )
         return True

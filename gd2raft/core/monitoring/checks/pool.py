@@ -193,7 +193,12 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
 def _of_leadership(seen: PoolObservation) -> Iterator[Finding]:
     if any(notice.code == HISTORY_DIVERGED.name for notice in seen.notices):
         return  # That finding explains why nobody leads, and the advice below would not help.
-    if not seen.quorum:
+    if not seen.quorum and any(voter in seen.disks_full for voter in seen.voter_ids):
+        # A recovery would not help, and is refused on such a disk.
+        what = "too few voters can store changes"
+        do = "Fix the disks that DISK_FULL names, and start any voter that is offline."
+        yield Finding(NO_QUORUM.name, what, About.POOL, since=seen.quorum_lost_at, do=do)
+    elif not seen.quorum:
         what = (
             f"most of the {seen.voters} voters can't be reached"
             if seen.voters
