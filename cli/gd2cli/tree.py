@@ -66,6 +66,7 @@ TREE = {
             "maintenance": Leaf(
                 "maintenance_commands:maintenance", "Take a peer or zone out of service, or back."
             ),
+            "drain": Leaf("drain_commands:drain", "Move all bricks off peers, to retire them."),
             "status": Leaf("peer_commands:status", "Show which peers are online and offline."),
             "list": Leaf("peer_commands:list", "List all peers."),
             "disks": Leaf("disk_commands:disks", "Show the health of each brick's disks."),

@@ -40,7 +40,7 @@ class PeerEdit(Request, frozen=True, kw_only=True):
 
     `metadata` is merged with the existing metadata. `address` is the peer's new HOST or HOST:PORT,
     and `force` accepts it even if the peer does not answer there. If `state` is offline or failed,
-    the peer's devices receive no new bricks. `tags` replaces the tags that apply to all of the
+    the peer's devices receive no new bricks. Any state but failed cancels a drain. `tags` replaces the tags that apply to all of the
     peer's devices. A device's own tags take precedence.
 
     The initiator fills in `found` and `trades`. `found` is the peer's reply at the new address.
@@ -76,9 +76,11 @@ def plan_edit(view: View, request: PeerEdit, ids: Ids) -> Plan:
     tags = peer.tags if request.tags is None else request.tags
     check_tags(tags)
     state = peer.state if request.state is None else request.state.value
+    drain = peer.drain if state == "failed" else None
+    zone = request.zone or peer.zone
     edited = {
         peer.id: msgspec.structs.replace(
-            peer, zone=request.zone or peer.zone, metadata=metadata, state=state, tags=tags
+            peer, zone=zone, metadata=metadata, state=state, tags=tags, drain=drain
         )
     }
     if request.address:

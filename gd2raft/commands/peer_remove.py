@@ -1,5 +1,6 @@
 """peer detach: remove a peer that has no bricks or devices from the pool.
 
+A drained peer takes its empty devices with it.
 If the peer is a voter, it gives up its vote before this plan is made.
 """
 
@@ -23,22 +24,25 @@ class PeerRemove(Request, frozen=True, kw_only=True):
     """`force` detaches a peer that is offline. The peer is notified when it returns.
 
     `keep_secret` keeps the pool's REST secret, even though the peer may have a copy of it.
+
+    The daemon sets `more_follow` while it detaches a zone, so that the secret is rotated only once.
     """
 
     peer: str
     force: bool = False
     keep_secret: Annotated[bool, ADDED] = False
+    more_follow: Annotated[bool, ADDED] = False
 
 
 def plan_remove(view: View, request: PeerRemove, ids: Ids) -> Plan:
     peer = lookup.peer(view, request.peer)
     check_removable(view, peer, request.force)
+    rotation: tuple[plan.Change, ...] = ()
+    if not request.keep_secret:
+        rotation = secret_rotation.due(view, peer.id, postponed=request.more_follow)
     return Plan(
         locks=(f"peer/{peer.id}",),
-        changes=(
-            *forgotten(view, peer),
-            *(() if request.keep_secret else secret_rotation.due(view, peer.id)),
-        ),
+        changes=(*forgotten(view, peer), *rotation),
         after=(dismissal(view, peer),),
         result={"peer": peer.id},
     )
@@ -75,13 +79,16 @@ def check_removable(view: View, peer: model.Peer, force: bool) -> None:
         raise Refused(
             f"peer {peer.hostname} has {counted(len(claims), 'brick')} of "
             f"{'volume' if len(volumes) == 1 else 'volumes'} {some(volumes, 5)}",
-            hint="delete these volumes or replace the bricks first"
+            hint=_advise_emptying(peer)
             if peer.id in view.online
             else f"bring the peer back if you can. {recovery_advice.advise_on_lost_peer(view.glance, peer.id, view.online)}",
             code="has-bricks",
             http=403,
         )
-    if not force and (found := devices.of_peer(view, peer.id)):
+    found = devices.of_peer(view, peer.id)
+    if found and not force and peer.drain is not None:
+        _check_drained(view, peer, found)
+    elif found and not force:
         raise Refused(
             f"peer {peer.hostname} has {counted(len(found), 'device')}, such as {found[0].path}",
             hint="remove them first with `gd2 device remove`, or use force to remove the devices "
@@ -98,12 +105,34 @@ def check_removable(view: View, peer: model.Peer, force: bool) -> None:
         )
 
 
+def _advise_emptying(peer: model.Peer) -> str:
+    if peer.drain is not None:
+        return f"wait for the drain; `gd2 peer drain {peer.hostname} status` shows what is left"
+    return (
+        "delete these volumes or replace the bricks first; "
+        f"`gd2 peer drain {peer.hostname} --dry-run` shows how each brick can move"
+    )
+
+
+def _check_drained(view: View, peer: model.Peer, found: list[devices.Device]) -> None:
+    """Raise Refused while the peer keeps old bricks, which the set may need after another fault."""
+    kept = [space for each in found for space in devices.spaces(view, each.id) if space.is_kept]
+    if kept and peer.id in view.online:
+        raise Refused(
+            f"peer {peer.hostname} keeps the files of {counted(len(kept), 'moved brick')} until "
+            "self-heal has filled the new ones",
+            hint=f"wait with `gd2 peer drain {peer.hostname} status --wait`",
+            code="has-devices",
+            http=403,
+        )
+
+
 COMMAND = Command(
     name="peer-remove",
     request=PeerRemove,
     role="admin",
     plan=plan_remove,
-    route=Route("DELETE", "/v1/peers/{peer}", 204, "none"),
+    route=Route("DELETE", "/v1/peers/{peer}", 204, "none", internal=("more_follow",)),
     summary="Detach a peer from the pool.",
     event="PEER_DETACH",
     audited=("force", "keep_secret"),

@@ -76,6 +76,8 @@ ACTIONS: Mapping[str, Action] = {
     "PEER_ATTACH": Action("peer {host}", "added to the pool"),
     "PEER_DETACH": Action("peer {host}", "detached"),
     "PEER_EDIT": Action("peer {host}", "changed"),
+    "PEER_DRAIN": Action("the drain of {peers}", "ordered"),
+    "PEER_DRAIN_CANCEL": Action("the drain of {peers}", "cancelled"),
     "PEER_MAINTENANCE_ENTER": Action("peer {host}", "put into maintenance"),
     "PEER_MAINTENANCE_EXIT": Action("peer {host}", "returned to service"),
     "PEER_REPLACE": Action("peer {host}", "replaced"),

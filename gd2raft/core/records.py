@@ -89,6 +89,22 @@ class Maintenance(Record, frozen=True, kw_only=True, omit_defaults=True):
     healing: bool = False
 
 
+class Drain(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The order to move all bricks off a peer. Times are in epoch seconds.
+
+    since, ordered: When the order was first given, and when it was last repeated.
+    bricks: How many bricks the peer had at first.
+    accept: The volumes whose working bricks may move although files are open.
+    former_state: The peer's state before the drain, which a cancellation restores.
+    """
+
+    since: float
+    ordered: float
+    bricks: int = 0
+    accept: tuple[str, ...] = ()
+    former_state: Literal["online", "offline", "failed"] = "online"
+
+
 class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
     """A machine that runs the daemon. It is identified by its UUID, and its addresses may change.
 
@@ -103,6 +119,8 @@ class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
     state, tags: These apply to all of the peer's devices, in addition to each device's own.
     tls_key: The digest of the public key that proves its membership (peers/membership/standing.py). It is
         empty for a daemon that predates TLS.
+    drain: Only with this record do bricks move off a `failed` peer. Earlier releases stored that
+        state without moving anything, and an upgrade must not start moves.
     """
 
     id: str
@@ -124,6 +142,7 @@ class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
     tls_key: str = ""
     maintenance: Maintenance | None = None
     probed_as: tuple[str, ...] = ()
+    drain: Drain | None = None
 
     @property
     def named_zone(self) -> str:

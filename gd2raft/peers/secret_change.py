@@ -22,10 +22,13 @@ from gd2raft.core.security import secret_rotation, volume_authority
 from gd2raft.peers.identity import IdentityError
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.store.interface import StoreError
+from gd2raft.tasks import loop_time
 
 SPREADS_S = 2.0
 OLD_TAKEN_S = 5.0
 RETRY_S = 1.0
+POSTPONED_S = 60.0
+"""How long a postponed rotation waits for the next peer of a zone to leave."""
 COMMIT_TIMEOUT_S = 5.0
 
 log = structlog.get_logger("secret")
@@ -91,9 +94,16 @@ class SecretChange:
 
     async def _change(self) -> None:
         """Commit a due rotation if this peer is the leader, or else wait until it is done."""
+        seen_revision = 0
+        seen_at = 0.0
         try:
             while (item := self._pool.store.get(secret_rotation.DUE)) is not None:
-                if self._pool.leads():
+                if item.modified != seen_revision:
+                    seen_revision = item.modified
+                    seen_at = loop_time()
+                due = load(secret_rotation.DUE, item.value, secret_rotation.Due)
+                is_early = due.postponed and loop_time() < seen_at + POSTPONED_S
+                if self._pool.leads() and not is_early:
                     try:
                         await self._commit(item.modified)
                     except StoreError as error:

@@ -82,6 +82,7 @@ class PeerInfo(Shape, frozen=True, kw_only=True):
     in_maintenance: bool = False
     version: str = ""
     usage: Usage | None = None
+    draining: bool = False
 
 
 class BrickInfo(Shape, frozen=True, kw_only=True):
@@ -298,6 +299,7 @@ def peer_info(peer: model.Peer, online: Mapping[str, int], usage: Usage | None =
         in_maintenance=peer.in_maintenance,
         version=feature_levels.version_of(peer.steps),
         usage=usage,
+        draining=peer.drain is not None,
     )
 
 

@@ -14,6 +14,8 @@ from pool_kit import Pool, host, peer_id, peer_record
 
 from gd2raft.core import model
 from gd2raft.core.kv import Commit
+from gd2raft.core.plan import delete, make_commit
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.brick_survey import BrickReport, revision_of, started_volumes
 from gd2raft.core.volumes.heal_sources import Marks
@@ -26,14 +28,17 @@ class Fleet:
     """The leader's FeatureContext. Each peer has one device, and is in its entry of `zones`.
 
     `stopped` and `stale` hold brick ids. `listening` holds the peers whose bricks outlive a daemon.
+    `in_use` holds the names of the volumes with an open file.
     """
 
     def __init__(self, peers: int, zones: Sequence[str] = ()) -> None:
         self.pool = Pool(peers)
+        self.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
         self.peer_id = peer_id(1)
         self.stopped: set[str] = set()
         self.stale: set[str] = set()
         self.listening: set[str] = set()
+        self.in_use: set[str] = set()
         self.moved: list[str] = []
         self.queries = Counter[str]()
         self.store = SimpleNamespace(
@@ -73,6 +78,15 @@ class Fleet:
         for number in numbers:
             edit = {"peer": host(number), "device": "/disk", "state": "failed"}
             assert self.pool.do("device-edit", None, **edit).outcome == "done"
+
+    def drain(self, *numbers: int, **fields: Any) -> None:
+        peers = [host(number) for number in numbers]
+        self.pool.now += 1
+        assert self.pool.do("peer-drain", None, peers=peers, **fields).outcome == "done"
+
+    def forget(self, key: str) -> None:
+        """Delete a record, as a peer does once it has freed a space."""
+        self.pool.commit(make_commit(self.pool.state, (), (delete(key),)))
 
     def switch_off(self, *numbers: int) -> None:
         self.pool.online -= {peer_id(number) for number in numbers}
@@ -117,6 +131,10 @@ class Fleet:
             elif name == "brick-port":
                 brick = next(b for b in volume.bricks() if b.id == arguments["brick"])
                 answers[peer] = Answered(value={"listening": brick.peer_id in self.listening})
+            elif name == "open-files":
+                files = {"1": {"path": "/db"}} if volume.name in self.in_use else {}
+                paths = [brick.path for brick in volume.bricks() if brick.peer_id == peer]
+                answers[peer] = Answered(value={"open": {"files": files}, "bricks": paths})
             elif name == "brick-copies":
                 own = [brick for brick in volume.bricks() if brick.peer_id == peer]
                 reports = {brick.id: self._report(volume, brick) for brick in own}

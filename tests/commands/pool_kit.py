@@ -69,6 +69,7 @@ class Pool:
         self._numbers = itertools.count(1)
         self.online = {peer_id(n) for n in range(1, peers + 1)}
         self.initiator = peer_id(1)
+        self.now = 1000.0
         self.store(model.CLUSTER, model.Cluster(id="pool"))
         for number in range(1, peers + 1):
             self.store(model.peer_key(peer_id(number)), peer_record(number))
@@ -96,7 +97,7 @@ class Pool:
         )
 
     def ids(self) -> Ids:
-        return Ids(lambda: f"{next(self._numbers):08x}-1111-4111-8111-111111111111", 1000.0)
+        return Ids(lambda: f"{next(self._numbers):08x}-1111-4111-8111-111111111111", self.now)
 
     def request(self, name: str, /, **fields: Any) -> Any:
         """Return the request as decoded from JSON."""

@@ -220,19 +220,41 @@ def test_a_snapshot_is_activated_without_its_lost_copies(lost: int, force: bool)
     assert [brick for brick, copy in copies.items() if copy.mounted] == ids[lost:]
 
 
-def test_a_peer_with_part_of_a_snapshot_is_detached_only_when_it_is_lost() -> None:
+def test_a_peer_with_a_spare_copy_of_a_snapshot_is_detached_only_when_it_is_lost() -> None:
+    pool = started(3, replica=3)
+    take(pool)
+    do(pool, "remove-brick-commit", volume="v", bricks=["node2:/b"], replica=2, force=True)
+    assert refusal(pool, "peer-remove", peer="node2", force=True).code == "has-snapshots"
+    pool.online.remove(peer_id(2))
+    assert refusal(pool, "peer-remove", peer="node2").code == "peer-offline"
+    do(pool, "peer-remove", peer="node2", force=True)
+    assert "SNAPSHOT_LOST" not in findings(pool)
+
+
+def test_not_even_force_detaches_the_peer_with_the_last_copy_of_a_snapshot() -> None:
     pool = started(2)
     take(pool)
     do(pool, "remove-brick-commit", volume="v", bricks=["node2:/b"], force=True)
     assert refusal(pool, "peer-remove", peer="node2", force=True).code == "has-snapshots"
     pool.online.remove(peer_id(2))
+    assert "last copy" in refusal(pool, "peer-remove", peer="node2", force=True).message
+    do(pool, "snapshot-delete", snapshot="s")
     do(pool, "peer-remove", peer="node2", force=True)
+    assert findings(pool) == []
+
+
+def test_a_snapshot_that_has_lost_files_is_not_cloned_and_keeps_no_peer() -> None:
+    pool = started(3)
+    snapshot = take(pool)
+    lost = next(iter(records.copies_of(pool.view(), snapshot).values()))
+    pool.store(lost.key, msgspec.structs.replace(lost, lost=True))
     assert findings(pool) == ["SNAPSHOT_LOST"]
     assert (
         refusal(pool, "snapshot-clone", snapshot="s", clonename="c").code == "snapshot-incomplete"
     )
-    do(pool, "snapshot-delete", snapshot="s")
-    assert findings(pool) == []
+    do(pool, "remove-brick-commit", volume="v", bricks=["node2:/b"], force=True)
+    pool.online.remove(peer_id(2))
+    do(pool, "peer-remove", peer="node2", force=True)
 
 
 def test_a_started_dispersed_volume_is_not_copied_until_all_peers_can_drain_it() -> None:

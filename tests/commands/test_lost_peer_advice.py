@@ -52,9 +52,9 @@ def test_the_bricks_on_a_lost_peers_device_are_left_to_the_evacuation() -> None:
     fleet = Fleet(6, "abcbaa")
     for name in "vwxy":
         fleet.create(name, (1, 2, 3), replica=3, subvolume_zones_overlap=False)
-    wanted = ["peer replace node1 NEWHOST", "device set node1:/disk failed"]
+    wanted = ["peer replace node1 NEWHOST", "peer drain node1"]
     assert commands_in(advice_without(fleet, 1)) == wanted
-    fleet.fail(1)
+    fleet.drain(1)
     assert commands_in(advice_without(fleet, 1)) == wanted[:1]
     for _ in range(3):
         fleet.rounds()

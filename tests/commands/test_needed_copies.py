@@ -143,6 +143,7 @@ def test_a_peer_fills_two_bricks_at_once_unless_they_wait_for_an_absent_peer() -
 def test_the_limit_zero_pauses_even_the_moves_of_dead_bricks() -> None:
     fleet = replicated()
     option = {"evacuation.per-peer": "0"}
+    fleet.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=9))
     assert refused(fleet.pool, "cluster-set", options=option).code == "old-peer"
     set_limit(fleet, 0)
     fleet.switch_off(3)

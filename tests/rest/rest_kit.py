@@ -15,6 +15,7 @@ import threading
 import time
 import uuid
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from types import SimpleNamespace
 from typing import Any, TypeVar
 
 import jwt
@@ -29,8 +30,10 @@ from gd2raft.core import kv, model, plan
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, marks
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes import jobs
+from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.event_loop import Loop
 from gd2raft.daemon.registry import commands, registry
+from gd2raft.daemon.simulation import DaemonSimulation
 from gd2raft.features.quota.commands.limit import QuotaSetLimit
 from gd2raft.features.quota.commands.remove import QuotaRemove
 from gd2raft.rest.backend import (
@@ -250,6 +253,18 @@ class MemoryApi:
             )
         )
         return Done(revision, made.result, self.warnings)
+
+    def simulation(self) -> DaemonSimulation:
+        """Return the daemon's own simulation, without admission entries."""
+        context: Any = SimpleNamespace(
+            store=self.state,
+            peer_id=self.peer_id,
+            view=self.view,
+            online=lambda: frozenset(self.pids),
+            query_peers=self.ask,
+        )
+        admission = AdmissionRunner(context, self.look_up, ())
+        return DaemonSimulation(admission, registry(), self.option_table)
 
     async def keep(self, key: str, record: model.Record | None, revision: int) -> None:
         item = self.state.get(key)

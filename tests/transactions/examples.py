@@ -198,6 +198,7 @@ REPLACED = {
 IN_MAINTENANCE = ("peer-maintenance-enter", {"peer": "node2", "force": True})
 ZONED = tuple(("peer-edit", {"peer": name, "zone": "b"}) for name in ("node2", "node3"))
 ZONE_IN_MAINTENANCE = ("zone-maintenance-enter", {"zone": "b", "force": True})
+DRAINED = ("peer-drain", {"peers": ["node2", "node3"]})
 SNAPSHOT_READY = (all_features, CREATED, STARTED)
 SNAPSHOT = ("snapshot-create", {"volname": "v1", "snapname": "s1"})
 S1 = {"snapshot": "s1"}
@@ -230,6 +231,8 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     ),
     "bitrot-enable": (Example({"volume": "v1"}, (CREATED, STARTED)),),
     "client-rekey": (Example({"action": "start"}, (all_features, with_authority)),),
+    "peer-drain": (Example(DRAINED[1], (all_features,)),),
+    "peer-drain-cancel": (Example(DRAINED[1], (all_features, DRAINED)),),
     "cluster-rekey": (Example({}, (all_features,)),),
     "peer-maintenance-enter": (Example(IN_MAINTENANCE[1], (all_features,)),),
     "peer-maintenance-exit": (Example({"peer": "node2"}, (all_features, IN_MAINTENANCE)),),

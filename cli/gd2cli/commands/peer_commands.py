@@ -7,10 +7,11 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.output.tables import Cell, Paint, size, table
+from gd2cli.output.tables import Cell, Paint, counted, size, table
+from gd2cli.peer_selection import select_peers
 from gd2cli.problems import NOT_FOUND, Problem
 from gd2cli.spec import Spec
-from gd2cli.words import Grammar, Parsed, Word, WordError, one_of
+from gd2cli.words import Grammar, Parsed, Word, WordError, one_of, suggestion
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -93,15 +94,36 @@ def probe_many(session: Session, hosts: Sequence[str]) -> None:
 
 
 def detach(session: Session, words: Parsed) -> None:
-    peer = words.name(0)
+    selection, _ = select_peers(words)
+    if len(selection.peers) > 1:
+        extra = selection.peers[1]
+        raise WordError(f"unexpected word {extra!r}", suggestion(extra, ["force", "keep-secret"]))
+    # An older daemon does not support keep-secret, and always keeps the secret.
+    body = {"force": words.flag("force"), **words.given("keep-secret")}
+    if selection.zone:
+        _detach_zone(session, selection.zone, body)
+        return
+    peer = selection.peers[0]
     warning = (
         f"Peer {peer} will be detached from the pool and will drop its copy of the volume "
         "configuration."
     )
-    # An older daemon does not support keep-secret, and always keeps the secret.
-    body = {"force": words.flag("force"), **words.given("keep-secret")}
     answer = session.write("DELETE", "peers", peer, body=body, confirm=warning)
     session.show(answer, lambda _: f"peer detach: success: {peer} is no longer in the pool")
+
+
+def _detach_zone(session: Session, zone: str, body: dict[str, bool]) -> None:
+    warning = (
+        f"All peers of zone {zone} will be detached from the pool and will drop their copies of "
+        "the volume configuration."
+    )
+    answer = session.write("DELETE", "zones", zone, "peers", body=body, confirm=warning)
+    session.show(
+        answer,
+        lambda peers: (
+            f"peer detach: success: {counted(len(peers), 'peer')} of zone {zone} left the pool"
+        ),
+    )
 
 
 def replace(session: Session, words: Parsed) -> None:
@@ -297,6 +319,8 @@ def allocated_text(usage: dict[str, int]) -> str:
 
 def state_cell(peer: dict[str, Any], *, stale: bool) -> Cell:
     cell = online_cell(peer["online"], stale=stale)
+    if peer.get("draining"):
+        return Cell(f"{cell} (draining)", "warn")
     return Cell(f"{cell} (maintenance)", "warn") if peer.get("in-maintenance") else cell
 
 
@@ -361,20 +385,22 @@ COMMANDS = {
     ),
     "detach": Spec(
         Grammar(
-            "PEER [force] [keep-secret]",
+            "(PEER | zone ZONE) [force] [keep-secret]",
             names=("PEER",),
+            rest="ZONE",
             words=(
                 Word("force", help="Detach the peer even if it is offline."),
                 Word("keep-secret", help="Do not rotate the pool's secret afterwards."),
             ),
         ),
-        "Remove a peer from the pool. PEER is an id, name or address.\n\n"
-        "The peer must have no bricks. With force, it is detached even if it is offline, and is "
-        "notified when it returns.\n\n"
+        "Remove a peer, or all peers of a zone, from the pool. PEER is an id, name or address.\n\n"
+        "The peer must have no bricks, and `gd2 peer drain` moves them. With force, it is detached "
+        "even if it is offline, and is notified when it returns. A zone is detached only if all of "
+        "its peers can be.\n\n"
         "The pool's secret is rotated afterwards, because the detached peer knows it. Use "
         "keep-secret to prevent that.",
         detach,
-        examples=("gd2 peer detach node4",),
+        examples=("gd2 peer detach node4", "gd2 peer detach zone rack3"),
     ),
     "replace": Spec(
         Grammar(

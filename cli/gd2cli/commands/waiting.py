@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.output.check_text import progress_text
@@ -57,9 +57,9 @@ class Poll:
             self._interruptible(time.sleep, interval_s)
             interval_s = min(EVERY_S_MAX, interval_s * 1.2)
 
-    def get(self, *path: str) -> Response | None:
+    def get(self, *path: str, query: Mapping[str, str] | None = None) -> Response | None:
         try:
-            answer: Response = self._interruptible(self._client.get, *path)
+            answer: Response = self._interruptible(lambda: self._client.get(*path, query=query))
         except Problem as problem:
             if problem.exit_code in (NOT_FOUND, INTERRUPTED):
                 raise
@@ -181,7 +181,7 @@ def until_healed(session: Session, volume: str) -> Response:
         for _ in poll.rounds():
             if (counts := poll.get("volumes", volume, "heal-count")) is None:
                 continue
-            _require_no_blocker(session, volume, LASTING)
+            require_no_blocker(session, volume, LASTING)
             left = sum(brick["entries"] or 0 for brick in counts.data)
             down = [brick["info"]["host"] for brick in counts.data if brick["entries"] is None]
             if left < EXACT_BELOW and not down:
@@ -189,7 +189,7 @@ def until_healed(session: Session, volume: str) -> Response:
                     continue
                 down = [brick["name"] for brick in summary.data if not brick["connected"]]
                 if not down and not (left := _healable(volume, summary.data)):
-                    _require_no_blocker(session, volume, LASTING)  # A brick may have just started.
+                    require_no_blocker(session, volume, LASTING)  # A brick may have just started.
                     return summary
             if down:
                 poll.tolerate(_unreachable(down[0]))
@@ -201,7 +201,7 @@ def until_healed(session: Session, volume: str) -> Response:
             if down or left < least:
                 least, progress_at = left, time.monotonic()
             elif time.monotonic() > progress_at + STALLED_S:
-                _require_no_blocker(session, volume)
+                require_no_blocker(session, volume)
                 least, progress_at = left, time.monotonic()
             most = max(most, left)
             text = f"waiting for a brick on {down[0]}" if down else f"entries left: {left}"
@@ -229,7 +229,7 @@ def blockers_of(session: Session, volume: str) -> list[dict[str, str]]:
         return []
 
 
-def _require_no_blocker(session: Session, volume: str, causes: tuple[str, ...] = ()) -> None:
+def require_no_blocker(session: Session, volume: str, causes: tuple[str, ...] = ()) -> None:
     """Raise Problem if the heal is blocked, by one of `causes` if they are given."""
     blockers = [b for b in blockers_of(session, volume) if not causes or b["cause"] in causes]
     # One large file can take long to heal while others are in split-brain.

@@ -1,4 +1,4 @@
-"""Decides which findings merely follow from a peer's maintenance, and so must not raise an alert.
+"""Decides which findings merely follow from maintenance or a drain, and so must not raise an alert.
 
 Everything else is still reported. That includes problems of other peers, problems of this peer that
 maintenance does not cause, and every volume that clients may be unable to use.
@@ -11,6 +11,7 @@ from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model, retired
 from gd2raft.core.findings import Expected, Finding, Serving, brick_name, catalog
+from gd2raft.core.storage import drains
 
 
 def is_expected_of(peer: model.Peer | None, code: str) -> bool:
@@ -22,7 +23,28 @@ def is_expected_of(peer: model.Peer | None, code: str) -> bool:
 
 
 def expected(view: model.View, found: Sequence[Finding]) -> set[Finding]:
-    """Return the findings that maintenance explains."""
+    """Return the findings that planned work explains."""
+    return _of_maintenance(view, found) | _of_drains(view, found)
+
+
+def _of_drains(view: model.View, found: Sequence[Finding]) -> set[Finding]:
+    """Return the findings that only show the refill of a brick that has left a drained peer."""
+    refilled = drains.planned_refills(view) if found else {}
+    if not refilled:
+        return set()
+    explained = set()
+    for finding in found:
+        if finding.code == "HEAL_PENDING" and finding.name in refilled.get(finding.volume, ()):
+            explained.add(finding)
+    causes = [f for f in found if _costs_a_copy(f.code) and f not in explained]
+    untroubled = refilled.keys() - {name for cause in causes for name in cause.affected_volumes}
+    for finding in found:
+        if finding.code == "VOLUME_DEGRADED" and finding.volume in untroubled:
+            explained.add(finding)
+    return explained
+
+
+def _of_maintenance(view: model.View, found: Sequence[Finding]) -> set[Finding]:
     peers = {peer.id: peer for peer in view.peers() if peer.in_maintenance} if found else {}
     if not peers:
         return set()

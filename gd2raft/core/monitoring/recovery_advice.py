@@ -17,7 +17,16 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.storage import device_choice, devices, disk_copies, evacuation, placement, zones
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.storage import (
+    device_choice,
+    devices,
+    disk_copies,
+    drains,
+    evacuation,
+    placement,
+    zones,
+)
 from gd2raft.core.volumes import jobs
 
 VOLUMES_MAX = 3
@@ -57,7 +66,7 @@ def advise_on_lost_peer(view: model.View, peer_id: str, online: AbstractSet[str]
     """Say how to replace an offline peer, and how to continue without it."""
     replacement = advise_peer_replacement(view, peer_id)
     detach = _quoted("peer", "detach", _peer_name(view, peer_id), "force")
-    emptying = _Emptying(view, peer_id, online)
+    emptying = Emptying(view, peer_id, online)
     steps = emptying.all_volumes()
     if not steps:
         return f"{replacement} To continue without it, run {detach}."
@@ -69,17 +78,17 @@ def advise_on_lost_peer(view: model.View, peer_id: str, online: AbstractSet[str]
 
 def advise_emptying_peer(view: model.View, peer_id: str, online: AbstractSet[str]) -> str:
     """Say how to take an offline peer's bricks out of their volumes. Losses come last."""
-    return _Emptying(view, peer_id, online).all_volumes()
+    return Emptying(view, peer_id, online).all_volumes()
 
 
 def advise_volume_without_peer(
     view: model.View, volume: model.Volume, peer_id: str, online: AbstractSet[str]
 ) -> str:
     """Say how a volume does without a peer, and keeps as much redundancy as the pool allows."""
-    return _Emptying(view, peer_id, online).one_volume(volume)
+    return Emptying(view, peer_id, online).one_volume(volume)
 
 
-class _Emptying:
+class Emptying:
     """The advice for the volumes of a lost peer. It remembers what it has advised so far."""
 
     def __init__(self, view: model.View, peer_id: str, online: AbstractSet[str]) -> None:
@@ -87,6 +96,7 @@ class _Emptying:
         self._peer_id = peer_id
         self._online = online
         self._new_bricks = Counter[str]()  # By peer id.
+        self._has_advised_drain = False
         self.failed_devices: set[str] = set()
 
     def all_volumes(self) -> str:
@@ -130,6 +140,8 @@ class _Emptying:
         )
 
     def _by_evacuation(self, volume: model.Volume, device: devices.Device) -> str:
+        if device.state is not devices.State.FAILED and enabled(self._view, "drains"):
+            return self._by_drain(volume, device)
         name = _device_name(self._view, device)
         start = _start_command(volume)
         if device.id in self.failed_devices:
@@ -143,6 +155,28 @@ class _Emptying:
             )
         commands = filter(None, (start, _quoted("device", "set", name, "failed")))
         return f"run {' and '.join(commands)}, which moves that device's bricks to other devices"
+
+    def _by_drain(self, volume: model.Volume, device: devices.Device) -> str:
+        name = _peer_name(self._view, self._peer_id)
+        start = _start_command(volume)
+        self.failed_devices.add(device.id)
+        if self._has_advised_drain:
+            return f"run {start}" if start else ""
+        self._has_advised_drain = True
+        if drains.of_peer(self._view, self._peer_id) is not None:
+            first = f"run {start} and " if start else ""
+            status = _quoted("peer", "drain", name, "status")
+            return f"{first}wait for its drain, whose progress {status} shows"
+        commands = filter(None, (start, _quoted("peer", "drain", name)))
+        return f"run {' and '.join(commands)}, which rebuilds its devices' bricks on other peers"
+
+    def free_peer(self, volume: model.Volume, brick: model.Brick) -> str:
+        """Choose a peer outside the brick's set for its successor, or return "" if there is none."""
+        target = self._choose_peer(volume, brick)
+        if any(each.peer_id == target for each in volume.subvol_of(brick).bricks):
+            return ""
+        self._new_bricks[target] += 1
+        return target
 
     def _choose_peer(self, volume: model.Volume, brick: model.Brick) -> str:
         """Choose the peer for a new brick: outside the set, in its least used zone, least busy."""

@@ -100,6 +100,7 @@ Feature = Literal[
     "held-fragments",
     "recent-contents",
     "evacuation-limit",
+    "drains",
     "lazy-open",
     "kept-formats",
     "prepared-moves",
@@ -213,6 +214,8 @@ FEATURES: Mapping[Feature, int] = {
     "recent-contents": 8,
     # An older leader would move bricks although the moves are paused.
     "evacuation-limit": 10,
+    # An older leader would move no brick off a drained peer.
+    "drains": 10,
     # An older daemon turns lazy-open off, and would miss the files that it hides.
     "lazy-open": 9,
     # An older leader would turn sharding off when it resets all options.

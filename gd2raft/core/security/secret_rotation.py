@@ -34,10 +34,14 @@ class Change(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     certificate: str = ""
 
 
-class Due(model.Record, frozen=True, kw_only=True):
-    """A pending rotation. `peer` is the departed peer's id, or "" if an administrator asked."""
+class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A pending rotation. `peer` is the departed peer's id, or "" if an administrator asked.
+
+    A `postponed` rotation waits for further peers to leave. It still happens if none does.
+    """
 
     peer: str
+    postponed: bool = False
 
 
 def key_of(secret: str) -> str:
@@ -70,11 +74,14 @@ def chain(view: model.View, secret: str) -> str:
     return "".join(reversed(found[-CHAIN_MAX:]))
 
 
-def due(view: plan.View, peer_id: str) -> tuple[plan.Change, ...]:
+def due(view: plan.View, peer_id: str, *, postponed: bool = False) -> tuple[plan.Change, ...]:
     """Return the changes that schedule a rotation when a peer leaves.
 
     There are none until the whole pool supports rotation, because an older daemon would not follow.
     """
     if not enabled(view, "secret-changes"):
         return ()
-    return (plan.put(view, DUE, Due(peer=peer_id)), *invitations.withdrawn(view))
+    return (
+        plan.put(view, DUE, Due(peer=peer_id, postponed=postponed)),
+        *invitations.withdrawn(view),
+    )

@@ -5,7 +5,6 @@ Commands, the evacuation, its preview and health's advice all choose here, so th
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 from collections.abc import Iterable, Iterator
 from collections.abc import Set as AbstractSet
@@ -14,7 +13,7 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.storage import devices, placement, zones
-from gd2raft.core.storage.placement import Candidate, PlacementRequest, Spot
+from gd2raft.core.storage.placement import Candidate, Offer, OneBrick, PlacementRequest, Spot
 
 
 def candidates(view: model.View, online: AbstractSet[str]) -> Iterator[Candidate]:
@@ -37,6 +36,8 @@ def out_of_service(peer: model.Peer | None) -> str:
     """Return the reason why the devices of a peer get no new bricks, or "" if they do."""
     if peer is None:
         return ""
+    if peer.drain is not None:
+        return "its peer is being drained"
     if peer.state != "online":
         return f"its peer is marked {peer.state}"
     return "its peer is in maintenance" if peer.in_maintenance else ""
@@ -54,6 +55,80 @@ def unwanted(device: devices.Device, sizing: model.Sizing) -> str:
     return ""
 
 
+class Successors:
+    """Places the successors of bricks on other devices, each beside the rest of its set.
+
+    A brick's own peer is preferred, because clients then keep their graph (brick_aliases.py).
+    The successor's id is `uuid` with other first digits, so the choice does not depend on chance.
+    """
+
+    def __init__(self, view: model.View, offered: Iterable[Candidate]) -> None:
+        self._view = view
+        self._offered = list(offered)
+        self._left = {each.device.id: each.free for each in self._offered}
+        self._usable: dict[str, list[Candidate]] = {}  # By peer id.
+        for each in self._offered:
+            if not each.rejected:
+                self._usable.setdefault(each.device.peer_id, []).append(each)
+        self._offers: dict[tuple[object, ...], Offer] = {}
+
+    def find(self, volume: model.Volume, brick: model.Brick, uuid: str = "") -> Spot | None:
+        """Return the successor's place, or None if no device is suitable."""
+        request = self._request(volume, brick, uuid)
+        own = self._usable.get(brick.peer_id)
+        if own and (spot := self._offer_of(own, volume, brick).find(request)):
+            return spot
+        return self._whole_offer(volume, brick).find(request)
+
+    def take(self, spot: Spot) -> None:
+        """Keep later bricks from counting on the space of this one."""
+        self._left[spot.device.id] -= spot.taken
+
+    def refusal(self, volume: model.Volume, brick: model.Brick) -> placement.NoSpace:
+        """Explain why `find` has found no place."""
+        return self._whole_offer(volume, brick).refusal(self._request(volume, brick, ""))
+
+    def _request(self, volume: model.Volume, brick: model.Brick, uuid: str) -> OneBrick:
+        sizing = volume.sizing or model.Sizing()
+        subvol = volume.subvol_of(brick)
+        wanted = PlacementRequest(
+            size=brick.size,
+            set_size=len(subvol.bricks),
+            data=subvol.data_count,
+            snapshot_factor=sizing.snapshot_factor,
+            strict_zones=sizing.strict_zones,
+        )
+        peer_ids = [each.peer_id for each in subvol.bricks if each.id != brick.id]
+        start = hashlib.sha256(brick.id.encode()).hexdigest()[: placement.START_DIGITS]
+        return OneBrick(
+            wanted,
+            others=[(peer_id, zones.zone_of(self._view, peer_id)) for peer_id in peer_ids],
+            arbiter=brick.type is model.BrickType.ARBITER,
+            identity=start + uuid[placement.START_DIGITS :],
+        )
+
+    def _whole_offer(self, volume: model.Volume, brick: model.Brick) -> Offer:
+        """Return the offer of all devices. Bricks with the same demands share it."""
+        sizing = volume.sizing or model.Sizing()
+        own = self._usable.get(brick.peer_id, ())
+        excluded = brick.device if any(each.device.id == brick.device for each in own) else ""
+        tags = frozenset(sizing.device_tags.items())
+        key = (sizing.provisioner, sizing.snapshot_factor, tags, excluded)
+        if key not in self._offers:
+            self._offers[key] = self._offer_of(self._offered, volume, brick)
+        return self._offers[key]
+
+    def _offer_of(self, among: list[Candidate], volume: model.Volume, brick: model.Brick) -> Offer:
+        sizing = volume.sizing or model.Sizing()
+        found = []
+        for candidate in among:
+            rejected = candidate.rejected or unwanted(candidate.device, sizing)
+            if not rejected and candidate.device.id == brick.device:
+                rejected = "the brick to be replaced is on it"
+            found.append(replace(candidate, rejected=rejected))
+        return Offer(found, self._left)
+
+
 def place_successor(
     view: model.View,
     volume: model.Volume,
@@ -61,47 +136,16 @@ def place_successor(
     offered: Iterable[Candidate],
     uuid: str = "",
 ) -> Spot:
-    """Place the successor of `brick` on another device, beside the rest of its set.
-
-    The brick's own peer is preferred, because clients then keep their graph (brick_aliases.py).
-    The successor's id is `uuid` with other first digits, so the choice does not depend on chance.
-    Raises NoSpace if no device is suitable.
-    """
-    sizing = volume.sizing or model.Sizing()
-    subvol = volume.subvol_of(brick)
-    wanted = PlacementRequest(
-        size=brick.size,
-        set_size=len(subvol.bricks),
-        data=subvol.data_count,
-        snapshot_factor=sizing.snapshot_factor,
-        strict_zones=sizing.strict_zones,
-    )
-    found = []
-    for candidate in offered:
-        rejected = candidate.rejected or unwanted(candidate.device, sizing)
-        if not rejected and candidate.device.id == brick.device:
-            rejected = "the brick to be replaced is on it"
-        found.append(replace(candidate, rejected=rejected))
-    others = [(b.peer_id, zones.zone_of(view, b.peer_id)) for b in subvol.bricks if b != brick]
-    is_arbiter = brick.type is model.BrickType.ARBITER
-    start = hashlib.sha256(brick.id.encode()).hexdigest()[: placement.START_DIGITS]
-    identity = start + uuid[placement.START_DIGITS :]
-
-    def place(among: list[Candidate]) -> Spot:
-        return placement.place_one(among, wanted, brick.size, others, is_arbiter, lambda: identity)
-
-    with contextlib.suppress(placement.NoSpace):
-        return place([each for each in found if each.device.peer_id == brick.peer_id])
-    return place(found)
+    """Place the successor of one brick, or raise NoSpace."""
+    successors = Successors(view, offered)
+    if (spot := successors.find(volume, brick, uuid)) is None:
+        raise successors.refusal(volume, brick)
+    return spot
 
 
 def has_room_for(
     view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
 ) -> bool:
     """Return whether a device could take the brick's successor. The search stops at the first."""
-    for candidate in candidates(view, online):
-        if not candidate.rejected:
-            with contextlib.suppress(placement.NoSpace):
-                place_successor(view, volume, brick, [candidate])
-                return True
-    return False
+    usable = (each for each in candidates(view, online) if not each.rejected)
+    return any(Successors(view, [each]).find(volume, brick) for each in usable)

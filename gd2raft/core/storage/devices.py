@@ -80,6 +80,17 @@ class Device(Record, frozen=True, kw_only=True, omit_defaults=True):
         return f"{self.path}.former-{self.id[:8]}"
 
 
+class Hold(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """Why the leader did not move a brick off a drained peer.
+
+    `reason` is a value of drains.Reason. The hold is void unless `ordered` equals that of the drain.
+    """
+
+    reason: str
+    why: str = ""
+    ordered: float = 0.0
+
+
 class Space(Record, frozen=True, kw_only=True, omit_defaults=True):
     """The space that one brick occupies on a device. Sizes are in bytes.
 
@@ -103,6 +114,7 @@ class Space(Record, frozen=True, kw_only=True, omit_defaults=True):
     leaving: bool = False
     filling: bool = False
     kept_for: int | None = None
+    hold: Hold | None = None
 
     @property
     def is_kept(self) -> bool:

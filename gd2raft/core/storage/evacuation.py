@@ -6,18 +6,15 @@ are asked too (gluster/spare_copies.py), because the stored conditions lag behin
 
 from __future__ import annotations
 
-import contextlib
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.storage import device_choice, devices, placement
+from gd2raft.core.storage import device_choice, devices
 from gd2raft.core.storage.placement import Spot
 from gd2raft.core.volumes import availability
 from gd2raft.core.volumes.availability import Copy
@@ -127,16 +124,12 @@ def find_successor(
 
 def preview(view: model.View, device_id: str, online: AbstractSet[str]) -> Iterator[Move]:
     """Yield where the bricks of a device would move now, each after the ones before it."""
-    offered = {each.device.id: each for each in device_choice.candidates(view, online)}
+    successors = device_choice.Successors(view, device_choice.candidates(view, online))
     for space in devices.spaces(view, device_id):
         if (found := find_brick(view, space)) is None:
             continue
         volume, brick = found
-        target = None
-        if volume.kind != "distribute":
-            with contextlib.suppress(placement.NoSpace):
-                target = device_choice.place_successor(view, volume, brick, offered.values())
+        target = None if volume.kind == "distribute" else successors.find(volume, brick)
         if target is not None:
-            chosen = offered[target.device.id]
-            offered[target.device.id] = replace(chosen, free=chosen.free - target.taken)
+            successors.take(target)
         yield Move(volume, brick, target)

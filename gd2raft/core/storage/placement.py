@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain
+from typing import NamedTuple
 
 import msgspec
 
@@ -117,14 +118,70 @@ def place(
     """Return the placed bricks by set, or raise NoSpace or Refused. `new_id` makes brick UUIDs."""
     tried: list[tuple[int, int]] = []
     for sets, brick_bytes in sizes(wanted):
-        attempt = _Attempt(candidates, wanted, brick_bytes, new_id, False)
+        attempt = _Attempt(Offer(candidates), wanted, brick_bytes, new_id, False)
         if (
             found := attempt.sets(sets)
-            or _Attempt(candidates, wanted, brick_bytes, new_id, True).sets(sets)
+            or _Attempt(Offer(candidates), wanted, brick_bytes, new_id, True).sets(sets)
         ) is not None:
             return found
         tried.append((sets, brick_bytes))
     raise _refusal(wanted, tried, attempt)
+
+
+class OneBrick(NamedTuple):
+    """A request for one brick of `wanted.size`, with the id `identity`.
+
+    `others` gives the peer id and zone of each other brick in its set.
+    """
+
+    wanted: PlacementRequest
+    others: Sequence[tuple[str, str]]
+    arbiter: bool
+    identity: str
+
+
+class Offer:
+    """The devices on which bricks are placed, one after another.
+
+    `left` holds the free bytes by device id, and may only decrease. Several offers can share it.
+    """
+
+    def __init__(self, candidates: Sequence[Candidate], left: dict[str, int] | None = None) -> None:
+        self.candidates = candidates
+        self.left = {c.device.id: c.free for c in candidates} if left is None else left
+        self.ring = ring([c for c in candidates if not c.rejected])
+        self.zone_of = {each.device.id: each.zone for each in self.ring}
+        self.by_zone: dict[str, list[Device]] = {}
+        for each in self.ring:
+            self.by_zone.setdefault(each.zone, []).append(each.device)
+        self._known_full = Counter[tuple[str, int, float]]()
+
+    def has_space(self, zone: str, size: int, factor: float) -> bool:
+        """Return whether a device of the zone has the space. A full one is examined only once."""
+        key = (zone, size, factor)
+        devices = self.by_zone[zone]
+        for position in range(self._known_full[key], len(devices)):
+            device = devices[position]
+            if self.left[device.id] >= sum(cost(device, size, factor)):
+                return True
+            self._known_full[key] += 1
+        return False
+
+    def find(self, brick: OneBrick) -> Spot | None:
+        """Return where the brick would go, without taking its space."""
+        return self._attempt(brick).choose(brick.wanted.size, brick.arbiter)
+
+    def refusal(self, brick: OneBrick) -> NoSpace:
+        """Explain for each device why `find` has rejected it."""
+        attempt = self._attempt(brick)
+        attempt.note_reasons(brick.wanted.size, brick.arbiter)
+        what = "a brick beside the others of its set"
+        return _refusal(brick.wanted, [(1, brick.wanted.size)], attempt, what)
+
+    def _attempt(self, brick: OneBrick) -> _Attempt:
+        attempt = _Attempt(self, brick.wanted, brick.wanted.size, lambda: brick.identity, False)
+        attempt.begin_set(brick.others)
+        return attempt
 
 
 def place_one(
@@ -135,15 +192,12 @@ def place_one(
     arbiter: bool,
     new_id: Callable[[], str],
 ) -> Spot:
-    """Place one brick of exactly this size, or raise NoSpace.
-
-    `others` gives the peer id and zone of each other brick in its set.
-    """
-    attempt = _Attempt(candidates, wanted, brick_bytes, new_id, False)
-    attempt.begin_set(others)
-    if (spot := attempt.brick(brick_bytes, arbiter)) is not None:
-        return spot
-    raise _refusal(wanted, [(1, brick_bytes)], attempt, "a brick beside the others of its set")
+    """Place one brick of exactly this size, or raise NoSpace. This is a released name."""
+    offer = Offer(candidates)
+    brick = OneBrick(msgspec.structs.replace(wanted, size=brick_bytes), others, arbiter, new_id())
+    if (spot := offer.find(brick)) is None:
+        raise offer.refusal(brick)
+    return spot
 
 
 def sizes(wanted: PlacementRequest) -> Iterator[tuple[int, int]]:
@@ -242,22 +296,23 @@ class _Attempt:
 
     def __init__(
         self,
-        candidates: Sequence[Candidate],
+        offer: Offer,
         wanted: PlacementRequest,
         brick_bytes: int,
         new_id: Callable[[], str],
         emptiest_first: bool,
     ) -> None:
-        self.candidates = candidates
+        self._offer = offer
+        self.candidates = offer.candidates
         self.wanted = wanted
         self.brick_bytes = brick_bytes
         self._new_id = new_id
         self._emptiest_first = emptiest_first
-        self._ring = ring([c for c in candidates if not c.rejected])
-        self._left = {c.device.id: c.free for c in candidates}
+        self._ring = offer.ring
+        self._left = offer.left
         self._peers: set[str] = set()
         self._zones = Counter[str]()  # The bricks of the current set in each zone.
-        self.reasons: dict[str, str] = {c.device.id: c.rejected for c in candidates if c.rejected}
+        self.reasons: dict[str, str] = {}  # Only for the devices that were not rejected before.
         self.placed = 0
 
     def sets(self, count: int) -> Sets | None:
@@ -298,6 +353,17 @@ class _Attempt:
         self._zones = Counter(zone for _, zone in others)
 
     def brick(self, size: int, arbiter: bool) -> Spot | None:
+        """Place the next brick of the current set."""
+        if (spot := self.choose(size, arbiter)) is None:
+            self.note_reasons(size, arbiter)
+            return None
+        self._left[spot.device.id] -= spot.taken
+        self._peers.add(spot.device.peer_id)
+        self._zones[self._offer.zone_of[spot.device.id]] += 1
+        self.placed += 1
+        return spot
+
+    def choose(self, size: int, arbiter: bool) -> Spot | None:
         identity = self._new_id()
         chosen = (
             self._emptiest(size, arbiter)
@@ -305,13 +371,8 @@ class _Attempt:
             else self._next_in_ring(identity, size, arbiter)
         )
         if chosen is None:
-            self.reasons |= {c.device.id: self._reason(c, size, arbiter) for c in self._ring}
             return None
         pool, metadata = cost(chosen.device, size, self.wanted.snapshot_factor)
-        self._left[chosen.device.id] -= pool + metadata
-        self._peers.add(chosen.device.peer_id)
-        self._zones[chosen.zone] += 1
-        self.placed += 1
         return Spot(
             brick=identity,
             device=chosen.device,
@@ -321,18 +382,37 @@ class _Attempt:
             arbiter=arbiter,
         )
 
+    def note_reasons(self, size: int, arbiter: bool) -> None:
+        self.reasons |= {c.device.id: self._reason(c, size, arbiter) for c in self._ring}
+
     def _next_in_ring(self, identity: str, size: int, arbiter: bool) -> Candidate | None:
         """Return the first device that fits among those in the zones that the set uses least."""
-        start = int(identity[:START_DIGITS], 16) % len(self._ring) if self._ring else 0
+        least = self._least_used(size)
+        if least >= self.wanted.zone_bricks_max:
+            return None
+        start = int(identity[:START_DIGITS], 16) % len(self._ring)
         best = None
         for each in chain(self._ring[start:], self._ring[:start]):
             if not self._fits(each, size, arbiter):
                 continue
-            if not self._zones[each.zone]:
+            if self._zones[each.zone] == least:
                 return each
             if best is None or self._zones[each.zone] < self._zones[best.zone]:
                 best = each
         return best
+
+    def _least_used(self, size: int) -> int:
+        """Return the fewest bricks that the set has in a zone with space. No device can be better.
+
+        This ends the search early, which matters when thousands of bricks are placed in a row.
+        """
+        least = self.wanted.zone_bricks_max
+        for zone in self._offer.by_zone:
+            if self._offer.has_space(zone, size, self.wanted.snapshot_factor):
+                least = min(least, self._zones[zone])
+            if not least:
+                break
+        return least
 
     def _emptiest(self, size: int, arbiter: bool) -> Candidate | None:
         slots = self._slots(size)
@@ -405,7 +485,8 @@ def _refusal(
     wanted: PlacementRequest, tried: Sequence[tuple[int, int]], attempt: _Attempt, what: str = ""
 ) -> NoSpace:
     sets, brick_bytes = tried[-1]
-    reasons = {c.name: attempt.reasons[c.device.id] for c in attempt.candidates[:REASONS_MAX]}
+    named = attempt.candidates[:REASONS_MAX]
+    reasons = {c.name: c.rejected or attempt.reasons[c.device.id] for c in named}
     rejections = [
         f"{name} rejected because {why}" for name, why in list(reasons.items())[:NAMED_MAX]
     ]

@@ -154,18 +154,20 @@ def _hides_idle_files(volume: model.Volume) -> bool:
     return all(map(truth, values))
 
 
-def _risk(volume: model.Volume, found: OpenFiles | Incomplete[OpenFiles]) -> str:
+def files_at_risk(volume: model.Volume, found: OpenFiles | Incomplete[OpenFiles]) -> str:
+    """Describe the files that a new graph would endanger, or return "" if there are none."""
     seen = at_least(found)
     if seen.mounts and _hides_idle_files(volume):
         found = Incomplete(seen, f"{LAZY_OPEN} hides idle files while the volume is mounted")
+    if not isinstance(found, Incomplete):
+        return seen.describe() if seen.files else ""
     if seen.files:
-        more = (
-            f", and possibly others, because {found.why}" if isinstance(found, Incomplete) else ""
-        )
-        which = seen.describe() + more
-    elif isinstance(found, Incomplete):
-        which = f"it is unknown which files are open, because {found.why}"
-    else:
+        return f"{seen.describe()}, and possibly others, because {found.why}"
+    return f"it is unknown which files are open, because {found.why}"
+
+
+def _risk(volume: model.Volume, found: OpenFiles | Incomplete[OpenFiles]) -> str:
+    if not (which := files_at_risk(volume, found)):
         return ""
     return (
         f"this command gives the mounts of volume {volume.name} a new graph, after which open files "

@@ -18,7 +18,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import Ids, Plan, Request, View
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import devices, drains
 from gd2raft.core.unknown import Incomplete
 from gd2raft.core.volumes import open_files
 from gd2raft.core.volumes.availability import can_spare, usable
@@ -190,8 +190,10 @@ async def _judge_open_files(
 
 
 def _own_consent(view: model.View, switch: Switch) -> Consent:
-    """Allow the daemon to restore redundancy, and to empty a device that a user has given up."""
+    """Allow the daemon to restore redundancy, and to empty what a user has given up."""
     if lost_bricks(view, switch.leaving):
         return Consent.ACCEPT
+    if any(drains.is_accepted(view, switch.before, brick) for brick in switch.leaving):
+        return Consent.WARN
     disks = filter(None, (devices.find(view, b.device) for b in switch.leaving if b.device))
     return Consent.WARN if any(d.state is devices.State.FAILED for d in disks) else Consent.ASK

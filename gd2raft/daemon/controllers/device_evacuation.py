@@ -1,4 +1,4 @@
-"""Moves bricks off failed devices with replace-brick, on the leader.
+"""Moves bricks off failed devices and drained peers with replace-brick, on the leader.
 
 All progress is in the state, so a new leader continues the work. A device is `failed`, a new brick
 is `filling` until self-heal has finished, and the old brick's space is kept until then.
@@ -7,6 +7,10 @@ Dead bricks go first. A working brick moves only while the rest of its set is on
 and each peer fills only a few bricks at once (core/storage/evacuation.py). If a brick cannot be
 moved yet, the reason is stored in the device's note and the move is retried. A lost device is
 removed once it has no bricks, because nothing can be cleaned up on its disk.
+
+The devices of a drained peer count as failed. They are not in danger, so their working bricks also
+wait for open files and for a suitable zone (core/storage/drains.py). The reason is stored as the
+`hold` of the brick's space.
 """
 
 from __future__ import annotations
@@ -14,6 +18,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Mapping
+from typing import NamedTuple
 
 import msgspec
 import structlog
@@ -23,33 +28,51 @@ from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import CommandError, make_commit, put
-from gd2raft.core.storage import device_choice, devices, disk_copies, evacuation, placement
-from gd2raft.core.storage.devices import Device, Space, State
+from gd2raft.core.records import Drain
+from gd2raft.core.storage import device_choice, devices, disk_copies, drains, evacuation, zones
+from gd2raft.core.storage.devices import Device, Hold, Space, State
+from gd2raft.core.storage.drains import Reason
+from gd2raft.core.storage.placement import Spot
+from gd2raft.core.volumes import open_files
 from gd2raft.core.volumes.rating import Fault, without_damage
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import spare_copies
+from gd2raft.gluster.evidence import brick_ports
+from gd2raft.gluster.evidence.open_files import survey
 from gd2raft.gluster.survey import Surveyor
+from gd2raft.tasks import loop_time
 
 EVERY_S = 5.0
 MOVE_S = 180.0
 COMMIT_S = 10.0
 NOTED_MAX = 3
+WHY_CHARS_MAX = 1000
+OPEN_FILES_EVERY_S = 30.0
+"""Files can stay open for months, so their volumes are examined less often."""
 
 log = structlog.get_logger("evacuation")
+
+
+class Wait(NamedTuple):
+    """Why a brick stays for now. There is no `reason` if that is the normal course of things."""
+
+    why: str
+    reason: Reason | None = None
 
 
 class Evacuation:
     def __init__(self) -> None:
         self._polling = False
         self._failed_before: set[str] = set()
+        self._examined_at: dict[str, float] = {}  # When a brick's open files were last seen.
 
     def controller(self) -> Controller:
         return Controller(
             name="device evacuation",
             reconcile=self._reconcile,
-            watches=(model.DEVICES, model.SPACES),
+            watches=(model.DEVICES, model.SPACES, model.PEERS),
             is_relevant=self._starts_work,
             leader_only=True,
         )
@@ -58,6 +81,8 @@ class Evacuation:
         """Ignore changes while polling, so that this controller's own commits do not wake it."""
         if self._polling or event.value is None:
             return False
+        if _is_drained(event.key, event.value):
+            return True
         return _is_failed(event.key, event.value) or _awaits_refill(event.key, event.value)
 
     async def _reconcile(self, context: FeatureContext) -> float | None:
@@ -69,14 +94,26 @@ class Evacuation:
         is_settled = failed <= self._failed_before
         self._failed_before = failed
         if failed and is_settled:
-            await _Round(context, failed).run()
+            await _Round(context, failed, self._examined_at).run()
+        elif not failed:
+            self._examined_at.clear()
         self._polling = bool(_failed_devices(context) or _spaces_awaiting_refills(context))
         return EVERY_S if self._polling else None
 
 
 def _failed_devices(context: FeatureContext) -> set[str]:
-    found = context.store.list(model.DEVICES)
-    return {key.removeprefix(model.DEVICES) for key, item in found if _is_failed(key, item.value)}
+    """Return the ids of the failed devices, and of those on drained peers that still have bricks."""
+    view = context.view()
+    found = {each.id for each in devices.all_devices(view) if each.state is State.FAILED}
+    for peer in drains.drained_peers(view):
+        for device in devices.of_peer(view, peer.id):
+            if not all(space.leaving for space in devices.spaces(view, device.id)):
+                found.add(device.id)
+    return found
+
+
+def _is_drained(key: str, value: bytes) -> bool:
+    return key.startswith(model.PEERS) and model.load(key, value, model.Peer).drain is not None
 
 
 def _is_failed(key: str, value: bytes) -> bool:
@@ -136,32 +173,59 @@ async def _is_filled(context: FeatureContext, volume: model.Volume, brick: model
 class _Round:
     """One attempt to move every brick of the failed devices."""
 
-    def __init__(self, context: FeatureContext, device_ids: set[str]) -> None:
+    def __init__(
+        self, context: FeatureContext, device_ids: set[str], examined_at: dict[str, float]
+    ) -> None:
         self._context = context
         self._problems: dict[str, list[str]] = {each: [] for each in sorted(device_ids)}
-        self._offered: list[placement.Candidate] | None = None
+        self._examined_at = examined_at
+        self._successors: device_choice.Successors | None = None
+        self._zones: dict[str, str] = {}
         self._refills = Counter[str]()
 
     async def run(self) -> None:
-        for device_id, space in self._dead_bricks_first():
+        for device_id, space in await self._dead_bricks_first():
             await asyncio.sleep(0)  # A zone can have thousands of bricks that only wait.
-            device = devices.find(self._context.view(), device_id)
-            if device is None or device.state is not State.FAILED:
-                continue
-            if why := await self._reason_to_wait(space) or await self._move(device, space):
-                self._problems[device_id].append(f"brick {space.brick} of {space.volume}: {why}")
+            await self._attend(device_id, space)
         for device_id, problems in self._problems.items():
             await _set_note(self._context, device_id, "; ".join(problems[:NOTED_MAX]))
             if not problems:
                 await _remove_if_lost(self._context, device_id)
 
-    def _dead_bricks_first(self) -> list[tuple[str, Space]]:
+    async def _attend(self, device_id: str, space: Space) -> None:
+        """Move one brick, or record why it stays."""
+        view = self._context.view()
+        device = devices.find(view, device_id)
+        if device is None:
+            return
+        drain = drains.of_peer(view, device.peer_id)
+        if device.state is not State.FAILED and (drain is None or not self._is_due(space, drain)):
+            return
+        wait = await self._reason_to_wait(device, space) or await self._move(device, space)
+        if wait is None:
+            return
+        self._problems[device_id].append(f"brick {space.brick} of {space.volume}: {wait.why}")
+        if drain is not None:
+            await _set_hold(self._context, device_id, space, wait, drain)
+
+    def _is_due(self, space: Space, drain: Drain) -> bool:
+        """Return whether a drain has to look at the brick in this round."""
+        found = evacuation.find_brick(self._context.view(), space)
+        if found is None or not evacuation.can_move(found[0]):
+            return False  # The state alone shows why it stays.
+        hold = drains.current_hold(space, drain)
+        if hold is None or hold.reason != Reason.OPEN_FILES or space.brick not in self._examined_at:
+            return True
+        return loop_time() >= self._examined_at[space.brick] + OPEN_FILES_EVERY_S
+
+    async def _dead_bricks_first(self) -> list[tuple[str, Space]]:
         """List the spaces to empty. The sets that already lack a copy must not wait for others."""
         view = self._context.view()
         online = self._context.online()
         dead: list[tuple[str, Space]] = []
         working: list[tuple[str, Space]] = []
         for device_id in self._problems:
+            await asyncio.sleep(0)
             for space in devices.spaces(view, device_id):
                 if space.leaving:
                     continue
@@ -170,8 +234,8 @@ class _Round:
                 (dead if is_dead else working).append((device_id, space))
         return dead + working
 
-    async def _reason_to_wait(self, space: Space) -> str:
-        """Return why the brick must stay for now, or "" if replace-brick is to decide.
+    async def _reason_to_wait(self, device: Device, space: Space) -> Wait | None:
+        """Return why the brick must stay for now, or None if replace-brick is to decide.
 
         The command repeats the check of the set. Making it here first keeps a brick that waits
         for days from failing a transaction in every round.
@@ -179,52 +243,101 @@ class _Round:
         context = self._context
         view = context.view()
         if not evacuation.refills_per_peer(view):
-            return evacuation.PAUSED
+            return Wait(evacuation.PAUSED)
         found = evacuation.find_brick(view, space)
         if found is None or not evacuation.can_move(found[0]):
-            return ""
+            return None
         volume, brick = found
         needed = "it may still work, so it stays until the rest of its set is online and complete"
         if others := evacuation.awaited(view, volume, brick, context.online()):
-            return f"{needed}, but {others}"
-        if why := self._wait_for_target(volume, brick):
-            return why
+            return Wait(f"{needed}, but {others}")
+        target = self._placement().find(volume, brick)
+        if target is None:
+            # The explanation names every device, which is too costly for all bricks of a zone.
+            is_failed = device.state is State.FAILED
+            why = self._placement().refusal(volume, brick).message if is_failed else ""
+            return Wait(why, Reason.NO_SPACE)
+        if wait := self._wait_for_turn(target):
+            return wait
         if awaited := await spare_copies.awaited_bricks(context, volume, brick, can_wait=True):
-            return f"{needed}, but {spare_copies.describe(view, awaited)}"
-        return ""
+            reason = None if all(each.fault.passing for each in awaited) else Reason.REFUSED
+            return Wait(f"{needed}, but {spare_copies.describe(view, awaited)}", reason)
+        if device.state is State.FAILED:
+            return None
+        return await self._harm_of_move(volume, brick, target)
 
-    def _wait_for_target(self, volume: model.Volume, brick: model.Brick) -> str:
-        """Return why no peer can take the brick now, or "" if one can."""
-        view = self._context.view()
-        if self._offered is None:
+    def _placement(self) -> device_choice.Successors:
+        """Return the devices as they were after the latest move."""
+        if self._successors is None:
+            view = self._context.view()
             online = self._context.online()
-            self._offered = list(device_choice.candidates(view, online))
+            self._successors = device_choice.Successors(
+                view, device_choice.candidates(view, online)
+            )
+            self._zones = zones.named_zones(view)
             spaces = _spaces_awaiting_refills(self._context).values()
             self._refills = evacuation.count_refills(view, (s for s in spaces if s.filling), online)
-        try:
-            target = device_choice.place_successor(view, volume, brick, self._offered)
-        except placement.NoSpace as error:
-            return error.message
+        return self._successors
+
+    def _wait_for_turn(self, target: Spot) -> Wait | None:
+        view = self._context.view()
         refills = self._refills[target.device.peer_id]
         if refills < evacuation.refills_per_peer(view):
-            return ""
+            return None
         host = view.host(target.device.peer_id)
-        return f"it waits for {counted(refills, 'refill')} on {host} ({evacuation.PER_PEER})"
+        return Wait(f"it waits for {counted(refills, 'refill')} on {host} ({evacuation.PER_PEER})")
 
-    async def _move(self, device: Device, space: Space) -> str:
-        """Replace one brick. Return the reason if that is not possible yet, or else ""."""
+    async def _harm_of_move(
+        self, volume: model.Volume, brick: model.Brick, target: Spot
+    ) -> Wait | None:
+        """Return the harm that keeps a working brick on a drained peer. A dead one always moves."""
+        context = self._context
+        view = context.view()
+        if evacuation.is_dead(view, brick, context.online()):
+            # Bricks outlive their daemon, so a peer that is offline may still serve open files.
+            is_offline = brick.peer_id not in context.online()
+            if not (is_offline and await brick_ports.is_listening(context, volume, brick)):
+                return None
+        if zone := drains.endangered_zone(volume, brick, target.device.peer_id, self._zones):
+            return Wait(zone, Reason.ZONE)
+        if drains.is_accepted(context.view(), volume, brick):
+            return None
+        self._examined_at[brick.id] = loop_time()
+        if files := open_files.files_at_risk(volume, await survey(context, volume)):
+            return Wait(files, Reason.OPEN_FILES)
+        return None
+
+    async def _move(self, device: Device, space: Space) -> Wait | None:
+        """Replace one brick. Return the reason if that is not possible yet."""
+        if not drains.is_evacuated(self._context.view(), device.id):
+            return None  # The order was withdrawn while the bricks were being examined.
         request = VolumeReplaceBrick(
             volume=space.volume, src_peerid=device.peer_id, src_brickpath=space.path
         )
         about = {"device": device.id, "volume": space.volume, "brick": space.brick}
-        self._offered = None  # Even a command that fails may have been committed.
+        self._successors = None  # Even a command that fails may have been committed.
         try:
             await self._context.run_command("volume-replace-brick", request, MOVE_S)
         except CommandError as error:
             log.info("cannot replace a brick of a failed device yet", why=error.message, **about)
-            return error.message
+            return Wait(error.message, Reason.REFUSED)
         log.info("replaced a brick of a failed device", **about)
-        return ""
+        return None
+
+
+async def _set_hold(
+    context: FeatureContext, device_id: str, space: Space, wait: Wait, drain: Drain
+) -> None:
+    """Store why a brick stays on a drained peer, or that nothing holds it any more."""
+    key = devices.space_key(device_id, space.brick)
+    if (item := context.store.get(key)) is None:
+        return
+    stored = model.load(key, item.value, Space)
+    hold = None
+    if wait.reason is not None:
+        hold = Hold(reason=wait.reason.value, why=wait.why[:WHY_CHARS_MAX], ordered=drain.ordered)
+    if stored.hold != hold:
+        await _update(context, key, item.modified, msgspec.structs.replace(stored, hold=hold))
 
 
 async def _remove_if_lost(context: FeatureContext, device_id: str) -> None:

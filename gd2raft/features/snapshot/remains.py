@@ -28,6 +28,13 @@ def has_all_files(snapshot: Snapshot, gone: set[str]) -> bool:
     return is_complete(source, gone, set(snapshot.stale))
 
 
+def depends_on(view: model.View, snapshot: Snapshot, peer_id: str) -> bool:
+    """Return whether the snapshot has all files now, but would lack some without the peer."""
+    gone = missing(view, snapshot)
+    own = {brick.id for brick in snapshot.source.bricks() if brick.peer_id == peer_id}
+    return has_all_files(snapshot, gone) and not has_all_files(snapshot, gone | own)
+
+
 def options(view: model.View, snapshot: Snapshot) -> dict[str, str]:
     """Return the options with which clients read the remaining copies although they are no quorum."""
     gone = missing(view, snapshot)

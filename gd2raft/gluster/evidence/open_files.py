@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import itertools
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 import msgspec
 
@@ -29,6 +29,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import descriptors
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.process.disk_calls import DISKS
+from gd2raft.queries.kind import Sender
 from gd2raft.sunrpc.brickop import StatusOf
 
 BRICK_S, SURVEY_S = 2.0, 5.0
@@ -72,9 +73,13 @@ Survey = OpenFiles | Incomplete[OpenFiles]
 """It is complete if enough bricks of every set were examined to have seen each file."""
 
 
-async def survey(
-    context: FeatureContext, volume: model.Volume, among: list[str] | None = None
-) -> Survey:
+class Inquirer(Sender, Protocol):
+    """A daemon's FeatureContext, or a REST call."""
+
+    def view(self) -> model.View: ...
+
+
+async def survey(context: Inquirer, volume: model.Volume, among: list[str] | None = None) -> Survey:
     """Query all peers of the volume."""
     timeout_s = SURVEY_S + ALL_FILES_S if among else SURVEY_S
     replies = (await QUERY.send(context, volume, OpenFilesQuery(among), timeout_s=timeout_s)).values

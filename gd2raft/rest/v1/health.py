@@ -108,7 +108,7 @@ class Health(Shape, frozen=True, kw_only=True):
 
     `healthy` is true if there are no unmuted problems and clients can use every started volume.
     `findings` is sorted with the most severe first, and `muted` holds the findings whose code is
-    muted or that a peer's maintenance explains. `acknowledged` holds the notices that an
+    muted or that maintenance or a drain explains. `acknowledged` holds the notices that an
     administrator has accepted.
 
     `peers`, `volumes` and `started` are counts. `upgrade` is the progress of the pool's

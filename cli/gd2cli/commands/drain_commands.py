@@ -1,0 +1,185 @@
+"""gd2 peer drain: preview, start, follow and cancel the drain of some peers or a zone.
+
+The leader moves the bricks, so the wait can be interrupted and repeated at any time.
+"""
+
+from __future__ import annotations
+
+import shlex
+import time
+from typing import TYPE_CHECKING, Any
+
+from gd2cli.commands.waiting import Poll, require_no_blocker
+from gd2cli.output import drain_text
+from gd2cli.output.progress import Bar
+from gd2cli.peer_selection import PeerSelection, select_peers
+from gd2cli.problems import Problem
+from gd2cli.spec import Spec
+from gd2cli.words import Grammar, Parsed, Word, WordError
+
+if TYPE_CHECKING:
+    from gd2cli.session import Session
+    from gd2cli.transport.client import Response
+
+STATUS, CANCEL = "status", "cancel"
+EVERYONE = PeerSelection()
+PATIENCE_S = {"blocked": 10.0, "waiting": 300.0}
+"""How long --wait tolerates these states. The leader looks at a brick again every five seconds."""
+STALLED_S = 60.0
+"""After this long without progress, the refills are examined for a cause that will not pass."""
+
+
+def drain(session: Session, words: Parsed) -> None:
+    selection, action = select_peers(words, actions=(STATUS, CANCEL))
+    if selection.peers == (STATUS,) and not action:
+        selection, action = EVERYONE, STATUS
+    if selection.peers == (CANCEL,) and not action:
+        raise WordError("name the peers whose drain is to end", "gd2 peer drain PEER cancel")
+    if action and words.text("accept"):
+        raise WordError(f"accept cannot be used with {action}")
+    if action == CANCEL and words.flag("wait"):
+        raise WordError("--wait cannot be used with cancel")
+    if action == CANCEL:
+        answer = session.write("POST", "drain", "cancel", body=selection.body())
+        text = f"peer drain: success: the drain of {selection} is cancelled; no brick moves back"
+        session.show(answer, lambda _: text)
+        return
+    if action == STATUS or _start(session, selection, words):
+        _report(session, selection, wait=words.flag("wait"))
+
+
+def _query(selection: PeerSelection) -> dict[str, str]:
+    query = {"peers": ",".join(selection.peers), "zone": selection.zone}
+    return {name: value for name, value in query.items() if value}
+
+
+def _start(session: Session, selection: PeerSelection, words: Parsed) -> bool:
+    """Show the preview, ask, and order the drain. Return False for a dry run."""
+    accept = [name for name in words.text("accept").split(",") if name]
+    body = {**selection.body(), "accept": accept}
+    session.client.preview("POST", "drain", body=body)  # Nobody should confirm in vain.
+    query = _query(selection) | ({"accept": ",".join(accept)} if accept else {})
+    answer = session.get("drain", "preview", query=query)
+
+    def text(preview: dict[str, Any]) -> str:
+        return drain_text.preview_text(str(selection), preview, session.paint)
+
+    if session.settings.dry_run:
+        session.show(answer, lambda preview: f"{text(preview)}\n\ndry run: nothing was changed")
+        return False
+    question = text(answer.data)
+    if accept:
+        question += "\n\nFiles that are open in the accepted volumes can lose changes."
+    session.confirm(question)
+    session.write("POST", "drain", body=body)
+    return True
+
+
+def _report(session: Session, selection: PeerSelection, *, wait: bool) -> None:
+    answer = (
+        _until_ended(session, selection) if wait else session.get("drain", query=_query(selection))
+    )
+    state = answer.data["state"]
+
+    def text(status: dict[str, Any]) -> str:
+        return drain_text.status_text(status, session.paint) + _next_step(selection, status)
+
+    session.show(answer, text)
+    if wait and (state == "none" or answer.data["not-drained"]):
+        raise Problem(
+            "stopped waiting, because a peer has no drain",
+            hint="`gd2 events` shows whether someone has cancelled it",
+        )
+    if wait and state != "done":
+        raise Problem(
+            "stopped waiting, because the drain makes no progress",
+            hint="the drain continues as soon as the causes above are gone",
+        )
+
+
+def _next_step(selection: PeerSelection, status: dict[str, Any]) -> str:
+    """Return the line with the command that detaches the peers, once they are empty."""
+    if status["state"] != "done" or status["not-drained"]:
+        return ""
+    peers = status["peers"]
+    peer = peers[0]["name"] if len(peers) == 1 else "PEER"
+    named = ["zone", selection.zone] if selection.zone else [peer]
+    force = [] if all(peer["online"] for peer in peers) else ["force"]
+    return f"\nNext: {shlex.join(['gd2', 'peer', 'detach', *named, *force])}"
+
+
+def _until_ended(session: Session, selection: PeerSelection) -> Response:
+    """Return the status once the drain is done, or has stopped making progress."""
+    poll = Poll(session)
+    state, state_at = "", time.monotonic()
+    fraction, advanced_at = 0.0, time.monotonic()
+    with Bar() as bar:
+        for _ in poll.rounds():
+            if (answer := poll.get("drain", query=_query(selection))) is None:
+                continue
+            poll.fine()
+            status, now = answer.data, time.monotonic()
+            if status["not-drained"]:
+                return answer
+            if status["state"] != state:
+                state, state_at = status["state"], now
+            if state != "moving" and now >= state_at + PATIENCE_S.get(state, 0.0):
+                return answer
+            if _fraction(status) != fraction:
+                fraction, advanced_at = _fraction(status), now
+            elif now > advanced_at + STALLED_S:
+                _check_refills(session, status)
+                advanced_at = now
+            bar.show(f"drain: {drain_text.summary(status)}", fraction)
+    raise AssertionError
+
+
+def _check_refills(session: Session, status: dict[str, Any]) -> None:
+    """Raise Problem if self-heal cannot finish a refill, although all of its bricks run."""
+    hindered = {work["volume"] for work in status["refills"] if work["obstacle"]}
+    for volume in sorted({work["volume"] for work in status["refills"]} - hindered):
+        require_no_blocker(session, volume)
+
+
+def _fraction(status: dict[str, Any]) -> float:
+    full = status["bricks"] - status["left"] - status["filling"]
+    partly = sum(work["fraction"] or 0.0 for work in status["refills"])
+    return float(full + partly) / max(1, status["bricks"])
+
+
+COMMANDS = {
+    "drain": Spec(
+        Grammar(
+            "(PEER... | zone ZONE) [accept VOLUME[,VOLUME...]] [--wait] | "
+            "(PEER... | zone ZONE) cancel | [PEER... | zone ZONE] status [--wait]",
+            names=("PEER",),
+            rest="PEER",
+            words=(
+                Word(
+                    "accept",
+                    "text",
+                    help="Volumes that may move although files are open, or `all`.",
+                ),
+                Word(
+                    "wait",
+                    flag_only=True,
+                    help="Show the progress. The exit code is 0 only when the peers are empty and "
+                    "the new bricks are full.",
+                ),
+            ),
+        ),
+        "Move all bricks off some peers or a zone, so that you can detach them. The peers may be "
+        "working or dead.\n\n"
+        "The command first shows which bricks move, and what stays until you act. --dry-run shows "
+        "only that. Bricks on devices then move in the background, and self-heal fills the new "
+        "ones. For a brick in a directory, the command prints the replace-brick to run.\n\n"
+        "A working brick waits while files of its volume are open, unless accept names the "
+        "volume. `cancel` stops further moves, and moves nothing back.",
+        drain,
+        examples=(
+            "gd2 peer drain node7 node8 --dry-run",
+            "gd2 peer drain zone rack3 --wait",
+            "gd2 peer drain status",
+        ),
+    ),
+}

@@ -1,0 +1,175 @@
+"""Says why something stays on a drained peer, and with which commands it moves."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from collections.abc import Set as AbstractSet
+
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring.recovery_advice import Emptying
+from gd2raft.core.storage import devices, drains, evacuation, placement, zones
+from gd2raft.core.storage.drains import Reason
+from gd2raft.core.volumes import jobs, open_files
+from gd2raft.features.drain.stays import Stay
+
+NEW_PATH = "/NEW/PATH"
+
+
+def quoted(*arguments: str) -> str:
+    return f"`{shlex.join(('gd2', *arguments))}`"
+
+
+def describe(view: model.View, stay: Stay) -> str:
+    """Say what stays, and why."""
+    if stay.reason is Reason.SNAPSHOT:
+        host = view.host(stay.brick.peer_id)
+        return f"snapshot {stay.detail} has a copy on {host}, and such copies cannot move"
+    because = {
+        Reason.DIRECTORY: "is a directory outside any device, so you choose its new path",
+        Reason.DISTRIBUTE: "has no other copy from which a new brick could be filled",
+        Reason.STOPPED: "can move only while the volume is started",
+        Reason.NO_SPACE: "fits on no device outside its set",
+        Reason.ZONE: f"fits only in zone {stay.detail}, which its set could then not lose",
+        Reason.OPEN_FILES: f"would give mounts a new graph while files are open: {stay.detail}",
+        Reason.REFUSED: f"could not be moved: {stay.detail}",
+    }
+    return (
+        f"brick {brick_name(view, stay.brick)} of volume {stay.volume.name} {because[stay.reason]}"
+    )
+
+
+class Adviser:
+    """Advises on the stays of one drain, and spreads the suggested bricks over the other peers.
+
+    `named` holds the arguments that name the drain's peers. By default, each brick's peer is named.
+    """
+
+    def __init__(
+        self,
+        view: model.View,
+        leaving: AbstractSet[str],
+        online: AbstractSet[str],
+        named: Sequence[str] = (),
+    ) -> None:
+        self._view = view
+        self._online = online
+        self._remaining = online - leaving - {peer.id for peer in drains.drained_peers(view)}
+        self._named = named
+        self._by_peer: dict[str, Emptying] = {}
+
+    def advise(self, stay: Stay) -> str:
+        volume = stay.volume
+        is_manual = stay.reason in (Reason.DIRECTORY, Reason.DISTRIBUTE)
+        if is_manual and stay.brick.peer_id not in self._online:
+            text = self._emptying(stay).one_volume(volume)
+            return f"{text[:1].upper()}{text[1:]}."
+        match stay.reason:
+            case Reason.DIRECTORY:
+                return self._into_directory(stay)
+            case Reason.DISTRIBUTE:
+                return self._by_migration(stay)
+            case Reason.STOPPED:
+                return f"Run {quoted('volume', 'start', volume.name, 'force')}."
+            case Reason.SNAPSHOT:
+                return self._on_snapshot(stay)
+            case Reason.NO_SPACE:
+                return f"Add a device to a peer that stays, or to a new one: {self._add(stay)}."
+            case Reason.ZONE:
+                return self._on_zone(stay)
+            case Reason.OPEN_FILES:
+                return self._on_open_files(stay)
+        return "The move is tried again every few seconds. See `gd2 health` if the cause lasts."
+
+    def _emptying(self, stay: Stay) -> Emptying:
+        peer_id = stay.brick.peer_id
+        if peer_id not in self._by_peer:
+            self._by_peer[peer_id] = Emptying(self._view, peer_id, self._remaining)
+        return self._by_peer[peer_id]
+
+    def _new_directory(self, stay: Stay) -> tuple[str, str]:
+        """Return a new brick's name, and the id of its peer or "" if a new server is needed."""
+        if target := self._emptying(stay).free_peer(stay.volume, stay.brick):
+            new = replace(stay.brick, peer_id=target, path=NEW_PATH, host="")
+            return brick_name(self._view, new), target
+        return f"NEWHOST:{NEW_PATH}", ""
+
+    def _into_directory(self, stay: Stay) -> str:
+        volume, brick = stay.volume, stay.brick
+        new, target = self._new_directory(stay)
+        move = (
+            "volume",
+            "replace-brick",
+            volume.name,
+            brick_name(self._view, brick),
+            new,
+            "commit",
+        )
+        wait = quoted("volume", "heal", volume.name, "--wait")
+        text = f"{_first_steps(volume, target)} {quoted(*move)}, and then {wait}."
+        named = zones.named_zones(self._view)
+        if zone := drains.endangered_zone(volume, brick, target, named):
+            text += f" The set then cannot lose zone {zone}, but no peer is in a better one."
+        return text
+
+    def _by_migration(self, stay: Stay) -> str:
+        volume, brick = stay.volume, stay.brick
+        if evacuation.is_dead(self._view, brick, self._online):
+            return "The brick is offline. Bring it back first, as `gd2 health` shows."
+        remove = ("volume", "remove-brick", volume.name, brick_name(self._view, brick))
+        commit = quoted(*remove, "commit")
+        if brick.decommissioned and jobs.under_way(self._view, volume):
+            return f"Its files are moving. When {quoted(*remove, 'status')} is done, run {commit}."
+        if brick.decommissioned:
+            return f"Run {commit}."
+        if brick.device:
+            size = f"{-(-brick.size // placement.MIB)}MiB"
+            grow = f"{_first_steps(volume)} {quoted('volume', 'expand', volume.name, 'size', size)}"
+        else:
+            new, target = self._new_directory(stay)
+            grow = (
+                f"{_first_steps(volume, target)} {quoted('volume', 'add-brick', volume.name, new)}"
+            )
+        return f"{grow}, then {quoted(*remove, 'start', '--wait')}, and then {commit}."
+
+    def _on_snapshot(self, stay: Stay) -> str:
+        delete = quoted("snapshot", "delete", stay.detail)
+        if stay.brick.peer_id in self._online:
+            return f"Keep the peer until you can run {delete}."
+        return "Detaching the peer gives up this copy, and is refused if it is the last one."
+
+    def _add(self, stay: Stay, host: str = "PEER") -> str:
+        device = devices.find(self._view, stay.brick.device)
+        is_loop = device is not None and device.provisioner == "loop"
+        options = ("provisioner", "loop") if is_loop else ()
+        return quoted("device", "add", host, "NEWDISK", *options)
+
+    def _on_zone(self, stay: Stay) -> str:
+        device = devices.find(self._view, stay.brick.device)
+        name = f"{self._view.host(device.peer_id)}:{device.path}" if device else stay.brick.device
+        return (
+            f"Add a device in another zone: {self._add(stay)}. Or run "
+            f"{quoted('device', 'set', name, 'failed')}, which moves all bricks of that device "
+            "regardless of zones and open files."
+        )
+
+    def _on_open_files(self, stay: Stay) -> str:
+        named = self._named or (self._view.host(stay.brick.peer_id),)
+        stop = "Stop the programs that use these files, and the brick moves by itself."
+        if open_files.is_protected(stay.volume):
+            return f"{stop} Because of {open_files.PROTECT}, the risk cannot be accepted."
+        accept = quoted("peer", "drain", *named, "accept", stay.volume.name)
+        return f"{stop} Or accept that open files can lose changes with {accept}."
+
+
+def _first_steps(volume: model.Volume, target: str | None = None) -> str:
+    """Begin a sentence that a command continues. An empty `target` calls for a new server."""
+    first = []
+    if target == "":
+        first.append("`gd2 peer probe NEWHOST` for a new server")
+    if volume.state is not model.VolumeState.STARTED:
+        first.append(quoted("volume", "start", volume.name))
+    return " ".join(["Run", *(f"{step}, then" for step in first)])

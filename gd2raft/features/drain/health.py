@@ -1,0 +1,72 @@
+"""The health findings of drains. All drained peers share one, because a zone has many."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from gd2raft.core import model
+from gd2raft.core.findings import About, Code, Finding, Severity
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.storage import drains
+from gd2raft.core.wording import counted, listed
+from gd2raft.features.drain import advice, stays
+from gd2raft.features.drain.progress import progress
+
+NAMED_MAX = 4
+SUBJECT = "drain"
+
+PEER_DRAINING = Code(
+    "PEER_DRAINING",
+    Severity.INFO,
+    "Peers are being drained, or are empty and have not been detached. They get no new bricks. "
+    "The refills of a drain raise no alert. See [retiring servers](../operate/drain.md).",
+    "Follow the drain with the command below. When it is done, detach the peers.",
+    "gd2 peer drain status",
+)
+DRAIN_BLOCKED = Code(
+    "DRAIN_BLOCKED",
+    Severity.WARNING,
+    "A drain has moved all that it can, but bricks or snapshot copies are left on an online peer.",
+    "`gd2 peer drain status` shows a command for each of them. To keep the peer instead, cancel "
+    "its drain.",
+    "gd2 peer drain status",
+)
+
+
+def _names(peers: Sequence[model.Peer]) -> str:
+    noun = "peer" if len(peers) == 1 else "peers"
+    return f"{noun} {listed(sorted(peer.name for peer in peers), NAMED_MAX)}"
+
+
+def _find_drains(view: model.View) -> Iterator[Finding]:
+    if not (peers := drains.drained_peers(view)):
+        return
+    left = sum(1 for _ in stays.bricks_on(view, {peer.id for peer in peers}))
+    filling = sum(space.is_kept for peer in peers for space in drains.spaces_of(view, peer.id))
+    what = f"the drain of {_names(peers)} has moved all bricks"
+    if left or filling:
+        what = f"the drain of {_names(peers)} has {counted(left, 'brick')} to move and {filling} to fill"
+    since = min(peer.drain.since for peer in peers if peer.drain)
+    yield Finding(PEER_DRAINING.name, what, About.POOL, SUBJECT, since=since)
+
+
+def _find_blocked(view: model.View) -> Iterator[Finding]:
+    if not (peers := drains.drained_peers(view)):
+        return
+    online = conditions.recorded_online(view)
+    found = progress(view, peers, online)
+    # PEER_OFFLINE already shows how to empty an offline peer.
+    staying = [stay for stay in found.stays if stay.brick.peer_id in online]
+    if not staying or found.state == "moving":
+        return
+    blocked = {stay.brick.peer_id for stay in staying}
+    names = _names([peer for peer in peers if peer.id in blocked])
+    what = f"the drain of {names} needs you: {advice.describe(view, staying[0])}"
+    if len(staying) > 1:
+        what += f" (and {len(staying) - 1} more)"
+    do = advice.Adviser(view, blocked, online).advise(staying[0])
+    yield Finding(DRAIN_BLOCKED.name, what, About.POOL, SUBJECT, do=do, run=DRAIN_BLOCKED.command)
+
+
+CHECKS = (HealthCheck(PEER_DRAINING, _find_drains), HealthCheck(DRAIN_BLOCKED, _find_blocked))

@@ -1,0 +1,114 @@
+"""Reads from the state how far the drain of some peers has come. This module performs no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from collections.abc import Set as AbstractSet
+from typing import Literal, NamedTuple
+
+from gd2raft.core import model
+from gd2raft.core.findings import brick_name
+from gd2raft.core.storage import devices, drains, evacuation
+from gd2raft.core.storage.drains import Reason
+from gd2raft.features.drain import stays
+from gd2raft.features.drain.stays import Stay
+
+State = Literal["none", "moving", "waiting", "blocked", "done"]
+
+
+class Work(NamedTuple):
+    """A brick that has yet to move, or a new one that is being filled. `obstacle` delays that."""
+
+    volume: model.Volume
+    brick: model.Brick
+    obstacle: str
+
+
+class Progress(NamedTuple):
+    """`freeing` counts the old bricks that online peers have yet to delete."""
+
+    peers: Sequence[model.Peer]
+    queued: list[Work]
+    filling: list[Work]
+    stays: list[Stay]
+    freeing: int
+
+    @property
+    def bricks_left(self) -> int:
+        return len(self.queued) + sum(stay.reason is not Reason.SNAPSHOT for stay in self.stays)
+
+    @property
+    def state(self) -> State:
+        work = (*self.queued, *self.filling)
+        if not self.peers:
+            return "none"
+        if not all(each.obstacle for each in work):
+            return "moving"
+        # The cause of a refusal, such as a lock or a restart, often passes.
+        if work or any(stay.reason is Reason.REFUSED for stay in self.stays):
+            return "waiting"
+        if self.stays:
+            return "blocked"
+        return "waiting" if self.freeing else "done"
+
+
+def progress(view: model.View, peers: Sequence[model.Peer], online: AbstractSet[str]) -> Progress:
+    """Return the progress of those of `peers` that have a drain."""
+    drained = [peer for peer in peers if peer.drain is not None]
+    peer_ids = {peer.id for peer in drained}
+    is_paused = not evacuation.refills_per_peer(view)
+    queued = []
+    staying = []
+    for volume, brick in stays.bricks_on(view, peer_ids):
+        if stay := stays.immovable(volume, brick) or _held(view, volume, brick):
+            staying.append(stay)
+        elif is_paused:
+            queued.append(Work(volume, brick, evacuation.PAUSED))
+        elif evacuation.is_dead(view, brick, online):
+            queued.append(Work(volume, brick, ""))
+        else:
+            queued.append(Work(volume, brick, _absent_bricks(view, volume, brick, online)))
+    # The copies on a dead peer are given up with it, so they need no work.
+    staying += stays.snapshot_copies(view, peer_ids & online)
+    filling = []
+    freeing = 0
+    for peer in drained:
+        old = [space for space in drains.spaces_of(view, peer.id) if space.leaving]
+        filling += _refills(view, [space for space in old if space.is_kept], online)
+        if peer.id in online:
+            freeing += len(old)
+    return Progress(drained, queued, filling, staying, freeing)
+
+
+def _held(view: model.View, volume: model.Volume, brick: model.Brick) -> Stay | None:
+    """Return what the evacuation found when it last tried to move the brick."""
+    space = devices.space_of(view, brick)
+    drain = drains.of_peer(view, brick.peer_id)
+    if space is None or drain is None or (hold := drains.current_hold(space, drain)) is None:
+        return None
+    is_known = hold.reason in tuple(Reason)  # A newer leader may have further reasons.
+    return Stay(Reason(hold.reason) if is_known else Reason.REFUSED, volume, brick, hold.why)
+
+
+def _refills(
+    view: model.View, kept: list[devices.Space], online: AbstractSet[str]
+) -> Iterator[Work]:
+    """Yield the successors of these old bricks, which are kept exactly until those are full."""
+    for space in kept:
+        if (found := evacuation.find_successor(view, space)) is None:
+            continue
+        volume, brick = found
+        if volume.state is model.VolumeState.STARTED:
+            yield Work(volume, brick, _absent_bricks(view, volume, brick, online))
+        else:
+            yield Work(volume, brick, "the volume is stopped")
+
+
+def _absent_bricks(
+    view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
+) -> str:
+    """Describe the bricks of the set that do not serve. Self-heal needs all of them."""
+    bricks = volume.subvol_of(brick).bricks
+    faults = evacuation.stored_faults(view, bricks, online)
+    absent = [each for each in bricks if each.id in faults and not faults[each.id].serving]
+    return ", and ".join(f"{brick_name(view, each)} {faults[each.id].why}" for each in absent)
