@@ -2,6 +2,7 @@
 
 import { all, get, part } from "./api.js";
 import { h } from "./dom.js";
+import { drain_card, drain_peer, load_drain } from "./drain.js";
 import { bytesOf, count, sentence, size } from "./format.js";
 import { findings } from "./health.js";
 import { all_findings } from "./live.js";
@@ -15,7 +16,7 @@ let now = {};
 
 export const open = (wanted) => { if (id !== wanted) now = {}; id = wanted; };
 export const title = () => now.peer?.name;
-export const every_ms = () => (now.maintenance?.pending.length ? 3000 : 30_000);
+export const every_ms = () => (now.maintenance?.pending.length || now.peer?.draining ? 3000 : 30_000);
 const path = (more = "") => `/v1/peers/${part(id)}${more}`;
 
 export async function load(redraw) {
@@ -27,6 +28,7 @@ export async function load(redraw) {
     capacity: get(`/v1/capacity?peer=${peer.id}`).then((r) => r.data.peers[0]),
     readings: get(`/v1/disks?peer=${peer.id}`).then((r) => r.data[0]),
     volumes: all("/v1/volumes"),
+    drain: peer.draining ? load_drain(peer.id) : Promise.resolve(null),
   };
   await Promise.all(Object.entries(parts).map(async ([key, asked]) => {
     mine[key] = await asked.catch(() => null);
@@ -48,13 +50,18 @@ export function show() {
       figure("Space", capacity?.size.capacity ? `${size(capacity.size.free)} free` : "–", capacity?.size.capacity ? space(capacity.size) : capacity?.error || "no bricks or devices"),
       figure("Maintenance", MAINTENANCE[maintenance?.state] ?? "–", maintenance?.pending[0]?.what)),
     mine.length > 0 && card("What to do", findings(all_findings().filter((f) => mine.some((own) => own === f || own.id === f.cause)))),
+    drain_card(now.drain),
     card(["Disks", may("admin", true) && peer.online && action("Add a disk", add_disk(peer))], capacity === undefined ? loading() : disk_table(capacity?.disks ?? [])),
     card("Bricks", volumes === undefined ? loading() : brick_table(peer, volumes ?? [], mine, capacity)),
     card("Disk health", readings === undefined ? loading() : reading_table(readings)),
   ];
 }
 
-export const state_of = (peer) => (peer["in-maintenance"] ? ["warn", "maintenance"] : peer.online ? ["ok", "online"] : ["bad", "offline"]);
+export function state_of(peer) {
+  if (peer["in-maintenance"]) return ["warn", "maintenance"];
+  if (!peer.online) return ["bad", "offline"];
+  return peer.draining ? ["busy", "draining"] : ["ok", "online"];
+}
 
 const disk_table = (disks) =>
   table(["Disk", "Type", "Space", "For new bricks", "Bricks"], disks.map((d) => ({
@@ -97,6 +104,6 @@ function brick_table(peer, volumes, found) {
 }
 
 const actions = (peer) =>
-  may("operator", true) && h("div", { class: "actions" }, peer["in-maintenance"]
+  may("operator", true) && h("div", { class: "actions" }, may("admin", true) && !peer.draining && drain_peer(peer), peer["in-maintenance"]
     ? action("Exit maintenance", { title: `Bring ${peer.name} back`, verb: "Exit maintenance", text: "Its bricks start again, and self-heal copies what they have missed.", run: () => act(path("/maintenance/exit")) }, "primary")
     : action("Enter maintenance", { title: `Take ${peer.name} out of service`, verb: "Enter maintenance", text: "Its bricks stop, so that you can reboot or repair it. This is refused if a volume would go offline.", run: () => act(path("/maintenance/enter")) }));

@@ -2,6 +2,7 @@
 
 import { all, get } from "./api.js";
 import { h } from "./dom.js";
+import { drain_card, drain_peers, load_drain } from "./drain.js";
 import { by_name, count, part_of } from "./format.js";
 import { all_findings, live } from "./live.js";
 import { may } from "./me.js";
@@ -15,14 +16,18 @@ let peers = null;
 let named_zones = [];
 let voters = new Set();
 let leader = "";
+let drain = null;
 let wanted = "";
 let page = 1;
+
+export const every_ms = () => (drain ? 5000 : Infinity);
 
 export async function load() {
   const [found, consensus] = await Promise.all([all("/v1/peers"), get("/v1/cluster/status?limit=1")]);
   voters = new Set(consensus.data.voters);
   leader = consensus.data.quorum ? consensus.data.leader : "";
   named_zones = found.some((p) => p.metadata._zone !== p.id) ? await load_zones() : [];
+  drain = found.some((p) => p.draining) ? await load_drain() : null;
   peers = found.sort((a, b) => by_name(a.name, b.name));
 }
 
@@ -46,7 +51,8 @@ export function show(redraw) {
   const { rows, buttons } = pager(found, page, SHOWN, (to) => { page = to; redraw(); });
   const away = peers.filter((p) => !p.online).length;
   return [
-    h("div", { class: "row" }, h("h1", {}, "Peers"), may("admin", true) && action("Add a peer", add_peer(), "primary")),
+    h("div", { class: "row" }, h("h1", {}, "Peers"), may("admin", true) && h("div", { class: "actions" }, peers.length > 1 && drain_peers([...zones.keys()].filter(Boolean).sort(by_name)), action("Add a peer", add_peer(), "primary"))),
+    drain_card(drain, peers),
     h("section", { class: "card" },
       h("h2", {}, away ? `${away} of ${count(peers.length, "peer")} ${live.stale ? "not seen" : "offline"}` : `${count(peers.length, "peer")}, all online`),
       h("div", { class: peers.length > MANY ? "zones many" : "zones" }, [...zones].sort(([a], [b]) => by_name(a, b)).map(([zone, members]) =>

@@ -1,0 +1,124 @@
+// Drains: the dialogs that preview and start one, and the card that shows the progress.
+
+import { ask, get, part } from "./api.js";
+import { h } from "./dom.js";
+import { ago, count, size } from "./format.js";
+import { may } from "./me.js";
+import { act, action, bar, card, choice, dialog, field, prose, status, table, volume_link } from "./parts.js";
+
+const ROWS = 10;
+const STAYS = 5;
+const STATES = { moving: ["busy", "moving"], waiting: ["warn", "waiting"], blocked: ["warn", "needs you"], done: ["ok", "done"] };
+const OPEN_FILES = "Files that are open while a brick moves can lose changes, and a virtual machine can lose its disk.";
+
+const host_of = (brick) => brick.split(":/")[0];
+const names_in = (text) => text.split(/[\s,]+/).filter(Boolean);
+const query_of = ({ zone, peers }) => (zone ? `zone=${part(zone)}` : `peers=${part(peers.join(","))}`);
+const more = (number) => number > 0 && h("p", { class: "quiet" }, `… and ${number} more.`);
+const total = (counts) => Object.values(counts).reduce((sum, number) => sum + number, 0);
+
+// A daemon that is too old for drains has none.
+export const load_drain = (peer) => get(peer ? `/v1/drain?peers=${part(peer)}` : "/v1/drain").then((answer) => answer.data, () => null);
+
+const stays = (report) => [
+  report.stays.length > 0 && h("h3", {}, "These stay until you act"),
+  report.stays.slice(0, STAYS).map((stay) => h("p", {}, prose(stay.what), " ", h("span", { class: "quiet" }, prose(stay.do)))),
+  more(total(report.staying) - STAYS),
+];
+
+function offline_note(peer) {
+  const since = peer["offline-since"] ? `went offline ${ago(peer["offline-since"])}` : "has just gone offline";
+  return h("p", {}, `${peer.name} ${since}. Its bricks are copied in full, so wait instead if it can return soon.`);
+}
+
+// Show what the drain would do, and ask. `selection` has either `peers` or `zone`.
+async function preview(selection, name) {
+  const found = (await get(`/v1/drain/preview?${query_of(selection)}`)).data;
+  const rows = found.moves.slice(0, ROWS).map((move) => ({ key: move.brick, cells: [move.volume, host_of(move.brick), [host_of(move.target), move.note && h("div", { class: "quiet" }, prose(move.note))]] }));
+  const amount = `This moves ${count(found.moving, "brick")} (${size(found["moving-size"])}).`;
+  dialog({
+    title: `Drain ${name}`, verb: "Drain", danger: true,
+    text: found.moving ? `${amount} ${found.fits ? "All bricks fit." : "Not all bricks fit."}` : "No brick moves by itself.",
+    fields: [
+      found.peers.filter((peer) => !peer.online).slice(0, STAYS).map(offline_note),
+      rows.length > 0 && table(["Volume", "From", "To"], rows, ""),
+      more(found.moving - ROWS),
+      stays(found),
+    ],
+    run: () => act("/v1/drain", selection),
+  });
+}
+
+export const drain_peer = (peer) => action("Drain", {
+  title: `Drain ${peer.name}`, verb: "Preview",
+  text: "A drain moves the peer's bricks to other peers, so that you can detach it. The preview changes nothing.",
+  run: () => preview({ peers: [peer.id] }, peer.name),
+});
+
+export const drain_peers = (zones) => action("Drain peers", {
+  title: "Drain peers", verb: "Preview",
+  text: "A drain moves the bricks of some peers to the others, so that you can detach them. The preview changes nothing.",
+  fields: [
+    field("Peers, separated by commas", "peers", { required: !zones.length, placeholder: "node7, node8" }),
+    zones.length > 0 && choice("Or a whole zone", "zone", [["", "–"], ...zones.map((zone) => [zone, zone])], ""),
+  ],
+  run: ({ peers, zone }) => {
+    if (Boolean(zone) === Boolean(names_in(peers).length)) throw new Error("Name either some peers or a zone.");
+    return zone ? preview({ zone }, `zone ${zone}`) : preview({ peers: names_in(peers) }, names_in(peers).join(", "));
+  },
+});
+
+// Offer to detach a zone if all of its peers are drained, and otherwise one peer at a time.
+function detach(drained, everyone) {
+  const { zone } = drained[0];
+  const members = everyone.filter((peer) => peer.metadata._zone === zone);
+  const is_zone = members.length > 1 && members.every((peer) => peer.draining);
+  const leaving = is_zone ? members : drained.slice(0, 1);
+  const name = is_zone ? zone : drained[0].name;
+  const path = is_zone ? `/v1/zones/${part(zone)}/peers` : `/v1/peers/${part(drained[0].id)}`;
+  const title = is_zone ? `Detach zone ${zone}` : `Detach ${name}`;
+  return action(title, {
+    title, verb: "Detach", danger: true, confirm: name,
+    text: `This removes ${count(leaving.length, "peer")} from the pool, and changes the pool's secret.`,
+    run: () => ask("DELETE", path, { force: leaving.some((peer) => !peer.online) }),
+  }, "primary");
+}
+
+function buttons(drain, everyone) {
+  const peers = drain.peers.map((peer) => peer.id);
+  const in_use = [...new Set(drain.stays.filter((stay) => stay.reason === "open-files").map((stay) => stay.volume))];
+  return [
+    in_use.length > 0 && action("Accept open files", {
+      title: "Move bricks with open files", verb: "Accept", danger: true, text: OPEN_FILES,
+      fields: field("Volumes, separated by commas", "volumes", { placeholder: in_use.slice(0, 3).join(", ") }),
+      run: ({ volumes }) => act("/v1/drain", { peers, accept: names_in(volumes) }),
+    }),
+    action("Cancel the drain", {
+      title: "Cancel the drain", verb: "Cancel the drain",
+      text: `The drain of ${count(peers.length, "peer")} ends. No further brick moves, and none moves back.`,
+      run: () => act("/v1/drain/cancel", { peers }),
+    }),
+    drain.state === "done" && detach(drain.peers, everyone),
+  ];
+}
+
+function work_row(work, state) {
+  const filled = work.fraction === null ? "" : `, ${Math.round(100 * work.fraction)} %`;
+  const shown = work.obstacle ? [status("warn", "waiting"), " ", prose(work.obstacle)] : status(state === "filling" ? "busy" : "", state + filled);
+  return { key: work.brick, cells: [volume_link(work.volume), shown, host_of(work.brick), size(work.size)] };
+}
+
+// `everyone` holds all peers of the pool, if the page knows them.
+export function drain_card(drain, everyone = []) {
+  if (!drain || drain.state === "none") return false;
+  const full = drain.bricks - drain.left - drain.filling;
+  const rows = [...drain.refills.map((work) => work_row(work, "filling")), ...drain.queued.map((work) => work_row(work, "queued"))];
+  const names = drain.peers.slice(0, ROWS).map((peer) => peer.name).join(", ");
+  const staying = total(drain.staying) - (drain.staying.snapshot ?? 0);
+  return card(["Drain", may("admin", true) && buttons(drain, everyone)],
+    h("p", {}, status(...STATES[drain.state]), " ", drain.peers.length > ROWS ? `${names} and ${drain.peers.length - ROWS} more` : names),
+    drain.bricks > 0 && bar(full, drain.bricks, `${full} of ${count(drain.bricks, "brick")} moved and full`, "busy"),
+    rows.length > 0 && table(["Volume", "State", "Peer", "Size"], rows.slice(0, ROWS), "", "brief"),
+    more(drain.left + drain.filling - staying - ROWS),
+    stays(drain));
+}
