@@ -66,6 +66,7 @@ CELLS = (
     *_crossed(),
     *_in_wrong_places(),
     Cell("sized", "server", 3, NONE),
+    Cell("sized-with-room", "server", 3, NONE),
     Cell("sized-distribute", "system-disk", 2, NONE),
     Cell("snapshots", "data-disk", 2, NONE),
     Cell("migration", "server", 3, RENAMED),

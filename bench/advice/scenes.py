@@ -211,6 +211,17 @@ class SizedReplicated(Plain):
         self.lab.gd2("volume", "add-brick", "v", "size", self.size)
 
 
+class SizedWithRoom(SizedReplicated):
+    """The last server has a device but no brick, so a drain can replace a lost server."""
+
+    def create(self) -> None:
+        *others, last = (host.name for host in self.lab.peers)
+        for name in others:
+            self.lab.gd2("device", "add", name, BRICKS, "provisioner", "loop")
+        self.lab.gd2("volume", "create", "v", "size", self.size, "replica", str(len(others)))
+        self.lab.gd2("device", "add", last, BRICKS, "provisioner", "loop")
+
+
 class SizedDispersed(SizedReplicated):
     shape, size = "disperse", "2GiB"
 
@@ -337,3 +348,4 @@ KINDS: dict[str, type[Plain]] = {
 }
 """Each type of volume, on plain bricks and by size."""
 SCENES = CROSSED | KINDS | {"sized-distribute": SizedDistribute, "arbiter": Arbiter}
+SCENES["sized-with-room"] = SizedWithRoom
