@@ -2,6 +2,8 @@
 
 Three voters are real daemons with default timeouts and ordinary priority. The other peers are
 SIMULATED (bench/peers/stand_ins.py), and so are their devices and bricks.
+
+With --operate, it runs an administrator's jobs on a smaller pool in which everything is real.
 """
 
 from __future__ import annotations
@@ -24,6 +26,8 @@ from bench.common import arguments, report
 from bench.common.findings import Findings
 from bench.crowd.crowd import Crowd
 from bench.fleet import load, routes
+from bench.fleet.operate import run as operate
+from bench.fleet.operate.jobs import JOBS
 from bench.fleet.pool import VOTERS, FleetPool
 from bench.fleet.state import DEVICES_PER_PEER, VOLUMES_PER_PEER
 from bench.rig.ours import token
@@ -32,7 +36,7 @@ from gd2raft.daemon.monitoring.loop_stalls import VOTER_TICK_S, WINDOW_S
 from gd2raft.daemon.monitoring.metrics import LONGEST_STALL
 
 STALL_S_MAX, READ_S_MAX = 0.25, 2.0
-PEERS_MIN, SHOWN = 20, 6
+PEERS, PEERS_MIN, SHOWN = 1000, 20, 6
 HEALTHY, OUTAGE = "healthy", "a zone offline"
 
 
@@ -179,11 +183,24 @@ def main(words: list[str]) -> int:
     parser.add_argument(
         "--peers",
         type=arguments.count,
-        default=1000,
-        help="size of the pool, with four devices and five volumes for each peer [%(default)s]",
+        help=f"size of the pool [{PEERS}, each with four devices and five volumes; "
+        f"{operate.PEERS} with --operate]",
+    )
+    parser.add_argument(
+        "--operate",
+        nargs="*",
+        choices=list(JOBS),
+        metavar="JOB",
+        help=f"run an administrator's jobs on real daemons instead: {', '.join(JOBS)} [all]",
     )
     arguments.output(parser)
     options = parser.parse_args(words)
+    if options.operate is not None:
+        if (peers := options.peers or operate.PEERS) < operate.PEERS_MIN:
+            parser.error(f"--peers must be at least {operate.PEERS_MIN}")
+        jobs = options.operate or list(JOBS)
+        return operate.main(peers, jobs, write_docs=options.write_docs, as_json=options.json)
+    options.peers = options.peers or PEERS
     if options.peers < PEERS_MIN:
         parser.error(f"--peers must be at least {PEERS_MIN}")
     if os.geteuid() != 0:

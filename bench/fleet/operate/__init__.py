@@ -1,0 +1,1 @@
+"""`bench fleet --operate`: five jobs of an administrator, on real daemons in four zones."""
