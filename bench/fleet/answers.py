@@ -12,6 +12,7 @@ from gd2raft.core import model
 from gd2raft.core.volumes.brick_survey import BrickReport
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.features.capacity import disks
+from gd2raft.gluster.evidence import open_files
 from gd2raft.gluster.evidence.zone_reports import ZONE_COPIES, VolumeReports
 from gd2raft.peers.relayed_queries import RELAY, Question, Relayed
 from gd2raft.queries.built_in import HEAL_COUNT
@@ -74,6 +75,9 @@ class Answers:
     def _answer(self, peer_id: str, volume: str, ask: str) -> Answered:
         if ask == disks.QUERY.name:
             return Answered(value={"bricks": {b.id: WORKING for _, b in self._bricks[peer_id]}})
+        if ask == open_files.QUERY.name:
+            paths = [brick.path for name, brick in self._bricks[peer_id] if name == volume]
+            return Answered(value={"open": {}, "bricks": paths})
         if ask == HEAL_COUNT.name:
             return Answered(value=self._for_bricks(peer_id, volume, {"entries": self.pending}))
         if ask == ZONE_COPIES.name:

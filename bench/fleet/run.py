@@ -25,7 +25,7 @@ import structlog
 from bench.common import arguments, report
 from bench.common.findings import Findings
 from bench.crowd.crowd import Crowd
-from bench.fleet import load, routes
+from bench.fleet import load, routes, zone_reads
 from bench.fleet.operate import run as operate
 from bench.fleet.operate.jobs import JOBS
 from bench.fleet.pool import VOTERS, FleetPool
@@ -54,6 +54,7 @@ class Measurement(Findings):
         super().__init__(name="fleet", simulated=True, peers=pool.size)
         self._pool = pool
         self.reads: list[Timing] = []
+        self.zone_reads: list[Timing] = []
         self.commands: list[Timing] = []
         self._longest_stall_s = 0.0
         self._stalls_read_at = 0.0
@@ -73,7 +74,7 @@ class Measurement(Findings):
         self.note(
             # The metric can miss the time from the start of a stall to the next tick.
             longest_stall_s=round(self._longest_stall_s + VOTER_TICK_S, 3),
-            slowest_read_s=max(read.seconds for read in self.reads),
+            slowest_read_s=max(read.seconds for read in (*self.reads, *self.zone_reads)),
             elections=max(pool.status(n)["term"] for n in range(VOTERS)) - first_term,
             leader_memory_mib=round(_peak_memory_mib(pool.crowd.pids[self._leader])),
         )
@@ -104,6 +105,8 @@ class Measurement(Findings):
             timing = self._timed(phase, f"GET {path}", partial(self._read, route, path))
             if route not in routes.WATCHES:
                 self.reads.append(timing)
+        for read in zone_reads.READS:
+            self.zone_reads.append(self._timed(phase, read.title, partial(self._read_zone, read)))
         self.say(f"{phase}: commands")
         together = partial(load.read_at_once, pool, self._leader)
         self.commands.append(
@@ -126,6 +129,11 @@ class Measurement(Findings):
         if seconds > READ_S_MAX:
             self.say(f"{what} took {seconds:.1f} s, with {cpu_s:.1f} s of the leader's CPU time")
         return Timing(phase, what, round(seconds, 3), round(cpu_s, 3))
+
+    def _read_zone(self, read: zone_reads.ZoneRead) -> None:
+        body = self._pool.download(self._leader, read.path)
+        if not read.is_complete(json.loads(body), self._pool.fleet):
+            raise NotDone(f"GET {read.path} gave an incomplete answer: {body[:500]!r}")
 
     def _read(self, route: str, path: str) -> None:
         """Read a route. It may refuse, for example because the fleet has no snapshots."""
@@ -160,14 +168,17 @@ def _tables(measured: Measurement) -> list[list[list[str]]]:
     slowest = [["slowest reads and commands", "pool", "seconds", "leader's CPU, s"]]
     for each in (*_slowest(measured.reads), *_slowest(measured.commands)):
         slowest.append([each.what, each.phase, f"{each.seconds:.2f}", f"{each.leader_cpu_s:.2f}"])
-    return [figures, slowest]
+    of_zone = [[f"a zone's reads (goal: {READ_S_MAX:g} s)", *slowest[0][1:]]]
+    for each in measured.zone_reads:
+        of_zone.append([each.what, each.phase, f"{each.seconds:.2f}", f"{each.leader_cpu_s:.2f}"])
+    return [figures, of_zone, slowest]
 
 
 def _write_docs(measured: Measurement, peers: int) -> None:
     facts = [
         f"The state has {peers:,} peers in four zones, {peers * DEVICES_PER_PEER:,} devices and {peers * VOLUMES_PER_PEER:,} started replica 3 volumes. "
         "Three voters are real daemons with default timeouts and ordinary priority. The other peers are **simulated** by one thread. "
-        "They hold leases, and answer queries for capacity, brick status, heal counts and a zone's copies over TLS. "
+        "They hold leases, and answer queries for capacity, brick status, heal counts, open files and a zone's copies over TLS. "
         "A follower answers a relayed query for the peers below it, which saves one hop. They refuse other queries and run no steps.",
         f"The leader answers every GET route of the OpenAPI document ({len(measured.reads) // 2} requests, one at a time) and the usual commands. "
         f"This is repeated with one zone offline, `HEAL_PENDING` on the surviving bricks of its volumes, and {load.WRITERS} clients that change volumes. "
@@ -221,6 +232,8 @@ def main(words: list[str]) -> int:
     if options.write_docs:
         _write_docs(measured, options.peers)
     if options.json:
-        timings = [each._asdict() for each in (*measured.reads, *measured.commands)]
+        timings = [
+            each._asdict() for each in (*measured.reads, *measured.zone_reads, *measured.commands)
+        ]
         print(json.dumps(measured.found | {"timings": timings}))
     return 0 if measured.has_passed() else 1
