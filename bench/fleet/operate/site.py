@@ -77,7 +77,7 @@ class ZonedSite:
 
     def gd2(self, *arguments: str) -> Done:
         """Run a command, or raise NotDone."""
-        command = [PROGRAMS / "gd2", "-y", *arguments]
+        command = [str(PROGRAMS / "gd2"), "-y", *arguments]
         done = self.console.run(command, timeout_s=COMMAND_S, check=False)
         self.note(
             f"$ gd2 {' '.join(arguments)}: exit {done.returncode}\n{done.stdout}{done.stderr}"

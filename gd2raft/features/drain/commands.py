@@ -36,7 +36,7 @@ def accepted_volumes(
     view: model.View, peers: Sequence[model.Peer], accept: Iterable[str]
 ) -> set[str]:
     """Return the names of the volumes that `accept` stands for, or raise NotFound."""
-    names = set()
+    names: set[str] = set()
     for text in accept:
         if text == ALL:
             names.update(name for peer in peers for name in view.bricks_of(peer.id).volumes)

@@ -70,7 +70,7 @@ def progress(view: model.View, peers: Sequence[model.Peer], online: AbstractSet[
             queued.append(Work(volume, brick, _absent_bricks(view, volume, brick, online)))
     # The copies on a dead peer are given up with it, so they need no work.
     staying += stays.snapshot_copies(view, peer_ids & online)
-    filling = []
+    filling: list[Work] = []
     freeing = 0
     for peer in drained:
         old = [space for space in drains.spaces_of(view, peer.id) if space.leaving]
