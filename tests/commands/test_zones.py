@@ -108,7 +108,8 @@ def test_a_request_names_either_peers_or_a_zone() -> None:
 
 def findings_of(fleet: Fleet, quorum: bool = True) -> list[Finding]:
     seen = health_checks.Seen(quorum=quorum, leader="l", voters=3, online=fleet.online())
-    return health_checks.findings(fleet.view(), seen)
+    found = health_checks.findings(fleet.view(), seen)
+    return [each for each in found if each.code != "PLAIN_HTTP"]  # Every new pool has that notice.
 
 
 def causes_of(fleet: Fleet, quorum: bool = True) -> list[tuple[str, str]]:

@@ -34,6 +34,8 @@ BODIES: dict[str, Any] = {
     "webhook-add": {"url": "http://127.0.0.1:9/"},
     "webhook-remove": {"url": "http://127.0.0.1:9/"},
     "peer-edit": {"zone": "z"},
+    "peer-drain": {"peers": ["node1"]},
+    "peer-drain-cancel": {"peers": ["node1"]},
     "zone-maintenance-enter": {"force": True},
     "volume-create": {
         "name": "v2",
@@ -183,9 +185,11 @@ def test_every_route_answers_as_its_description_says(rest: Rest) -> None:
             or endpoint.name.startswith("share-")  # See test_rest_shares.py.
             or endpoint.name.startswith("kept-")  # See test_rest_kept.py.
             or endpoint.name.startswith("georep-")  # See test_e2e_georep.py.
+            or endpoint.name == "zone-detach"  # See advice/drain.txt.
         ):
             continue
-        answer = rest.ask(endpoint.method, fill(endpoint.path), BODIES.get(endpoint.name))
+        query = "?peers=node1" if endpoint.name == "drain-preview" else ""
+        answer = rest.ask(endpoint.method, fill(endpoint.path) + query, BODIES.get(endpoint.name))
         assert answer.status == endpoint.status, (
             f"{endpoint.name} (has it a line in BODIES?): {answer.body!r}"
         )

@@ -34,6 +34,7 @@ def test_peers_have_glusterd2s_shape(rest: Rest) -> None:
         "tags": {},
         "fingerprint": "",
         "in-maintenance": False,
+        "draining": False,
         "version": peers[0]["version"],
         "usage": None,
     }

@@ -184,7 +184,7 @@ def list_peers(session: Session, words: Parsed) -> None:
     """List the peers. A pool with zones is large enough to need their versions and usage too."""
     order = ORDERS[one_of(words.text("sort") or "name", tuple(ORDERS), "the order")]
     answer = get_peers(session, words)
-    has_zones = any(zone_of(peer) != "-" for peer in answer.data)
+    has_zones = any(zone_of(peer) != "-" for peer in answer.data or ())
     # A daemon up to 1.2.0 reports neither versions nor usage.
     if words.text("sort") == "used" or (has_zones and "version" in answer.data[0]):
         answer = session.get("peers", query={"usage": "true"})
