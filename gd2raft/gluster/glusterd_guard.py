@@ -69,6 +69,9 @@ Type=oneshot
 RemainAfterExit=yes
 Restart=no
 PIDFile=
+ExecCondition=
+ExecStartPre=
+ExecStartPost=
 ExecStart=
 ExecStart=/bin/sh -c 'systemctl --quiet is-active gd2raft.service || {{ echo "$$0"; exit 1; }}' \\
     "glusterd must not start, because gd2raft manages the bricks on this server, and gd2raft is \\

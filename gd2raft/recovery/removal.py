@@ -18,12 +18,15 @@ from gd2raft.core.wording import listed
 from gd2raft.durable_files import write_durably
 from gd2raft.gluster import glusterd_directory, glusterd_guard
 from gd2raft.peers import identity as identities
+from gd2raft.process import procfs
 from gd2raft.recovery import recover
 from gd2raft.store.raft import offline_log
 from gd2raft.store.raft.errors import StorageError
 
 EXPORT, VOLUMES = "removal.export", "removal.volumes"
 """Files in the state directory. VOLUMES is written last, and allows a purge to delete the state."""
+KEPT_EXPORTS = Path("/var/backups/gd2raft")
+"""A purge keeps the export of a pool with volumes here."""
 NAMED_MAX = 20
 DESCRIPTION = (
     f"Name the volumes that this machine still serves, and export the pool to {EXPORT} in the "
@@ -68,12 +71,10 @@ def main(arguments: list[str]) -> int:
 def settle_guard(config: Config) -> str:
     """Remove the guard against glusterd, or return the message that says why it stays."""
     workdirs = glusterd_guard.workdirs(config)
-    if not any(map(glusterd_guard.is_marked, workdirs)):
+    if not any(map(glusterd_guard.is_marked, workdirs)) and not glusterd_guard.DROP_IN.exists():
         return ""
-    volumes = config.state / VOLUMES
-    # Without the state, for example after a purge, it is unknown whether bricks are left.
-    has_bricks = not volumes.exists() or volumes.stat().st_size > 0
-    if has_bricks or any(map(glusterd_directory.is_in_use, workdirs)):
+    if _may_have_bricks(config.state) or any(map(glusterd_directory.is_in_use, workdirs)):
+        glusterd_guard.mark(workdirs)  # Purging GlusterFS may have deleted the marker.
         return (
             "gd2raft: glusterd cannot start on this machine, because it does not know the pool's "
             "current volumes. To give them up and allow it, stop all bricks and run: "
@@ -81,6 +82,16 @@ def settle_guard(config: Config) -> str:
         )
     glusterd_guard.remove(workdirs)
     return ""
+
+
+def _may_have_bricks(state: Path) -> bool:
+    volumes = state / VOLUMES
+    if not volumes.exists() or volumes.stat().st_size > 0:
+        return True
+    # After a purge and a new installation, the state does not know the former pool's bricks.
+    if any(KEPT_EXPORTS.glob("pool-*.export")):
+        return True
+    return any(line.brick_name for _, line in procfs.running())
 
 
 def prepare(state: Path) -> list[str]:

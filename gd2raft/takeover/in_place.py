@@ -11,6 +11,7 @@ import contextlib
 import fcntl
 import os
 import sys
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -22,6 +23,7 @@ from gd2raft.peers import identity
 from gd2raft.takeover import first_start, services
 
 PID_FILE = "/run/glusterd.pid"
+MARKER_LOOK_S = 5.0
 DESCRIPTION = (
     "Replace the alias glusterd.service and the renamed glusterd.vol of gd2raft 1.2.0 and earlier "
     "with the current guard against glusterd. No process is stopped."
@@ -42,9 +44,11 @@ def take(config: Config, pid_file: Path | None, until_exit: contextlib.ExitStack
     if not (is_service or has_usual_state or config.glusterdworkdir) or services.glusterd_runs():
         return
     try:
+        workdirs = glusterd_guard.workdirs(config)
+        until_exit.enter_context(_restoring_markers(workdirs))
         if is_service:
             glusterd_guard.replace_unit()
-        glusterd_guard.mark(glusterd_guard.workdirs(config))
+        glusterd_guard.mark(workdirs)
         if pid_file is None and (is_service or has_usual_state):
             until_exit.enter_context(_holding(Path(PID_FILE)))
     except OSError as error:
@@ -54,6 +58,27 @@ def take(config: Config, pid_file: Path | None, until_exit: contextlib.ExitStack
             "glusterd, fix the error in the `cause` field, and restart the daemon",
             cause=str(error),
         )
+
+
+@contextlib.contextmanager
+def _restoring_markers(workdirs: list[Path]) -> Iterator[None]:
+    """Write a marker again if it vanishes. Purging GlusterFS deletes its whole directory.
+
+    A thread does this, because the event loop must not wait for the disk.
+    """
+    ended = threading.Event()
+
+    def restore() -> None:
+        while not ended.wait(MARKER_LOOK_S):
+            if not all(map(glusterd_guard.is_marked, workdirs)):
+                with contextlib.suppress(OSError):  # The next look tries again.
+                    glusterd_guard.mark(workdirs)
+
+    threading.Thread(target=restore, name="guard against glusterd", daemon=True).start()
+    try:
+        yield
+    finally:
+        ended.set()
 
 
 def _is_service() -> bool:

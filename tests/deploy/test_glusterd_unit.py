@@ -248,6 +248,27 @@ def test_neither_a_reinstallation_nor_a_removal_brings_glusterd_back(
 
 
 @pytest.mark.long
+def test_the_guard_outlasts_a_purge_of_glusterfs_and_a_new_installation_of_gd2raft(
+    machine: SystemdMachine, packages: Path
+) -> None:
+    set_up(machine, packages, "now.deb", taken_over=False)
+    machine.done("mkdir -p /etc/systemd/system/glusterd.service.d")
+    before_start = r"[Service]\nExecStartPre=/bin/rm -f /run/glusterd.pid\n"
+    machine.done(f"printf '{before_start}' > {SITES_DROP_IN} && systemctl daemon-reload")
+    machine.done("systemctl restart glusterd")
+    assert machine.done("cat /run/glusterd.pid") == machine.done(DAEMON)
+
+    machine.done(f"apt-get --yes purge {GLUSTERFS} glusterfs-common")
+    machine.done(f"{INSTALL} ./glusterfs-*.deb")
+    until(lambda: machine.type(f"test -f {MARKER}").code == 0, "the marker is back", WAIT_S)
+
+    machine.done(f"apt-get --yes purge gd2raft && {INSTALL} ./now.deb")
+    assert "glusterd cannot start on this machine" in machine.done("apt-get --yes remove gd2raft")
+    assert machine.type("systemctl start glusterd").code != 0
+    assert_glusterd_is_refused(machine)
+
+
+@pytest.mark.long
 @ORIGINS
 def test_an_upgrade_converts_a_server_of_release_1_2_0_without_stopping_anything(
     machine: SystemdMachine, packages: Path, old_package: Path, taken_over: bool
