@@ -49,7 +49,8 @@ def packages(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A directory with our package as now.deb, and GlusterFS's packages for a reinstallation."""
     directory = tmp_path_factory.mktemp("packages")
     run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", directory / "now.deb")
-    installed = ["dpkg-query", "--show", "--showformat=${Package}=${Version} ", *GLUSTERFS.split()]
+    installed = ["dpkg-query", "--show", "--showformat=${Package}=${Version} "]
+    installed += [*GLUSTERFS.split(), "glusterfs-common"]
     versions = subprocess.check_output(installed, text=True).split()
     run("env", "-C", directory, "apt-get", "download", *versions)
     return directory
@@ -260,7 +261,11 @@ def test_the_guard_outlasts_a_purge_of_glusterfs_and_a_new_installation_of_gd2ra
 
     machine.done(f"apt-get --yes purge {GLUSTERFS} glusterfs-common")
     machine.done(f"{INSTALL} ./glusterfs-*.deb")
-    until(lambda: machine.type(f"test -f {MARKER}").code == 0, "the marker is back", WAIT_S)
+    until(
+        lambda: machine.type(f"test -f /var/lib/glusterd/{MARKER}").code == 0,
+        "the marker is back",
+        WAIT_S,
+    )
 
     machine.done(f"apt-get --yes purge gd2raft && {INSTALL} ./now.deb")
     assert "glusterd cannot start on this machine" in machine.done("apt-get --yes remove gd2raft")
