@@ -127,8 +127,8 @@ class StepRunner:
             await store.wait_revision(call.revision, timeout_s=wait_s)
         except TimeoutError:
             if store.status().disk_hangs:
-                error = "the disk that holds the pool's state hangs on this peer"
-                return self._not_now(call, error, kind=DISK_HANGS)
+                hangs = "the disk that holds the pool's state hangs on this peer"
+                return self._not_now(call, hangs, kind=DISK_HANGS)
             why = "; its disk is full or read-only" if store.status().disk_full else ""
             return self._not_now(
                 call,
