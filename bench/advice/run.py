@@ -56,13 +56,23 @@ def _rows(attempts: Sequence[Attempt]) -> list[list[str]]:
     return rows
 
 
+def _rows_by_fault(attempts: Sequence[Attempt]) -> list[list[str]]:
+    rows = [["fault", "cells passed at the last attempt", "attempts passed"]]
+    for fault, own in sorted(records.grouped(attempts, lambda a: a.cell.split("/")[1]).items()):
+        latest = {each.cell: each for each in own}.values()
+        cells_passed = sum(each.verdict == PASSED for each in latest)
+        passed = sum(each.verdict == PASSED for each in own)
+        rows.append([fault, f"{cells_passed}/{len(latest)}", f"{passed}/{len(own)}"])
+    return rows
+
+
 def section(attempts: Sequence[Attempt]) -> str:
     return report.section(
         "Following the advice after a loss of hardware",
         [*records.origin("advice", attempts), "`./dev bench advice --write-docs`"],
-        "A cell is named after its scene, its fault, its servers and its spare. It passes if the "
-        "printed commands make the pool healthy, and a new mount reads every file and snapshot.",
-        report.markdown(_rows(attempts)),
+        "A cell is one fault in one kind of pool. It passes if the printed commands make the pool "
+        "healthy, and a new mount reads every file and snapshot.",
+        report.markdown(_rows_by_fault(attempts)),
     )
 
 
