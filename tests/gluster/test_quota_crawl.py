@@ -200,10 +200,11 @@ def test_the_records_of_a_deleted_volume_are_dropped_unless_the_state_may_be_sta
         async with peer.daemon():
             await peer.follow(volume())
             await peer.put(None)
-            assert len(list(peer.directory.iterdir())) == (0 if current else 1)
+            kept = 0 if current else 1
+            await until(lambda: len(list(peer.directory.iterdir())) == kept)
         peer.current = True
         async with peer.daemon():
-            assert list(peer.directory.iterdir()) == []
+            await until(lambda: not any(peer.directory.iterdir()))
 
     run(test)
 

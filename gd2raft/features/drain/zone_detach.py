@@ -40,6 +40,7 @@ class ZoneDetach(Request, frozen=True, kw_only=True):
     "DELETE /v1/zones/{zone}/peers",
     "zone-detach",
     list[schemas.PeerInfo],
+    role="admin",
     request=ZoneDetach,
     not_in_body=("zone",),
     parameters=(TIMEOUT, DRY_RUN),
