@@ -165,8 +165,10 @@ class DaemonApi:
             await wait_event(member.became_current, member.began_at + SETTLE_S - loop_time())
 
     def online(self) -> Mapping[str, int]:
-        me = self.peer_id
-        return {p: os.getpid() if p == me else 0 for p in self._pool.online()}
+        pids = dict.fromkeys(self._pool.online(), 0)
+        if self.peer_id in pids:
+            pids[self.peer_id] = os.getpid()
+        return pids
 
     def cluster_status(self) -> Mapping[str, Any]:
         return cluster_status(self._pool.member)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from functools import partial
 from typing import NamedTuple
@@ -83,7 +83,7 @@ class Surveyor(NamedTuple):
         volumes, asked = await beside_loop(_volumes_and_their_peers, frozen, peer_ids)
         answers = await self.ask_around_zone(zone, asked)
         online = self.online()
-        offline = {peer: self._silence(peer, "") for peer in asked if peer not in online}
+        offline = {peer: self._silence(peer, "", online) for peer in asked if peer not in online}
         survey = await beside_loop(_settled, frozen, volumes, peer_ids, answers, offline)
         left = [volume for volume in volumes if volume.name not in survey.volumes]
         bricks = {b.id for volume in left for b in volume.bricks() if b.peer_id in peer_ids}
@@ -140,12 +140,14 @@ class Surveyor(NamedTuple):
             self.sender, volume, Subvolumes(numbers), peers=peers, timeout_s=QUERY_S
         )
         errors = replies.errors
-        return replies.merged(), {peer: self._silence(peer, errors.get(peer, "")) for peer in peers}
+        online = self.online()
+        silent = {peer: self._silence(peer, errors.get(peer, ""), online) for peer in peers}
+        return replies.merged(), silent
 
-    def _silence(self, peer_id: str, error: str) -> Fault:
+    def _silence(self, peer_id: str, error: str, online: Container[str]) -> Fault:
         peer = self.view().peer(peer_id)
         name = peer.name if peer else peer_id
-        if peer_id in self.online():
+        if peer_id in online:
             why = f"cannot be examined, because peer {name} reports: {error or 'no such brick'}"
             return Fault(Copy.UNKNOWN, why, passing=True)
         expected_back = peer is not None and peer.maintenance is not None

@@ -118,7 +118,7 @@ def test_what_a_repair_replaced_is_listed_restored_and_purged(pool: Pool) -> Non
     until(lambda: "KEPT_COPIES" not in kept.findings(peer), "the notice is gone")
     events = peer.gd2_done("events", "v").prose
     assert "was restored as /a/b" in events and "were purged: 2 items" in events
-    assert "kept restore started" in events
+    assert "the restore of a kept copy in volume v was started" in events
 
 
 @pytest.mark.parametrize("layout", ["sharded-2x3", "sharded-arbiter", "disperse42", "disperse21"])

@@ -30,7 +30,7 @@ def test_a_user_created_on_one_peer_is_known_on_all_and_limited_by_the_role(
     events = pool[0].gd2_done("--json", "events").out
     assert '"user":"ann"' in events and '"account":"ann"' in events
     pool[0].gd2_done("user", "add", "bob", "role", "viewer", "volume", "v")
-    assert "account bob, of-volume v, role viewer" in pool[0].gd2_done("events").out
+    assert "user bob was added as viewer (for volume v)" in pool[0].gd2_done("events").out
     pool[0].gd2_done("user", "remove", "ann")
     assert pool[0].gd2(*ann, "volume", "list").code != 0
     for peer in pool:

@@ -152,7 +152,7 @@ def test_a_file_that_escapes_every_pass_leaves_the_result_unknown(
 
 def view_with_self_heal() -> Any:
     volume = SimpleNamespace(options={}, bricks=tuple, subvols=())
-    return SimpleNamespace(volume=lambda _: volume, reader=KeyValueState())
+    return SimpleNamespace(volume=lambda _: volume, reader=KeyValueState(), record=lambda *_: None)
 
 
 class Heals:

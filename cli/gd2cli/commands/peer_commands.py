@@ -189,7 +189,10 @@ def list_peers(session: Session, words: Parsed) -> None:
     if words.text("sort") == "used" or (has_zones and "version" in answer.data[0]):
         answer = session.get("peers", query={"usage": "true"})
     if words.text("sort"):
+        import json
+
         answer.data.sort(key=order)
+        answer = answer._replace(text=json.dumps(answer.data, ensure_ascii=False))
     ask_for(
         session,
         words,
