@@ -114,6 +114,9 @@ class SimulatedPool:
         self._records |= fleet.records() | fleet.pending_heals(lost, 1.0)
         await self._commit(changes)
         await self._commit([Change(k, msgspec.to_builtins(r)) for k, r in self._records.items()])
+        # Replies about another revision of a volume would be ignored.
+        for volume in fleet.volumes:
+            answers.revisions[volume.name] = pool.store.get(model.volume_key(volume.name)).modified
 
     def _peer(self, number: int) -> model.Peer:
         # Nothing listens at this address, which is in the network that the test has claimed.
