@@ -20,6 +20,7 @@ from kit.volfile import volfile
 from kit.waiting import until
 
 from bench.common.browser import open_page
+from gd2raft.core.volumes.brick_layout import STAMP
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -117,7 +118,10 @@ def test_a_moved_brick_never_becomes_the_source_of_what_changed_meanwhile(pool: 
         subprocess.run(["rsync", "-aHAXS", "--numeric-ids", f"{source}/", brick], check=True)
         return peer.gd2("volume", "reset-brick", "m", name, name, "commit", "force")
 
-    assert "'/missed' differs" in commit_copy_of(pool[1].brick_directory("m")).prose
+    assert "is the directory of brick" in commit_copy_of(pool[1].brick_directory("m")).prose
+    (brick / STAMP).unlink()  # Without its stamp, the copy is judged by its files.
+    unstamped = peer.gd2("volume", "reset-brick", "m", name, name, "commit", "force")
+    assert "'/missed' differs" in unstamped.prose
     assert commit_copy_of(old).code == 0
     peer.gd2_done("volume", "heal", "m", "enable")
     peer.gd2_done("volume", "heal", "m", "--wait")
