@@ -15,7 +15,7 @@ import os
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar, TypeVarTuple
+from typing import Any, TypeVar, TypeVarTuple
 
 from gd2raft.core import model
 from gd2raft.core.kv import Items
@@ -29,8 +29,33 @@ SWITCH_S = 0.0001
 The loop releases the interpreter for each system call, and then waits this long to get it back. One
 round of the loop can have hundreds of such calls.
 """
+_UNREAD = object()
 _COPY = "frozen copy"
 """The entry of a view's cache that holds the latest copy, with its revision."""
+
+
+class _FrozenView(model.View):
+    """A view that looks up each record only once. Health reads some of them for every brick."""
+
+    def __init__(self, items: Items, live: model.View) -> None:
+        super().__init__(items, live.cache, here=live.here, resolved=live.resolved)
+        self._found: dict[str, Any] = {}
+        self._listed: dict[str, list[Any]] = {}
+
+    def record(self, key: str, type_: type[model.R]) -> model.R | None:
+        found = self._found.get(key, _UNREAD)
+        if found is None or isinstance(found, type_):
+            return found
+        record = super().record(key, type_)
+        self._found[key] = record
+        return record
+
+    def records(self, prefix: str, type_: type[model.R]) -> list[model.R]:
+        listed = self._listed.get(prefix)
+        if not listed or not isinstance(listed[0], type_):
+            listed = super().records(prefix, type_)
+            self._listed[prefix] = listed
+        return list(listed)
 
 
 def frozen(view: model.View, revision: int) -> model.View:
@@ -41,7 +66,7 @@ def frozen(view: model.View, revision: int) -> model.View:
     """
     items = _copy(view, revision)
     view.cache[_COPY] = revision, items
-    return model.View(items, view.cache, here=view.here, resolved=view.resolved)
+    return _FrozenView(items, view)
 
 
 def _copy(view: model.View, revision: int) -> Items:

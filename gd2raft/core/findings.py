@@ -166,6 +166,10 @@ class Finding(NamedTuple):
     peers: tuple[str, ...] = ()
     raised_to: Severity | None = None
 
+    def __hash__(self) -> int:
+        """Hash only what identifies the problem. A zone's finding names thousands of volumes."""
+        return hash((self.code, self.peer_id, self.name))
+
     @property
     def severity(self) -> Severity:
         return self.raised_to or catalog()[self.code].severity

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import hashlib
 import math
 import re
@@ -356,13 +357,17 @@ def finding_info(finding: Finding, first_seen: float, cause: Finding | None) -> 
         since=moment(finding.since or first_seen),
         since_exact=bool(finding.since),
         id=id_of(finding),
-        cause=id_of(cause) if cause else "",
+        cause=_id_of_cause(cause) if cause else "",
         volumes=finding.affected_volumes,
     )
 
 
 def id_of(finding: Finding) -> str:
     return hashlib.sha256(ascii(finding.key).encode()).hexdigest()[:12]
+
+
+_id_of_cause = functools.lru_cache(maxsize=16)(id_of)
+"""One cause can explain thousands of findings."""
 
 
 def moment(seconds: float) -> datetime | None:

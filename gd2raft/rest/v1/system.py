@@ -102,9 +102,10 @@ class System:
     @ROUTES.read("GET /openapi.json", "openapi", dict[str, Any], scope="any")
     async def openapi(self, call: Call) -> Reply:
         """Get the OpenAPI description of this API."""
-        self._openapi = self._openapi or msgspec.json.encode(
-            openapi(self._endpoints(), call.api.version)
-        )
+        if not self._openapi:
+            # Generating the document takes a third of a second, which is too long for a voter.
+            document = await beside_loop(openapi, self._endpoints(), call.api.version)
+            self._openapi = msgspec.json.encode(document)
         return Reply(body=self._openapi)
 
 
