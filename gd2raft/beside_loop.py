@@ -12,7 +12,6 @@ import contextvars
 import functools
 import gc
 import os
-import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, TypeVar, TypeVarTuple
@@ -23,12 +22,6 @@ from gd2raft.core.kv import Items
 T = TypeVar("T")
 Arguments = TypeVarTuple("Arguments")
 
-SWITCH_S = 0.0001
-"""Python's thread switch interval during a read.
-
-The loop releases the interpreter for each system call, and then waits this long to get it back. One
-round of the loop can have hundreds of such calls.
-"""
 _UNREAD = object()
 _COPY = "frozen copy"
 """The entry of a view's cache that holds the latest copy, with its revision."""
@@ -82,18 +75,8 @@ def _copy(view: model.View, revision: int) -> Items:
 
 async def beside_loop(work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
     """Call `work` in the readers' thread. It never begins if the caller is cancelled first."""
-    call = functools.partial(contextvars.copy_context().run, _giving_way, lambda: work(*arguments))
+    call = functools.partial(contextvars.copy_context().run, _uncollected, lambda: work(*arguments))
     return await asyncio.wrap_future(_thread(os.getpid()).submit(call))
-
-
-def _giving_way(work: Callable[[], T]) -> T:
-    """Do the work in such a way that the event loop hardly waits for it."""
-    usual_s = sys.getswitchinterval()
-    sys.setswitchinterval(SWITCH_S)
-    try:
-        return _uncollected(work)
-    finally:
-        sys.setswitchinterval(usual_s)
 
 
 def _uncollected(work: Callable[[], T]) -> T:

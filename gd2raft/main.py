@@ -10,11 +10,12 @@ from pathlib import Path
 
 from gd2raft.config import Config, ConfigError, load
 
-SWITCH_S = 0.001
-"""Python's thread switch interval.
+SWITCH_S = 0.0001
+"""Python's thread switch interval, which is 5 ms by default.
 
 A thread that has finished an fsync waits up to this long for a busy event loop, and so does the
-commit. Python's default is 5 ms.
+commit. The loop waits this long after each system call while a thread computes a large read or a
+log snapshot, and one round of the loop can have hundreds of such calls.
 """
 
 

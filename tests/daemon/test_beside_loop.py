@@ -50,3 +50,14 @@ def test_the_loop_runs_while_a_read_works_and_a_cancelled_read_never_begins() ->
 
     asyncio.run(main())
     assert begun == ["next"]
+
+
+def test_a_caller_that_changes_a_frozen_views_list_does_not_change_the_next_one() -> None:
+    state = KeyValueState()
+    options = model.dump(model.GlobalOptions(options={"n": "1"}))
+    state.apply_into([], Operation(commit=Commit(put=(Put(model.GLOBAL_OPTIONS, options),))))
+    view = frozen(model.View(state), state.revision)
+    view.records(model.GLOBAL_OPTIONS, model.GlobalOptions).clear()
+    (record,) = view.records(model.GLOBAL_OPTIONS, model.GlobalOptions)
+    assert record.options == {"n": "1"}
+    assert view.peer("unknown") is None

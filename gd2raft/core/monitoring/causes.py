@@ -12,6 +12,8 @@ from typing import NamedTuple
 from gd2raft.core.findings import About, Finding, Serving, catalog
 
 _Place = tuple[str, ...]
+_Explaining = dict[str, dict[_Place, Finding]]
+"""The possible causes by code, and by the place whose findings they can explain."""
 
 
 class VolumeHealth(NamedTuple):
@@ -23,32 +25,47 @@ class VolumeHealth(NamedTuple):
 
 def root_causes(found: Sequence[Finding]) -> dict[Finding, Finding]:
     """Map each finding that follows from another one to the first finding of that chain."""
-    explaining: dict[tuple[str, _Place], Finding] = {}
+    explaining: _Explaining = {}
     for finding in found:
+        by_place = explaining.setdefault(finding.code, {})
         for place in _explains(finding):
-            explaining.setdefault((finding.code, place), finding)
+            by_place.setdefault(place, finding)
     direct = {}
     for finding in found:
-        codes = (*finding.caused_by, *catalog()[finding.code].caused_by)
-        wanted = ((code, place) for code in codes for place in _places(finding))
-        if cause := next(filter(None, map(explaining.get, wanted)), None):
+        if cause := _direct_cause(finding, explaining):
             direct[finding] = cause
-    roots = {finding: _follow(finding, direct) for finding in direct}
-    return {finding: root for finding, root in roots.items() if root not in direct}
+    # Thousands of findings can share a cause, so each chain is followed once.
+    root_of_cause = {cause: _follow(cause, direct) for cause in set(direct.values())}
+    roots = {}
+    for finding, cause in direct.items():
+        if root := root_of_cause[cause]:
+            roots[finding] = root
+    return roots
 
 
-def _follow(finding: Finding, direct: dict[Finding, Finding]) -> Finding:
-    """Follow a chain of causes. It is bounded, because an extension's codes may form a cycle."""
+def _direct_cause(effect: Finding, explaining: _Explaining) -> Finding | None:
+    for code in (*effect.caused_by, *catalog()[effect.code].caused_by):
+        if code not in explaining:
+            continue
+        for place in _places(effect):
+            if cause := explaining[code].get(place):
+                return cause
+    return None
+
+
+def _follow(finding: Finding, direct: dict[Finding, Finding]) -> Finding | None:
+    """Return the start of a chain of causes, or None if an extension's codes form a cycle."""
     for _ in catalog():
         if finding not in direct:
-            break
+            return finding
         finding = direct[finding]
-    return finding
+    return None
 
 
 def _explains(cause: Finding) -> Iterator[_Place]:
     """Yield the places whose findings `cause` can explain."""
-    yield from (("volume", name) for name in cause.affected_volumes)
+    for name in cause.affected_volumes:
+        yield "volume", name
     if cause.about is About.POOL:
         yield ("pool",)
     elif cause.about is About.ZONE:

@@ -22,7 +22,7 @@ from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes import availability, generations, misplaced, rating, suspect_copies
-from gd2raft.core.volumes.availability import Copies, Copy, Level
+from gd2raft.core.volumes.availability import Copies, Copy
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.rating import NO_EVIDENCE, Evidence, Fault
 from gd2raft.core.volumes.refills import running
@@ -142,9 +142,7 @@ def degraded(
     lacking = availability.incomplete(volume, copies)
     lost = {b.id for b in lacking if availability.copy_of(b, copies) is not Copy.STALE}
     # Without enough bricks, VOLUME_OFFLINE or VOLUME_UNKNOWN applies instead.
-    if availability.level(volume, copies) is not Level.DEGRADED or not availability.usable(
-        volume, lost
-    ):
+    if not lacking or not availability.usable(volume, lost):
         return
     parts = [
         f"brick {brick_name(view, brick)} "

@@ -30,6 +30,7 @@ from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers
 from gd2raft.rpc.fields import cut
+from gd2raft.rpc.staggering import call_each
 
 CHECKS_PER_S, CHECKS_SAVED_MAX = 1.0, 150
 """Rate and burst limit for the checks of `health`, which a dashboard calls constantly.
@@ -218,7 +219,7 @@ class NetworkChecks:
         by_peer: dict[str, list[Check]] = {}
         for check in dict.fromkeys(checks):
             by_peer.setdefault(check.by, []).append(check)
-        answers = await asyncio.gather(*(self._ask(peer, own) for peer, own in by_peer.items()))
+        answers = await call_each(lambda peer: self._ask(peer, by_peer[peer]), by_peer)
         return {check: why for answer in answers for check, why in answer if why}
 
     async def _ask(self, peer_id: str, checks: Sequence[Check]) -> Iterable[tuple[Check, str]]:

@@ -14,7 +14,6 @@ peer compares too, so one request reaches both sides.
 from __future__ import annotations
 
 import asyncio
-import itertools
 import random
 from collections.abc import AsyncIterator, Callable
 from typing import NamedTuple, Protocol
@@ -34,6 +33,7 @@ from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcRefusal
 from gd2raft.rpc.fields import cut
+from gd2raft.rpc.staggering import call_each
 from gd2raft.store.raft import history, snapshot, timelines
 from gd2raft.store.raft.disk import DiskFull
 from gd2raft.store.raft.errors import StorageError
@@ -47,8 +47,6 @@ AGAIN_S = 0.5
 """Minimum interval between two comparisons with one peer that replication asks for."""
 ASKED_MAX = 16
 ASKED_WITHOUT_LEADER = 2
-DIAL_INTERVAL_S = 0.005
-"""Each query needs a TLS handshake, and fifty of those at once would stall the event loop."""
 SMALL_POOL = 50
 """In a larger pool, learners do not search for a recovered pool, and the leader looks for its
 offline members only after a forced recovery.
@@ -250,12 +248,7 @@ class Continuity(Worker):
         """Ask the other peers for their histories. In a large pool, ask only some learners."""
         others = [*self.others()[:SMALL_POOL], *(o for o in also if o.id != self._member.peer_id)]
         query = self._query()
-
-        async def ask_in_turn(position: int, other: Other) -> Report | None:
-            await asyncio.sleep(position * DIAL_INTERVAL_S)
-            return await self.client.compare(other, query)
-
-        reports = await asyncio.gather(*itertools.starmap(ask_in_turn, enumerate(others)))
+        reports = await call_each(lambda other: self.client.compare(other, query), others)
         return dict(zip(others, reports, strict=True))
 
     async def _check(self, other: Other) -> None:

@@ -160,7 +160,8 @@ class HealthRoutes:
         now = time.time()
         volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
         found = health_checks.findings(view, seen, unreachable)
-        self._first_seen = {f.key: self._first_seen.get(f.key, now) for f in found}
+        keys = [finding.key for finding in found]
+        self._first_seen = {key: self._first_seen.get(key, now) for key in keys}
         explained = expected(view, found)
         states = causes.volume_states(found)
         if call.access.volume:
@@ -174,7 +175,15 @@ class HealthRoutes:
         # A muted cause must not hide its consequences, so each list is related on its own.
         roots = causes.root_causes([f for f in found if f not in silent])
         roots |= causes.root_causes([f for f in found if f in silent])
-        infos = [(f, finding_info(f, self._first_seen[f.key], roots.get(f))) for f in page]
+        loud_infos, muted_infos, accepted_infos = [], [], []
+        for finding in page:
+            info = finding_info(finding, self._first_seen[finding.key], roots.get(finding))
+            if finding not in silent:
+                loud_infos.append(info)
+            elif finding in accepted:
+                accepted_infos.append(info)
+            else:
+                muted_infos.append(info)
         started = [v.name for v in volumes if v.state is model.VolumeState.STARTED]
         return Reply(
             headers=headers,
@@ -183,9 +192,9 @@ class HealthRoutes:
                 peers=len(status["peers"]),
                 volumes=len(volumes),
                 started=len(started),
-                findings=[info for f, info in infos if f not in silent],
-                muted=[info for f, info in infos if f in silent and f not in accepted],
-                acknowledged=[info for f, info in infos if f in accepted],
+                findings=loud_infos,
+                muted=muted_infos,
+                acknowledged=accepted_infos,
                 mutes=[MuteInfo(code=m.code, until=moment(m.until)) for m in muted],
                 upgrade=status.get("upgrade", {}),
                 versions={p["name"]: p.get("version", "") for p in status["peers"]},

@@ -1,0 +1,26 @@
+"""Spreads out the calls to many peers with which this one has no connection yet.
+
+A TLS handshake costs the event loop several milliseconds, so fifty at once would delay its votes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable
+from typing import TypeVar
+
+T = TypeVar("T")
+Target = TypeVar("Target")
+
+INTERVAL_S = 0.005
+
+
+async def call_each(call: Callable[[Target], Awaitable[T]], targets: Iterable[Target]) -> list[T]:
+    """Return the results in the order of the targets. No call waits for another one's reply."""
+
+    async def call_later(position: int, target: Target) -> T:
+        await asyncio.sleep(position * INTERVAL_S)
+        return await call(target)
+
+    calls = [call_later(position, target) for position, target in enumerate(targets)]
+    return await asyncio.gather(*calls)
