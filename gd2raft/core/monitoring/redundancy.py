@@ -98,10 +98,11 @@ def evidence_of(
         accused = (ids - sources or ids) if ids & sources and not absent else set()
         for brick in ids:
             copy = absent.get(brick)
+            stored = known.get(brick, NO_EVIDENCE)
             found[brick] = replace(
-                known.get(brick, NO_EVIDENCE),
+                stored,
                 seen=Fault(copy, _STATES[copy], passing=False) if copy else None,
-                accused=brick in accused or known.get(brick, NO_EVIDENCE).accused,
+                accused=brick in accused or stored.accused,
                 interrupted=brick in interrupted,
             )
     return found
@@ -130,8 +131,10 @@ def degraded(
 
     `faults` explains the stale copies that self-heal will not repair.
     """
-    lasting = {b: f.why for b, f in (faults or {}).items() if f.serving and not f.passing}
-    lasting |= {b: f.why for b, f in (faults or {}).items() if f == rating.HANGS}
+    lasting = {}
+    for brick_id, fault in (faults or {}).items():
+        if not fault.passing and (fault.serving or fault == rating.HANGS):
+            lasting[brick_id] = fault.why
     suspects = {
         brick.id: "has a wrong directory"
         if misplaced.stamp_at(view, brick)

@@ -69,7 +69,8 @@ def _behind(
     before the outage was not meant for the brick that is absent now, unless all others list it.
     """
     present = [brick for brick in subvol.bricks if brick not in gone]
-    accused = [brick for brick in present if _is_accused(view, subvol, brick)]
+    witnesses = [conditions.stored(view, brick.peer_id) for brick in subvol.bricks]
+    accused = [brick for brick in present if _is_accused(witnesses, brick)]
     if subvol.type is model.SubvolumeType.REPLICATE and len(subvol.bricks) > 2:
         return accused
     outage = _outage_start(view, gone)
@@ -103,10 +104,10 @@ def _outage_start(view: model.View, gone: list[model.Brick]) -> float:
     return min(times, default=0.0)
 
 
-def _is_accused(view: model.View, subvol: model.Subvolume, brick: model.Brick) -> bool:
+def _is_accused(witnesses: list[conditions.Conditions], brick: model.Brick) -> bool:
     """Return whether a peer of the set has recorded marks against the brick."""
-    for witness in subvol.bricks:
-        for found in conditions.stored(view, witness.peer_id).about(brick.id):
+    for witness in witnesses:
+        for found in witness.about(brick.id):
             if found.code == conditions.COPY_BEHIND:
                 return True
     return False

@@ -28,7 +28,7 @@ def codes_around(view: model.View, volumes: Iterable[model.Volume]) -> Codes:
 
 
 def of_volume(
-    view: model.View, volume: model.Volume, known: Codes | None = None
+    view: model.View, volume: model.Volume, known: Codes | None = None, *, with_damage: bool = True
 ) -> dict[str, Evidence]:
     """Return the evidence about every brick of a volume, by id.
 
@@ -36,7 +36,7 @@ def of_volume(
     """
     codes = codes_around(view, [volume]) if known is None else known
     suspects = {brick.id: suspect for brick, suspect in suspect_copies.of_volume(view, volume)}
-    damage = known_damage.of_volume(view, volume)
+    damage = known_damage.of_volume(view, volume) if with_damage else {}
 
     def of_brick(brick: model.Brick) -> Evidence:
         suspect = suspects.get(brick.id)

@@ -53,6 +53,8 @@ def of_bricks(
     """Yield an obstacle for each of the `leaving` bricks that the volume cannot spare."""
     undamaged = without_damage(faults)
     yield from _of_shortages(view, volume, undamaged, leaving)
+    if len(undamaged) == len(faults):
+        return
     short = [each.subvol for each in availability.shortages(volume, copies_of(undamaged), leaving)]
     for shortage in availability.shortages(volume, copies_of(faults), leaving):
         if shortage.subvol not in short:

@@ -21,7 +21,6 @@ from gd2raft.core.monitoring import full_sets, recovery_advice, redundancy
 from gd2raft.core.monitoring.checks.operations import advice_for_running
 from gd2raft.core.monitoring.conditions import COPY_BEHIND, LINKS_BROKEN, Condition, Reason
 from gd2raft.core.monitoring.observations import Facts
-from gd2raft.core.monitoring.reachability import find_brick
 from gd2raft.core.pool import older_messages
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.transactions import walks
@@ -146,15 +145,19 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         if code == SERVICE_OFFLINE.name:
             yield _of_service(view, peer_id, condition)
         elif code in _PREDICATES or code == HEAL_PENDING.name:
-            found = find_brick(view, volume := condition.volume, condition.brick)
+            volume = condition.volume
+            owner = view.volume(volume)
+            members = _set_with(owner, condition.brick)
+            found = members.get(condition.brick)
             brick = brick_name(view, found) if found else f"{view.host(peer_id)}:{name}"
             if code == HEAL_PENDING.name:
-                state = _behind(view, facts, condition) or f"{brick} has files that need healing"
+                state = _behind(view, facts, condition, members)
+                state = state or f"{brick} has files that need healing"
             else:
                 full = condition.percent >= NO_ROOM_PERCENT
                 state = brick + (" is full" if full else _PREDICATES[code])
             what = f"volume {volume}: brick {state}{_because(condition.why)}"
-            owner, advice = view.volume(volume), Advice()
+            advice = Advice()
             if owner and code == BRICK_HANGS.name and owner.kind == "distribute":
                 advice = _HANGS_ALONE
             elif (
@@ -195,14 +198,23 @@ def _advice_for_shards(volume: str) -> Advice:
     )
 
 
-def _behind(view: model.View, facts: Facts, source: Condition) -> str:
+def _set_with(volume: model.Volume | None, brick_id: str) -> dict[str, model.Brick]:
+    """Return the bricks of a brick's set by id. The set is empty if the brick has been removed."""
+    if volume is not None:
+        for subvol in volume.subvols:
+            members = {brick.id: brick for brick in subvol.bricks}
+            if brick_id in members:
+                return members
+    return {}
+
+
+def _behind(
+    view: model.View, facts: Facts, source: Condition, bricks: dict[str, model.Brick]
+) -> str:
     """Name the brick that lacks what `source` lists, or return "" if that is not one known brick.
 
     The brick that lists pending heals is a good copy, and the brick that is behind lists nothing.
     """
-    volume = view.volume(source.volume)
-    sets = ({b.id: b for b in subvol.bricks} for subvol in (volume.subvols if volume else ()))
-    bricks = next((each for each in sets if source.brick in each), {})
     others = [b for b in bricks.values() if not facts.of_brick(HEAL_PENDING.name, b.id)]
     absent = [b for b in others if b.id in facts.down or b.peer_id not in facts.seen.online]
     accused = [b for b in bricks.values() if facts.of_brick(COPY_BEHIND, b.id)]

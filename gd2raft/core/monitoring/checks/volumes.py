@@ -140,7 +140,8 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             yield _unavailable(volume, facts)
         else:
             yield from _of_unknown_bricks(volume, facts)
-        known = stored_evidence.of_volume(view, volume, codes)
+        # The feature that knows of damage reports it under its own code.
+        known = stored_evidence.of_volume(view, volume, codes, with_damage=False)
         absent = facts.absent(volume)
         stopped = list(stopped_heals.find(view, volume, absent))
         if stopped and usable(volume, absent):
@@ -149,15 +150,16 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         evidence = redundancy.evidence_of(
             volume, facts.down.keys(), facts.seen.online, sources, interrupted, known
         )
-        # The feature that knows of damage reports it under its own code.
-        faults = rating.without_damage(rating.rate_volume(volume, evidence))
+        faults = rating.rate_volume(volume, evidence)
         copies = rating.copies_of(faults)
+        brick_ids = set(evidence)
+        own_sources = brick_ids & sources
         counts = facts.seen.pending_heals
-        if any(brick.id in sources and brick.id not in counts for brick in volume.bricks()):
+        if not own_sources <= counts.keys():
             counts = {}  # The other bricks' counts would understate what is left.
         yield from redundancy.degraded(view, volume, copies, counts, faults)
-        is_healing = any(b.id in sources or b.id in interrupted for b in volume.bricks())
-        if is_healing and not blocked.isdisjoint(brick.id for brick in volume.bricks()):
+        is_healing = own_sources or brick_ids & interrupted
+        if is_healing and brick_ids & blocked:
             yield from _of_stuck_heals(view, volume)
         if has_unordered_shards(volume.options):
             name = volume.name
@@ -210,7 +212,7 @@ def _unavailable(volume: model.Volume, facts: Facts) -> Finding:
 def _of_unknown_bricks(volume: model.Volume, facts: Facts) -> Iterator[Finding]:
     seen = facts.seen
     away = {b.id: b.peer_id for b in volume.bricks() if b.peer_id not in seen.online}
-    if away and not usable(volume, facts.down.keys() | away.keys()):
+    if away and not usable(volume, facts.absent(volume)):
         went = [facts.conditions.get(("PEER_OFFLINE", POOL, peer_id)) for peer_id in away.values()]
         since = max(condition.since if condition else seen.quorum_lost_at for condition in went)
         what = f"volume {volume.name} has {counted(len(away), 'brick')} on offline peers"
