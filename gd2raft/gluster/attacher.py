@@ -24,7 +24,10 @@ _NAME_BYTES_MAX = 255
 
 
 class Attacher:
-    """Implements the process package's Attacher. `directory` holds volfiles while they are read."""
+    """Implements the process package's Attacher. `directory` holds volfiles while they are read.
+
+    `before_heal_detach` receives the name of a volume and the self-heal daemon that it leaves.
+    """
 
     def __init__(
         self,
@@ -32,7 +35,9 @@ class Attacher:
         names: BrickNames,
         server: Callable[[], SunRpcServer | None],
         directory: Path,
+        before_heal_detach: Callable[[str, BrickOpClient], Awaitable[None]],
     ) -> None:
+        self._before_heal_detach = before_heal_detach
         self._server = server
         self._names = names
         self._volfiles = volfiles
@@ -68,11 +73,11 @@ class Attacher:
 
     async def detach(self, line: CommandLine) -> None:
         client = _client(line)
-        await _succeeds(
-            client.terminate(self._names.name_of(line.brick_name))
-            if line.brick_name
-            else client.detach_service(line.volfile_id)
-        )
+        if line.brick_name:
+            await _succeeds(client.terminate(self._names.name_of(line.brick_name)))
+            return
+        await self._before_heal_detach(line.volfile_id.removeprefix("shd/"), client)
+        await _succeeds(client.detach_service(line.volfile_id))
 
     async def serves(self, line: CommandLine) -> bool:
         name = self._names.name_of(line.brick_name)

@@ -17,7 +17,7 @@ import structlog
 from gd2raft.certificates import volume_tls
 from gd2raft.core import model
 from gd2raft.core.changes import Changes
-from gd2raft.gluster import volume_clients
+from gd2raft.gluster import heal_detach, volume_clients
 from gd2raft.gluster.attacher import Attacher
 from gd2raft.gluster.desired_processes import DesiredProcesses
 from gd2raft.gluster.former_connections import FormerConnections
@@ -124,7 +124,13 @@ class Reconciler(Worker):
         )
         volfiles = processes.shared_directory / "volfiles"
         processes.attach_with(
-            Attacher(self.volfiles, self.volfiles.names, lambda: self.server, volfiles)
+            Attacher(
+                self.volfiles,
+                self.volfiles.names,
+                lambda: self.server,
+                volfiles,
+                self._before_heal_detach,
+            )
         )
         self.started_volumes = self._desired.started
         self._starts: dict[str, int] = {}  # How often each started volume has been started.
@@ -256,6 +262,11 @@ class Reconciler(Worker):
                 stop_others=self._membership.current or self._misplaced(),
                 stop=self._quorum.stopped,
             )
+
+    async def _before_heal_detach(self, name: str, daemon: BrickOpClient) -> None:
+        volume = self._membership.view().volume(name)
+        if volume is not None and volume.state is not model.VolumeState.STARTED:
+            await heal_detach.until_disconnected(volume, self._membership.peer_id, daemon)
 
     def _resume_started(self) -> None:
         """Undo manual stops after `volume start`, for the volume's bricks and for all services."""
