@@ -96,6 +96,10 @@ class Drain(Record, frozen=True, kw_only=True, omit_defaults=True):
     bricks: How many bricks the peer had at first.
     accept: The volumes whose working bricks may move although files are open.
     former_state: The peer's state before the drain, which a cancellation restores.
+    was_offline, dead: Whether the peer was offline at the latest order, and the ids of the bricks
+        that it had reported as dead then. Only those bricks move without regard to open files.
+    directories: The places of the peer's bricks in directories, each as a volume's name and the
+        brick's index. A place stays listed until its brick has moved and the new one is full.
     """
 
     since: float
@@ -103,6 +107,9 @@ class Drain(Record, frozen=True, kw_only=True, omit_defaults=True):
     bricks: int = 0
     accept: tuple[str, ...] = ()
     former_state: Literal["online", "offline", "failed"] = "online"
+    was_offline: bool = False
+    dead: tuple[str, ...] = ()
+    directories: tuple[tuple[str, int], ...] = ()
 
 
 class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from devices_kit import GIB, device, refused
 from evacuation_kit import Fleet
+from msgspec.structs import replace
 from pool_kit import peer_id
 from snapshot_kit import take
 
@@ -161,6 +162,74 @@ def test_a_dead_brick_moves_despite_open_files_and_zones() -> None:
     fleet.drain(3)
     finish(fleet)
     assert fleet.peers_of() == {1, 2, 4} and status(fleet, 3).state == "done"
+
+
+def test_a_reboot_during_a_drain_is_no_consent_to_endanger_open_files() -> None:
+    fleet = one_volume()
+    fleet.in_use.add("v")
+    fleet.drain(3)
+    fleet.switch_off(3)
+    fleet.rounds()
+    assert not fleet.moved
+    (stay,) = status(fleet, 3).stays
+    text = recovery_advice.advise_on_lost_peer(fleet.view(), peer_id(3), fleet.online())
+    assert commands_in(stay.do) == ["peer drain node3"] and "peer drain node3" in commands_in(text)
+
+    fleet.drain(3)
+    fleet.rounds()
+    assert fleet.peers_of() == {1, 2, 4}
+
+
+def test_a_peer_that_dies_during_its_drain_is_emptied_if_no_file_is_open() -> None:
+    fleet = one_volume()
+    fleet.drain(3)
+    fleet.switch_off(3)
+    finish(fleet)
+    assert fleet.peers_of() == {1, 2, 4} and status(fleet, 3).state == "done"
+
+
+def test_a_drain_is_not_done_while_a_brick_that_was_moved_by_hand_is_filling() -> None:
+    fleet = Fleet(4)
+    fleet.pool.volume("v", "node1:/p", "node2:/p", "node3:/p", replica=3)
+    assert fleet.pool.do("volume-start", None, volume="v").outcome == "done"
+    fleet.drain(3)
+    fleet.rounds()
+    old = {"src_peerid": "node3", "src_brickpath": "/p"}
+    new = {"dst_peerid": "node4", "dst_brickpath": "/p"}
+    assert fleet.pool.do("volume-replace-brick", None, volume="v", **old, **new).outcome == "done"
+    fleet.stale.add(fleet.brick(4).id)
+    fleet.drain(3)
+    fleet.rounds()
+    assert (status(fleet, 3).state, status(fleet, 3).filling) == ("moving", 1)
+    finish(fleet)
+    assert status(fleet, 3).state == "done"
+
+
+def set_self_heal(fleet: Fleet, value: str) -> None:
+    options = {**fleet.volume().options, "cluster.self-heal-daemon": value}
+    fleet.pool.store(model.volume_key("v"), replace(fleet.volume(), options=options))
+
+
+@pytest.mark.parametrize("heal_is_pending", [False, True])
+def test_a_drain_says_that_it_waits_while_self_heal_is_disabled(heal_is_pending: bool) -> None:
+    fleet = one_volume()
+    set_self_heal(fleet, "off")
+    if heal_is_pending:
+        fleet.stale.add(fleet.brick(2).id)
+    fleet.drain(3)
+    fleet.rounds()
+    found = status(fleet, 3)
+    assert not fleet.moved and found.state == "waiting"
+    assert commands_in(found.stays[0].what) == ["volume set v cluster.self-heal-daemon on"]
+    assert findings(fleet)[1].code == "DRAIN_BLOCKED"
+
+    set_self_heal(fleet, "on")
+    fleet.stale.clear()
+    fleet.rounds()
+    assert fleet.moved and status(fleet, 3).state == "moving"
+    set_self_heal(fleet, "off")
+    found = status(fleet, 3)
+    assert found.state == "waiting" and "self-heal is disabled" in found.refills[0].obstacle
 
 
 def test_a_working_brick_stays_until_a_device_keeps_the_zones_apart() -> None:

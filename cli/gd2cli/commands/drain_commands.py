@@ -9,7 +9,7 @@ import shlex
 import time
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.commands.waiting import Poll, require_no_blocker
+from gd2cli.commands.waiting import Poll
 from gd2cli.output import drain_text
 from gd2cli.output.progress import Bar
 from gd2cli.peer_selection import PeerSelection, select_peers
@@ -25,8 +25,6 @@ STATUS, CANCEL = "status", "cancel"
 EVERYONE = PeerSelection()
 PATIENCE_S = {"blocked": 10.0, "waiting": 300.0}
 """How long --wait tolerates these states. The leader looks at a brick again every five seconds."""
-STALLED_S = 60.0
-"""After this long without progress, the refills are examined for a cause that will not pass."""
 
 
 def drain(session: Session, words: Parsed) -> None:
@@ -112,7 +110,6 @@ def _until_ended(session: Session, selection: PeerSelection) -> Response:
     """Return the status once the drain is done, or has stopped making progress."""
     poll = Poll(session)
     state, state_at = "", time.monotonic()
-    fraction, advanced_at = 0.0, time.monotonic()
     with Bar() as bar:
         for _ in poll.rounds():
             if (answer := poll.get("drain", query=_query(selection))) is None:
@@ -125,20 +122,8 @@ def _until_ended(session: Session, selection: PeerSelection) -> Response:
                 state, state_at = status["state"], now
             if state != "moving" and now >= state_at + PATIENCE_S.get(state, 0.0):
                 return answer
-            if _fraction(status) != fraction:
-                fraction, advanced_at = _fraction(status), now
-            elif now > advanced_at + STALLED_S:
-                _check_refills(session, status)
-                advanced_at = now
-            bar.show(f"drain: {drain_text.summary(status)}", fraction)
+            bar.show(f"drain: {drain_text.summary(status)}", _fraction(status))
     raise AssertionError
-
-
-def _check_refills(session: Session, status: dict[str, Any]) -> None:
-    """Raise Problem if self-heal cannot finish a refill, although all of its bricks run."""
-    hindered = {work["volume"] for work in status["refills"] if work["obstacle"]}
-    for volume in sorted({work["volume"] for work in status["refills"]} - hindered):
-        require_no_blocker(session, volume)
 
 
 def _fraction(status: dict[str, Any]) -> float:

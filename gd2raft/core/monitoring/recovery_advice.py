@@ -163,7 +163,8 @@ class Emptying:
         if self._has_advised_drain:
             return f"run {start}" if start else ""
         self._has_advised_drain = True
-        if drains.of_peer(self._view, self._peer_id) is not None:
+        drain = drains.of_peer(self._view, self._peer_id)
+        if drain is not None and drain.was_offline:
             first = f"run {start} and " if start else ""
             status = _quoted("peer", "drain", name, "status")
             return f"{first}wait for its drain, whose progress {status} shows"

@@ -184,6 +184,20 @@ def space_of(view: model.View, brick: model.Brick) -> Space | None:
     return model.read(view.reader, key, Space) if brick.device else None
 
 
+def find_successor(view: model.View, kept: Space) -> tuple[model.Volume, model.Brick] | None:
+    """Return the volume and the brick that now have the position of a kept, former brick."""
+    return None if kept.kept_for is None else brick_at(view, kept.volume, kept.kept_for)
+
+
+def brick_at(view: model.View, name: str, index: int) -> tuple[model.Volume, model.Brick] | None:
+    """Return the volume and its brick with this index, unless self-heal has nothing to fill there."""
+    volume = view.volume(name)
+    if volume is None or volume.kind == "distribute":
+        return None
+    brick = next((each for each in volume.bricks() if each.index == index), None)
+    return (volume, brick) if brick else None
+
+
 def used(held: Iterable[Space]) -> int:
     return sum(space.taken for space in held)
 

@@ -54,6 +54,14 @@ def is_accepted(view: model.View, volume: model.Volume, brick: model.Brick) -> b
     return drain is not None and volume.name in drain.accept
 
 
+def is_given_up(drain: Drain, brick: model.Brick) -> bool:
+    """Return whether the brick was dead when the administrator last gave the order.
+
+    One that stops later may only be rebooting, which is no consent to endanger open files.
+    """
+    return drain.was_offline or brick.reset or brick.id in drain.dead
+
+
 def current_hold(space: devices.Space, drain: Drain) -> devices.Hold | None:
     """Return the brick's hold, unless the administrator has repeated the order since."""
     is_current = space.hold is not None and space.hold.ordered == drain.ordered
@@ -90,14 +98,31 @@ def spaces_of(view: model.View, peer_id: str) -> Iterator[devices.Space]:
         yield from devices.spaces(view, device.id)
 
 
+def moved_directories(
+    view: model.View, peer: model.Peer
+) -> dict[tuple[str, int], tuple[model.Volume, model.Brick] | None]:
+    """Return the drain's `directories` that have left the peer, each with any brick now there."""
+    moved = {}
+    for place in peer.drain.directories if peer.drain else ():
+        found = devices.brick_at(view, *place)
+        if found is None or found[1].peer_id != peer.id:
+            moved[place] = found
+    return moved
+
+
+def refills_of(view: model.View, peer: model.Peer) -> list[tuple[model.Volume, model.Brick]]:
+    """Return the successors of a drained peer's bricks that are not known to be full yet."""
+    kept = (space for space in spaces_of(view, peer.id) if space.is_kept)
+    found = [devices.find_successor(view, space) for space in kept]
+    found += moved_directories(view, peer).values()
+    return [each for each in found if each is not None]
+
+
 def planned_refills(view: model.View) -> dict[str, set[str]]:
     """Return the names of all bricks in the sets that a drain is refilling, by volume."""
     found: dict[str, set[str]] = {}
     for peer in drained_peers(view):
-        for space in spaces_of(view, peer.id):
-            volume = view.volume(space.volume) if space.is_kept else None
-            for subvol in volume.subvols if volume else ():
-                if any(brick.index == space.kept_for for brick in subvol.bricks):
-                    names = (brick_name(view, brick) for brick in subvol.bricks)
-                    found.setdefault(space.volume, set()).update(names)
+        for volume, successor in refills_of(view, peer):
+            names = (brick_name(view, brick) for brick in volume.subvol_of(successor).bricks)
+            found.setdefault(volume.name, set()).update(names)
     return found

@@ -23,6 +23,7 @@ from gd2raft.core.volumes.rating import Fault, copies_of
 
 PER_PEER = "evacuation.per-peer"
 PER_PEER_DEFAULT = 2
+DEAD_CODES = ("BRICK_OFFLINE", "DISK_FAILED", "BRICK_HANGS")
 PAUSED = "all moves are paused until you run `gd2 cluster set evacuation.per-peer 2`"
 
 
@@ -58,8 +59,13 @@ def is_dead(view: model.View, brick: model.Brick, online: AbstractSet[str]) -> b
     """Return whether the brick is known not to serve. Maintenance only interrupts a working one."""
     if brick.reset or brick.peer_id not in online or conditions.lost_bricks(view, [brick]):
         return True
-    reported = conditions.stored(view, brick.peer_id).found
-    return any(each.code == "BRICK_HANGS" and each.brick == brick.id for each in reported)
+    return any(each.code in DEAD_CODES for each in conditions.of_brick(view, brick))
+
+
+def reported_dead(view: model.View, peer_id: str) -> set[str]:
+    """Return the ids of the bricks that this peer has reported as not serving."""
+    reported = conditions.stored(view, peer_id).found
+    return {each.brick for each in reported if each.code in DEAD_CODES}
 
 
 def stored_faults(
@@ -109,17 +115,6 @@ def count_refills(
         if is_progressing(view, volume, brick, online):
             counts[brick.peer_id] += 1
     return counts
-
-
-def find_successor(
-    view: model.View, kept: devices.Space
-) -> tuple[model.Volume, model.Brick] | None:
-    """Return the volume and the brick that now have the position of a kept, former brick."""
-    volume = view.volume(kept.volume)
-    if volume is None or volume.kind == "distribute":
-        return None
-    brick = next((each for each in volume.bricks() if each.index == kept.kept_for), None)
-    return (volume, brick) if brick else None
 
 
 def preview(view: model.View, device_id: str, online: AbstractSet[str]) -> Iterator[Move]:

@@ -72,6 +72,12 @@ def of_volume(view: model.View, volume: model.Volume) -> list[HealBlocker]:
     return list(dict.fromkeys(found))
 
 
+def describe_first(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> str:
+    """Say what keeps self-heal from finishing in one set and what to do, or return "" for nothing."""
+    found = of_volume(view, msgspec.structs.replace(volume, subvols=(subvol,)))
+    return f"{found[0].what}. {found[0].do}".removesuffix(".") if found else ""
+
+
 def of_absent_bricks(view: model.View, volume: model.Volume) -> Iterator[HealBlocker]:
     """Yield the absences that hold self-heal up. They end without help if a peer only reboots."""
     do = "`gd2 health` shows how to bring the brick back, replace it or continue without it."

@@ -33,7 +33,7 @@ from gd2raft.core.storage import device_choice, devices, disk_copies, drains, ev
 from gd2raft.core.storage.devices import Device, Hold, Space, State
 from gd2raft.core.storage.drains import Reason
 from gd2raft.core.storage.placement import Spot
-from gd2raft.core.volumes import open_files
+from gd2raft.core.volumes import heal_blockers, open_files
 from gd2raft.core.volumes.rating import Fault, without_damage
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Controller
@@ -88,6 +88,8 @@ class Evacuation:
     async def _reconcile(self, context: FeatureContext) -> float | None:
         for key in _spaces_awaiting_refills(context):
             await _follow_refill(context, key)
+        for peer in drains.drained_peers(context.view()):
+            await _follow_directories(context, peer.id)
         failed = _failed_devices(context)
         # Devices are often failed in turn, by a script or a pool file. Wait for a round without a
         # new one, so that no brick moves to the device that is failed next.
@@ -97,7 +99,11 @@ class Evacuation:
             await _Round(context, failed, self._examined_at).run()
         elif not failed:
             self._examined_at.clear()
-        self._polling = bool(_failed_devices(context) or _spaces_awaiting_refills(context))
+        self._polling = bool(
+            _failed_devices(context)
+            or _spaces_awaiting_refills(context)
+            or _has_directories(context.view())
+        )
         return EVERY_S if self._polling else None
 
 
@@ -110,6 +116,10 @@ def _failed_devices(context: FeatureContext) -> set[str]:
             if not all(space.leaving for space in devices.spaces(view, device.id)):
                 found.add(device.id)
     return found
+
+
+def _has_directories(view: model.View) -> bool:
+    return any(peer.drain.directories for peer in drains.drained_peers(view) if peer.drain)
 
 
 def _is_drained(key: str, value: bytes) -> bool:
@@ -153,7 +163,7 @@ async def _follow_refill(context: FeatureContext, key: str) -> None:
                 "self-heal of a replaced brick is complete", volume=space.volume, brick=space.brick
             )
     elif space.is_kept:
-        if found := evacuation.find_successor(view, space):
+        if found := devices.find_successor(view, space):
             volume, successor = found
             if devices.is_filling(view, successor):
                 return
@@ -161,6 +171,22 @@ async def _follow_refill(context: FeatureContext, key: str) -> None:
             if not successor.device and not await _is_filled(context, volume, successor):
                 return
         await _update(context, key, item.modified, msgspec.structs.replace(space, kept_for=None))
+
+
+async def _follow_directories(context: FeatureContext, peer_id: str) -> None:
+    """Take the bricks that were moved by hand off a drain's list, once their successors are full."""
+    key = model.peer_key(peer_id)
+    if (item := context.store.get(key)) is None:
+        return
+    peer = model.load(key, item.value, model.Peer)
+    finished = set()
+    for place, found in drains.moved_directories(context.view(), peer).items():
+        if found is None or await _is_filled(context, *found):
+            finished.add(place)
+    if peer.drain is not None and finished:
+        left = tuple(place for place in peer.drain.directories if place not in finished)
+        drain = msgspec.structs.replace(peer.drain, directories=left)
+        await _update(context, key, item.modified, msgspec.structs.replace(peer, drain=drain))
 
 
 async def _is_filled(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> bool:
@@ -260,8 +286,11 @@ class _Round:
         if wait := self._wait_for_turn(target):
             return wait
         if awaited := await spare_copies.awaited_bricks(context, volume, brick, can_wait=True):
+            why = f"{needed}, but {spare_copies.describe(view, awaited)}"
+            if blocker := heal_blockers.describe_first(view, volume, volume.subvol_of(brick)):
+                return Wait(f"{why}, and {blocker}", Reason.REFUSED)
             reason = None if all(each.fault.passing for each in awaited) else Reason.REFUSED
-            return Wait(f"{needed}, but {spare_copies.describe(view, awaited)}", reason)
+            return Wait(why, reason)
         if device.state is State.FAILED:
             return None
         return await self._harm_of_move(volume, brick, target)
@@ -290,14 +319,19 @@ class _Round:
     async def _harm_of_move(
         self, volume: model.Volume, brick: model.Brick, target: Spot
     ) -> Wait | None:
-        """Return the harm that keeps a working brick on a drained peer. A dead one always moves."""
+        """Return the harm that keeps a brick on a drained peer, unless it was given up as dead."""
         context = self._context
         view = context.view()
-        if evacuation.is_dead(view, brick, context.online()):
+        drain = drains.of_peer(view, brick.peer_id)
+        is_given_up = drain is not None and drains.is_given_up(drain, brick)
+        if is_given_up and evacuation.is_dead(view, brick, context.online()):
             # Bricks outlive their daemon, so a peer that is offline may still serve open files.
             is_offline = brick.peer_id not in context.online()
             if not (is_offline and await brick_ports.is_listening(context, volume, brick)):
                 return None
+        if option := heal_blockers.disabling_option(volume):
+            enable = f"`gd2 volume set {volume.name} {option} on`"
+            return Wait(f"nothing would fill the new brick until you run {enable}", Reason.REFUSED)
         if zone := drains.endangered_zone(volume, brick, target.device.peer_id, self._zones):
             return Wait(zone, Reason.ZONE)
         if drains.is_accepted(context.view(), volume, brick):

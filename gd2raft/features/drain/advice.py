@@ -67,6 +67,12 @@ class Adviser:
         if is_manual and stay.brick.peer_id not in self._online:
             text = self._emptying(stay).one_volume(volume)
             return f"{text[:1].upper()}{text[1:]}."
+        if self._has_stopped_since_order(stay):
+            again = quoted("peer", "drain", self._view.host(stay.brick.peer_id))
+            return (
+                "The brick has stopped since the drain was ordered. If it will not return, run "
+                f"{again} again, which moves it regardless."
+            )
         match stay.reason:
             case Reason.DIRECTORY:
                 return self._into_directory(stay)
@@ -83,6 +89,13 @@ class Adviser:
             case Reason.OPEN_FILES:
                 return self._on_open_files(stay)
         return "The move is tried again every few seconds. See `gd2 health` if the cause lasts."
+
+    def _has_stopped_since_order(self, stay: Stay) -> bool:
+        drain = drains.of_peer(self._view, stay.brick.peer_id)
+        if drain is None or stay.reason not in (Reason.OPEN_FILES, Reason.ZONE):
+            return False
+        is_dead = evacuation.is_dead(self._view, stay.brick, self._online)
+        return is_dead and not drains.is_given_up(drain, stay.brick)
 
     def _emptying(self, stay: Stay) -> Emptying:
         peer_id = stay.brick.peer_id

@@ -12,6 +12,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.records import Drain
+from gd2raft.core.storage import drains, evacuation
 from gd2raft.core.wording import listed
 
 ALL = "all"
@@ -57,9 +58,29 @@ def plan_drain(view: View, request: PeerDrain, ids: Ids) -> Plan:
             since=ids.now, ordered=ids.now, bricks=len(own.claims), former_state=peer.state
         )
         accept = tuple(sorted(accepted.union(drain.accept).intersection(own.volumes)))
-        drain = replace(drain, ordered=ids.now, accept=accept)
+        drain = replace(
+            drain,
+            ordered=ids.now,
+            accept=accept,
+            was_offline=peer.id not in view.online,
+            dead=tuple(sorted(evacuation.reported_dead(view.glance, peer.id))),
+            directories=tuple(sorted(_directories(view.glance, peer.id).union(drain.directories))),
+        )
         changed.append(replace(peer, state="failed", drain=drain))
     return _stored(view, request, changed)
+
+
+def _directories(view: model.View, peer_id: str) -> set[tuple[str, int]]:
+    """Return the places of the peer's bricks that an administrator moves with replace-brick."""
+    on_devices = {space.path for space in drains.spaces_of(view, peer_id)}
+    claims = view.bricks_of(peer_id).claims
+    names = {claim.volume for path, claim in claims.items() if path not in on_devices}
+    places = set()
+    for volume in filter(None, map(view.volume, names)):
+        for brick in volume.bricks():
+            if brick.peer_id == peer_id and not brick.device and volume.kind != "distribute":
+                places.add((volume.name, brick.index))
+    return places
 
 
 def plan_cancel(view: View, request: PeerDrainCancel, ids: Ids) -> Plan:

@@ -43,7 +43,7 @@ def _find_drains(view: model.View) -> Iterator[Finding]:
     if not (peers := drains.drained_peers(view)):
         return
     left = sum(1 for _ in stays.bricks_on(view, {peer.id for peer in peers}))
-    filling = sum(space.is_kept for peer in peers for space in drains.spaces_of(view, peer.id))
+    filling = sum(len(drains.refills_of(view, peer)) for peer in peers)
     what = f"the drain of {_names(peers)} has moved all bricks"
     if left or filling:
         what = f"the drain of {_names(peers)} has {counted(left, 'brick')} to move and {filling} to fill"

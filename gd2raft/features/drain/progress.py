@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
 from typing import Literal, NamedTuple
 
@@ -10,6 +10,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.storage import devices, drains, evacuation
 from gd2raft.core.storage.drains import Reason
+from gd2raft.core.volumes import heal_blockers
 from gd2raft.features.drain import stays
 from gd2raft.features.drain.stays import Stay
 
@@ -73,10 +74,10 @@ def progress(view: model.View, peers: Sequence[model.Peer], online: AbstractSet[
     filling: list[Work] = []
     freeing = 0
     for peer in drained:
-        old = [space for space in drains.spaces_of(view, peer.id) if space.leaving]
-        filling += _refills(view, [space for space in old if space.is_kept], online)
+        for volume, brick in drains.refills_of(view, peer):
+            filling.append(Work(volume, brick, _obstacle_to_refill(view, volume, brick, online)))
         if peer.id in online:
-            freeing += len(old)
+            freeing += sum(space.leaving for space in drains.spaces_of(view, peer.id))
     return Progress(drained, queued, filling, staying, freeing)
 
 
@@ -90,18 +91,13 @@ def _held(view: model.View, volume: model.Volume, brick: model.Brick) -> Stay | 
     return Stay(Reason(hold.reason) if is_known else Reason.REFUSED, volume, brick, hold.why)
 
 
-def _refills(
-    view: model.View, kept: list[devices.Space], online: AbstractSet[str]
-) -> Iterator[Work]:
-    """Yield the successors of these old bricks, which are kept exactly until those are full."""
-    for space in kept:
-        if (found := evacuation.find_successor(view, space)) is None:
-            continue
-        volume, brick = found
-        if volume.state is model.VolumeState.STARTED:
-            yield Work(volume, brick, _absent_bricks(view, volume, brick, online))
-        else:
-            yield Work(volume, brick, "the volume is stopped")
+def _obstacle_to_refill(
+    view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
+) -> str:
+    if volume.state is not model.VolumeState.STARTED:
+        return "the volume is stopped"
+    absent = _absent_bricks(view, volume, brick, online)
+    return absent or heal_blockers.describe_first(view, volume, volume.subvol_of(brick))
 
 
 def _absent_bricks(

@@ -213,7 +213,7 @@ def _awaits_refill(view: model.View, device: devices.Device) -> bool:
     """Return whether self-heal is filling a brick in the set of one of the device's bricks."""
     online = conditions.recorded_online(view)
     for space in devices.spaces(view, device.id):
-        find = evacuation.find_successor if space.is_kept else evacuation.find_brick
+        find = devices.find_successor if space.is_kept else evacuation.find_brick
         if (found := find(view, space)) is None:
             continue
         volume, brick = found
