@@ -214,6 +214,7 @@ def set_self_heal(fleet: Fleet, value: str) -> None:
 def test_a_drain_says_that_it_waits_while_self_heal_is_disabled(heal_is_pending: bool) -> None:
     fleet = one_volume()
     set_self_heal(fleet, "off")
+    assert "self-heal is disabled" in preview(fleet, 3).moves[0].note
     if heal_is_pending:
         fleet.stale.add(fleet.brick(2).id)
     fleet.drain(3)
@@ -318,5 +319,8 @@ def test_only_the_refill_of_a_drain_is_expected() -> None:
     fleet.rounds()
     assert expected(fleet.view(), refill) == set(refill)
     assert expected(fleet.view(), [*refill, outage]) == {refill[1]}
+    set_self_heal(fleet, "off")
+    assert not expected(fleet.view(), refill)
+    set_self_heal(fleet, "on")
     finish(fleet)
     assert not expected(fleet.view(), refill)

@@ -22,8 +22,7 @@ import msgspec
 
 from gd2raft.core import model, retired
 from gd2raft.core.events import KINDS, Event, Severity
-from gd2raft.core.findings import Events, catalog, core_codes
-from gd2raft.core.monitoring.expected import is_expected_of
+from gd2raft.core.findings import Events, Expected, catalog, core_codes
 
 FOUND = "health/found/"
 POOL = "pool"
@@ -122,6 +121,14 @@ def lost_bricks(view: model.View, bricks: Iterable[model.Brick]) -> set[str]:
         if offline.about(brick.peer_id)
         or any(found.code in ("BRICK_OFFLINE", "DISK_FAILED") for found in of_brick(view, brick))
     }
+
+
+def is_expected_of(peer: model.Peer | None, code: str) -> bool:
+    """Return whether the peer's maintenance explains a problem of that peer with this code."""
+    if peer is None or not peer.in_maintenance:
+        return False
+    when = catalog()[code].expected
+    return when is not Expected.NEVER and (when is Expected.IN_MAINTENANCE or peer.bricks_suspended)
 
 
 class Update(NamedTuple):

@@ -10,16 +10,10 @@ from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model, retired
-from gd2raft.core.findings import Expected, Finding, Serving, brick_name, catalog
+from gd2raft.core.findings import Finding, Serving, brick_name, catalog
+from gd2raft.core.monitoring.conditions import is_expected_of
 from gd2raft.core.storage import drains
-
-
-def is_expected_of(peer: model.Peer | None, code: str) -> bool:
-    """Return whether the peer's maintenance explains a problem of that peer with this code."""
-    if peer is None or not peer.in_maintenance:
-        return False
-    when = catalog()[code].expected
-    return when is not Expected.NEVER and (when is Expected.IN_MAINTENANCE or peer.bricks_suspended)
+from gd2raft.core.volumes import heal_blockers
 
 
 def expected(view: model.View, found: Sequence[Finding]) -> set[Finding]:
@@ -27,9 +21,22 @@ def expected(view: model.View, found: Sequence[Finding]) -> set[Finding]:
     return _of_maintenance(view, found) | _of_drains(view, found)
 
 
+def _planned_refills(view: model.View) -> dict[str, set[str]]:
+    """Return the names of all bricks in the sets that a drain is refilling, by volume."""
+    found: dict[str, set[str]] = {}
+    for peer in drains.drained_peers(view):
+        for volume, successor in drains.refills_of(view, peer):
+            subvol = volume.subvol_of(successor)
+            if heal_blockers.describe_first(view, volume, subvol):
+                continue  # The set lacks a copy until someone acts, so it needs an alert.
+            names = (brick_name(view, brick) for brick in subvol.bricks)
+            found.setdefault(volume.name, set()).update(names)
+    return found
+
+
 def _of_drains(view: model.View, found: Sequence[Finding]) -> set[Finding]:
     """Return the findings that only show the refill of a brick that has left a drained peer."""
-    refilled = drains.planned_refills(view) if found else {}
+    refilled = _planned_refills(view) if found else {}
     if not refilled:
         return set()
     explained = set()

@@ -13,7 +13,6 @@ from collections.abc import Iterator, Mapping
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.findings import brick_name
 from gd2raft.core.records import Drain
 from gd2raft.core.storage import devices, zones
 
@@ -116,13 +115,3 @@ def refills_of(view: model.View, peer: model.Peer) -> list[tuple[model.Volume, m
     found = [devices.find_successor(view, space) for space in kept]
     found += moved_directories(view, peer).values()
     return [each for each in found if each is not None]
-
-
-def planned_refills(view: model.View) -> dict[str, set[str]]:
-    """Return the names of all bricks in the sets that a drain is refilling, by volume."""
-    found: dict[str, set[str]] = {}
-    for peer in drained_peers(view):
-        for volume, successor in refills_of(view, peer):
-            names = (brick_name(view, brick) for brick in volume.subvol_of(successor).bricks)
-            found.setdefault(volume.name, set()).update(names)
-    return found

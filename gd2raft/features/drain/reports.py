@@ -12,7 +12,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.storage import evacuation
 from gd2raft.core.storage.drains import Reason
-from gd2raft.core.volumes import refills
+from gd2raft.core.volumes import heal_blockers, refills
 from gd2raft.features.drain import advice
 from gd2raft.features.drain.forecast import Forecast, Move
 from gd2raft.features.drain.progress import State, Work, progress
@@ -177,6 +177,8 @@ class Reporter:
             note = f"its set then cannot lose zone {move.endangered}"
         elif others := evacuation.awaited(self._view, move.volume, move.brick, self._online):
             note = f"it waits, because {others}"
+        elif not move.dead and heal_blockers.disabling_option(move.volume):
+            note = "it waits, because self-heal is disabled"
         device = move.target.device
         return MoveInfo(
             volume=move.volume.name,
