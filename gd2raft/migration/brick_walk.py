@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from gd2raft.brick import tree
+from gd2raft.brick.marks import LINK_TO
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.migration.copies import LINK_MODE, Name
 
 
@@ -17,6 +19,11 @@ class BrickFile(NamedTuple):
     name: Name
     gfid: str
     status: os.stat_result
+
+
+class BrickDirectory(NamedTuple):
+    path: bytes
+    gfid: str
 
 
 class _Child(NamedTuple):
@@ -29,24 +36,38 @@ class _Child(NamedTuple):
     fraction: float
 
 
-def walk(brick_path: str) -> Iterator[tuple[BrickFile | None, float]]:
-    """Yield the file at each name, if any, and an estimate of the part of the brick that is behind."""
+def walk(brick_path: str) -> Iterator[tuple[BrickFile | BrickDirectory | None, float]]:
+    """Yield what each name stands for, and an estimate of the part of the brick that is behind.
+
+    A link file yields None. A directory is yielded before its names are read.
+    """
+    yield BrickDirectory(b"/", ROOT_GFID), 0.0
     listings = [_children(None, os.fsencode(brick_path) + b"/.", b"", 0.0, 1.0)]
     while listings:
         child = next(listings[-1], None)
         if child is None:
             listings.pop()
             continue
-        file = None
-        location = b"/proc/self/fd/%d/" % child.directory + child.name
+        found = None
         with contextlib.suppress(FileNotFoundError):
-            status = os.lstat(location)
-            if stat.S_ISDIR(status.st_mode):
-                listings.append(_children(*child))
-            elif status.st_mode != LINK_MODE and (gfid := tree.gfid_of(location)):
-                name = Name(tree.gfid_of(child.directory), child.name)
-                file = BrickFile(child.path, name, gfid, status)
-        yield file, child.fraction_before
+            found = _examine(child)
+        if isinstance(found, BrickDirectory):
+            listings.append(_children(*child))
+        yield found, child.fraction_before
+
+
+def _examine(child: _Child) -> BrickFile | BrickDirectory | None:
+    location = b"/proc/self/fd/%d/" % child.directory + child.name
+    status = os.lstat(location)
+    # The mode alone does not make a link file, because a user can give it to any file.
+    if status.st_mode == LINK_MODE and tree.attribute(location, LINK_TO):
+        return None
+    gfid = tree.gfid_of(location)
+    if not gfid:
+        return None
+    if stat.S_ISDIR(status.st_mode):
+        return BrickDirectory(child.path, gfid)
+    return BrickFile(child.path, Name(tree.gfid_of(child.directory), child.name), gfid, status)
 
 
 def _children(

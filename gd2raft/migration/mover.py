@@ -11,17 +11,17 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.brick.marks import LINK_TO
+from gd2raft.brick.marks import EC_DIRTY, EC_VERSION, LINK_TO
 from gd2raft.core.volumes.free_space import MIN_FREE, reserved
 from gd2raft.core.volumes.jobs import How
 from gd2raft.migration import layouts, link_files, recovery, special_files
-from gd2raft.migration.brick_walk import BrickFile, walk
+from gd2raft.migration.brick_walk import BrickDirectory, BrickFile, walk
 from gd2raft.migration.connection import BRICK_LOST, BrickSet, Postponed, VolumeConnection
-from gd2raft.migration.copies import Name, Unhealed, is_link
+from gd2raft.migration.copies import LINK_MODE, Name, Unhealed, is_link
 from gd2raft.migration.move import JournalEntry, Move
 from gd2raft.migration.name_patterns import NameHasher
 from gd2raft.migration.reporter import Reporter, log
-from gd2raft.sunrpc.brick_files import Space
+from gd2raft.sunrpc.brick_files import Space, Status
 
 QUIET_S = 2.0
 """A file moves only when it has not changed for this long, and passes are this far apart."""
@@ -29,6 +29,8 @@ POLITE_PASSES = 3
 SHRINK_PASSES = 7
 SETTLE_S = 120.0
 LINK_S = 0.1
+LOOKS = 3
+"""Bricks also differ for a moment during a change, so only a repeated difference counts."""
 NAMED_FILES_MAX = 5
 NAMED_PATH_BYTES = 100
 
@@ -107,15 +109,18 @@ class Mover:
         for bricks_done, (source, brick_index) in enumerate(local_bricks):
             brick_path = source.infos[brick_index].path
             share_count = len(source.data_bricks)
-            for file, fraction in walk(brick_path):
+            for found, fraction in walk(brick_path):
                 fraction_done = (bricks_done + fraction) / len(local_bricks)
                 self._reporter.fraction_done = max(self._reporter.fraction_done, fraction_done)
                 self._reporter.tick()
-                if file is None or uuid.UUID(file.gfid).int % share_count != brick_index:
+                if isinstance(found, BrickDirectory):
+                    self._check_listing(source, brick_index, found)
+                    continue
+                if found is None or uuid.UUID(found.gfid).int % share_count != brick_index:
                     continue
                 if pass_index == 0:
                     self._counts["lookups"] += 1
-                self._attempt(source, brick_path, file, insists=pass_index >= POLITE_PASSES)
+                self._attempt(source, brick_path, found, insists=pass_index >= POLITE_PASSES)
         self._reporter.fraction_done = 1.0
 
     def _local_bricks(self) -> list[tuple[BrickSet, int]]:
@@ -129,10 +134,26 @@ class Mover:
                     found.append((brick_set, brick_index))
         return found
 
+    def _check_listing(self, source: BrickSet, brick_index: int, directory: BrickDirectory) -> None:
+        """Count a directory in which the brick can lack names as a failure of the shrink.
+
+        Files that were created while the brick was offline can belong to its share. No other brick
+        moves them, so the shrink would look complete without them.
+        """
+        if not self._shrinks:
+            return
+        try:
+            if all(_may_lack_names(source, brick_index, directory.gfid) for _ in range(LOOKS)):
+                raise Unhealed
+        except BRICK_LOST:
+            raise
+        except (Unhealed, OSError) as error:
+            self._count_unmoved(directory.path, error)
+
     def _attempt(self, source: BrickSet, brick_path: str, file: BrickFile, insists: bool) -> None:
         try:
             target = self._hashed_set(file.name)
-            if target is source:
+            if target is source or self._is_damaged_link_file(file):
                 return
             self._counts["size"] += self._move(source, target, brick_path, file, insists)
             self._counts["files"] += 1
@@ -141,15 +162,22 @@ class Mover:
         except BRICK_LOST:
             raise
         except (Postponed, Skipped, OSError) as error:
-            self._count_unmoved(file, error)
+            self._count_unmoved(file.path, error)
         self.settle(SETTLE_S)
 
-    def _count_unmoved(self, file: BrickFile, error: Exception) -> None:
-        log(file.path, f"was not moved: {error}")
+    def _is_damaged_link_file(self, file: BrickFile) -> bool:
+        """Return whether this is a link file without its address. Another set has the data then."""
+        if file.status.st_mode != LINK_MODE:
+            return False
+        statuses = self._volume.gather(brick.status(file.gfid) for brick in self._volume.bricks)
+        return any(status and not is_link(status) for status in statuses)
+
+    def _count_unmoved(self, path: bytes, error: Exception) -> None:
+        log(path, f"was not moved: {error}")
         is_failure = self._shrinks or isinstance(error, OSError)
         self._counts["failures" if is_failure else "skipped"] += 1
         if is_failure and len(self._failed_paths) < NAMED_FILES_MAX:
-            self._failed_paths.append(file.path)
+            self._failed_paths.append(path)
         if not isinstance(error, Skipped):
             self._needs_pass = True
         if isinstance(error, Unhealed):
@@ -162,6 +190,9 @@ class Mover:
         has_hard_links = file.status.st_nlink > 2  # The brick's handle is one more link.
         if not self._shrinks and (not is_regular or has_hard_links):
             raise Skipped("only a shrink moves hard links, symbolic links and special files")
+        if file.status.st_mode == LINK_MODE:
+            # The recovery could not tell such a file from the link file that it is copied into.
+            raise Skipped("it has the mode 1000, which GlusterFS uses for link files")
         has_just_changed = 0 <= time.time() - file.status.st_ctime < QUIET_S
         if has_just_changed and not insists:
             raise Postponed("it has just changed")
@@ -222,6 +253,30 @@ class Mover:
         is_fuller = target_free_after + 0.01 < source_free_after
         if is_fuller and self._volume.config.how is How.PLAIN:
             raise Skipped("its new set would be fuller than its present one")
+
+
+def _may_lack_names(brick_set: BrickSet, brick_index: int, directory: str) -> bool:
+    """Return whether another brick has recorded a change of the directory that this one missed."""
+    statuses = brick_set.statuses(directory)
+    own = statuses[brick_index]
+    if own is None:
+        return False  # A client has just deleted it.
+    present = [status for status in statuses if status]
+    if brick_set.is_dispersed:
+        # A client raises the version some time after its change. If it dies before, the bricks
+        # that made the change stay dirty.
+        for key in (EC_VERSION, EC_DIRTY):
+            if any(_name_changes(status, key) > _name_changes(own, key) for status in present):
+                return True
+        return False
+    mark = brick_set.infos[brick_index].mark
+    # The last of a mark's three counters counts the changes of names.
+    return any(any(status.values.get(mark, b"")[8:]) for status in present)
+
+
+def _name_changes(status: Status, key: str) -> int:
+    """Return the first of a dispersed directory's two counters. The second is for its metadata."""
+    return int.from_bytes(status.values.get(key, b"")[:8])
 
 
 def _space_in_second(brick_set: BrickSet, _second: int) -> Space:

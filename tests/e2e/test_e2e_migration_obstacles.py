@@ -200,6 +200,51 @@ def test_glusterfs_takes_a_locked_file_and_the_status_names_it(pool):
     assert {name: (root / name).read_bytes() for name in files} == files
 
 
+def test_files_with_the_mode_of_a_link_file_survive_a_shrink(pool):
+    old, files = with_default_options(pool)
+    root = pool.mount("v").path
+    # The layout of the top directory still puts new files on the old set.
+    odd = {"empty": b"", "with data": b"data"}
+    for name, data in odd.items():
+        (root / name).write_bytes(data)
+        (root / name).chmod(0o1000)
+        assert (pool[0].brick_directory("v") / name).exists()
+    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+    finish(pool, old)
+    root = pool.mount("v").path
+    assert {file.name: file.read_bytes() for file in root.iterdir()} == files | odd
+    assert {(root / name).stat().st_mode & 0o7777 for name in odd} == {0o1000}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("shape", [{"replica": 3}, {"disperse": 3}], ids=["replica", "disperse"])
+def test_a_shrink_moves_the_files_that_one_brick_has_missed(pool, shape):
+    """Self-heal is off, which stands for a backlog that it does not finish in time."""
+    old = start(pool, 3, {}, **shape)
+    pool[0].gd2_done("volume", "reset", "v", "user.careful-migration")
+    pool[0].gd2_done("volume", "heal", "v", "disable")
+    root = pool.mount("v").path
+    (root / "directory").mkdir()
+    pool[0].kill_process(pool.online("v")[old[0]])
+    files = {}
+    while len(files) < 4:
+        file = root / f"directory/file{len(files)}"
+        file.write_bytes(data := os.urandom(999))
+        gfid = os.getxattr(pool[0].brick_directory("old1") / file.relative_to(root), "trusted.gfid")
+        if int.from_bytes(gfid) % len(old) == 0:  # It is in the share of the first brick.
+            files[file.name] = data
+        else:
+            file.unlink()
+    pool.mounts[-1].detach()
+    pool[0].gd2_done("volume", "start", "v", "force")
+    pool.online("v")
+    add_set(pool, 3)
+    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+    finish(pool, old)
+    directory = pool.mount("v").path / "directory"
+    assert {file.name: file.read_bytes() for file in directory.iterdir()} == files
+
+
 def test_glusterfs_takes_a_rebalance_if_our_mover_cannot_run(make_pool: MakePool):
     pool = make_pool(1)
     pool[0].altered(f"exec({MOVER_CANNOT_RUN!r})", after_imports=True)

@@ -282,6 +282,7 @@ class SilentReporter:
     def __init__(self) -> None:
         self.counts = Counter[str]()
         self.endangered_files = 0
+        self.fraction_done = 0.0
 
     def tick(self) -> None:
         pass
