@@ -12,8 +12,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Protocol
 
-from bench.georep.sites import Done
 from bench.rig.ours import Json
+from bench.rig.pool import Done
 
 POLL_S, STEADY_S, HEAL_S, PATIENCE_S, TOTAL_S = 1.0, 5.0, 60.0, 90.0, 600.0
 """Advice is followed once it is steady. Without new advice, the follower gives up after a while."""

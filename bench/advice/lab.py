@@ -14,11 +14,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from bench.advice.follower import is_well
-from bench.georep import machine
-from bench.georep.sites import COMMAND_S, GD2RAFT, Done, Site
 from bench.integrity.disks import BRICKS, SIZE, STATE, XFS, Disk
-from bench.rig import ours
+from bench.rig import machine, ours
 from bench.rig.namespaces import Host, Rig
+from bench.rig.pool import COMMAND_S, GD2RAFT, Done, Pool
 from bench.rig.sides import wait_for
 
 SPARE_DISK = "/var/spare"
@@ -28,7 +27,7 @@ grep -E '^/dev/loop[0-9]+ ({BRICKS}|{STATE}/|/run/)' /proc/mounts | cut -d' ' -f
 """
 
 
-class Lab(Site):
+class Lab(Pool):
     """The last peer of the pool never fails, and receives the commands."""
 
     def __init__(self, rig: Rig, hosts: Sequence[Host], size: int, programs: Path) -> None:

@@ -19,8 +19,8 @@ from pathlib import Path
 from bench.advice import cells, faults
 from bench.advice.cells import CELLS, DEAD_END, HARMFUL, NOT_JUDGED, PASSED, Cell
 from bench.common import arguments, records, report
-from bench.georep.sites import PROGRAMS
 from bench.rig import namespaces
+from bench.rig.pool import PROGRAMS
 from bench.rig.sides import NotDone
 
 COMMANDS_MAX = 3

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from bench.advice import faults
 from bench.advice.faults import NONE, UNNOTICED, Fault
 from bench.advice.lab import SPARE_DISK, Lab
-from bench.georep import machine
 from bench.integrity.disks import STATE
+from bench.rig import machine
 from bench.rig.sides import wait_for
 
 EXPORT = "/var/pool.export"

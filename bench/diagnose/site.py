@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import json
 import random
-import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,9 +12,12 @@ from pathlib import Path
 from bench.chaos.network import Network
 from bench.outage.faults import add_disk
 from bench.rig import ours
+from bench.rig.bare_pool import BarePool
 from bench.rig.namespaces import Host, Rig
+from bench.rig.pool import GD2RAFT
 from bench.rig.sides import wait_for
 
+SERVERS = 3
 TYPES = {
     "replica-3": "replica 3",
     "replica-2": "replica 2",
@@ -25,21 +27,16 @@ TYPES = {
 }
 
 
-@dataclass
-class Site:
-    rig: Rig
-    network: Network
-    peers: list[ours.Peer]
-    clients: list[Host]
+class Site(BarePool):
+    command_s = 120.0
 
-    def gd2(self, *words: str, at: int = 0) -> str:
-        peer, program = self.peers[at], Path(sys.executable).with_name("gd2")
-        endpoint = f"http://{peer.host.address}:{ours.CLIENT_PORT}"
-        access = ("--endpoints", endpoint, "--secret-file", peer.state / "auth")
-        return peer.host.run([program, "-y", *access, *words], timeout_s=120).stdout
+    def __init__(self, rig: Rig, network: Network) -> None:
+        super().__init__(GD2RAFT, rig, SERVERS)
+        self.network = network
+        self.clients = rig.hosts[SERVERS:]
 
     def diagnose(self, volume: str, at: int = 0) -> ours.Json:
-        return json.loads(self.gd2("volume", "diagnose", volume, "--json", at=at))
+        return json.loads(self.gd2("volume", "diagnose", volume, "--json", at=at).stdout)
 
 
 @dataclass
@@ -57,7 +54,7 @@ class Volume:
         return self.servers[:2] if self.type == "arbiter" else self.servers
 
     def brick(self, host: Host) -> str:
-        return f"{host.address}:{host.directory}/bricks/{self.name}"
+        return self.site.brick(self.name, self.site.hosts.index(host))
 
     def pids(self, host: Host) -> list[str]:
         """Return the process of the host's brick, if it runs."""
@@ -65,30 +62,27 @@ class Volume:
         return [str(pid) for pid, words in host.processes().items() if path in words]
 
     def gd2(self, command: str, *words: str) -> str:
-        return self.site.gd2("volume", command, self.name, *words)
+        return self.site.gd2("volume", command, self.name, *words).stdout
 
 
 @contextlib.contextmanager
 def built(directory: Path, clients: int = 3) -> Iterator[Site]:
     with contextlib.ExitStack() as stack:
-        rig = stack.enter_context(Rig(3 + clients, directory=directory, keep=True))
+        rig = stack.enter_context(Rig(SERVERS + clients, directory=directory, keep=True))
         network = stack.enter_context(Network(rig.hosts, random.Random(0)))
-        peers = [stack.enter_context(contextlib.closing(ours.Peer(host))) for host in rig.hosts[:3]]
-        for peer in peers:
-            add_disk(peer.host)
-            (peer.host.directory / "disk.img").unlink()  # Its space is freed with the rig.
-            peer.start()
-        for peer in peers:
-            wait_for(f"{peer.host.name} answers", peer.ping, every=0.2)
-        for peer in peers[1:]:
-            peers[0].call("POST", "/v1/peers", {"addresses": [peer.host.address]})
-        wait_for("the pool is complete", lambda: not ours.ailments(peers), every=0.2)
-        yield Site(rig, network, peers, rig.hosts[3:])
+        site = Site(rig, network)
+        for daemon in site.daemons:
+            stack.callback(daemon.close)
+            add_disk(daemon.host)
+            (daemon.host.directory / "disk.img").unlink()  # Its space is freed with the rig.
+        site.form()
+        wait_for("the pool is idle", lambda: not ours.ailments(site.daemons), every=0.2)
+        yield site
 
 
 @contextlib.contextmanager
 def mounted(site: Site, name: str, type_: str, rng: random.Random) -> Iterator[Volume]:
-    servers = rng.sample([peer.host for peer in site.peers], 2 if type_ == "replica-2" else 3)
+    servers = rng.sample(site.peers, 2 if type_ == "replica-2" else 3)
     volume = Volume(site, name, type_, servers, {})
     volume.gd2("create", *TYPES[type_].split(), *map(volume.brick, servers), "force")
     volume.gd2("start")

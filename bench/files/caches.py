@@ -63,8 +63,7 @@ class Site:
         return [mounted(pool, host, volume, needed) for host in (pool.client, pool.other_client)]
 
     def gluster(self, verb: str, volume: str, *rest: str) -> str:
-        command = ["gluster", "--mode=script", "volume", verb, volume, *rest]
-        return self.pool.peers[0].run(command, timeout_s=DEADLINE_S).stdout
+        return self.pool.gluster("volume", verb, volume, *rest).stdout
 
     def on_volumes(self, verb: str, *rest: str) -> str:
         return "".join(self.gluster(verb, volume, *rest) for volume in self.trials)
@@ -151,7 +150,7 @@ def _heal(site: Site) -> Iterator[None]:
 def _rebalance(site: Site) -> Iterator[None]:
     """Double the bricks. This is the last situation, because the others expect three."""
     for volume in site.trials:
-        bricks = [site.pool.brick(host, f"{volume}-2") for host in site.pool.peers]
+        bricks = [site.pool.brick(f"{volume}-2", at) for at in range(pools.PEERS)]
         site.gluster("add-brick", volume, *bricks, "force")
     site.await_bricks(6)
     site.fill_caches()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, Pool
+from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, OutagePool
 from bench.rig.namespaces import Host
 from bench.rig.sides import wait_for
 from gd2raft.core.volumes.read_mostly import GROUP
@@ -19,9 +19,9 @@ class OurPool(Gd2raftPool):
         return self.manage("volume", "set", volume, "group", GROUP).split()[-1]
 
 
-def mounted(pool: Pool, host: Host, volume: str, options: str = "defaults") -> Path:
+def mounted(pool: OutagePool, host: Host, volume: str, options: str = "defaults") -> Path:
     """Mount a volume on the host, and return the path under which this process reaches it."""
-    (target := pool.mount(host, volume)).mkdir()
+    (target := pool.mount_point(host, volume)).mkdir()
     source = f"{pool.peers[0].address}:/{volume}"
     host.run(["mount", "-t", "glusterfs", "-o", options, source, target])
     await_bricks(mount := host.path(str(target)), len(pool.peers))

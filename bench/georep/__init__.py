@@ -1,1 +1,1 @@
-"""Geo-replication between two real pools: the rig, the comparison of trees, and the benchmark."""
+"""Geo-replication between two real pools: sessions, the comparison of trees, and the benchmark."""

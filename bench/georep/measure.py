@@ -10,9 +10,10 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-from bench.georep import machine, sessions, trees
-from bench.georep.sites import GD2RAFT, Site
+from bench.georep import sessions, trees
+from bench.rig import machine
 from bench.rig.namespaces import Host
+from bench.rig.pool import GD2RAFT, Pool
 from bench.rig.sides import NotDone, wait_for
 
 FILE_BYTES = 4096
@@ -29,7 +30,7 @@ MIB, SHARD_MIB = 1 << 20, 64
 class Pair:
     """A primary and a secondary with the same daemon, and what was measured on them."""
 
-    def __init__(self, label: str, primary: Site, secondary: Site) -> None:
+    def __init__(self, label: str, primary: Pool, secondary: Pool) -> None:
         self.label, self.primary, self.secondary = label, primary, secondary
         self.source = self.copy = ""
         self.setup_s: list[float] = []

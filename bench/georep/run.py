@@ -17,9 +17,9 @@ from bench.common import arguments as common
 from bench.common import report
 from bench.georep import measure
 from bench.georep.measure import Pair
-from bench.georep.sites import GD2RAFT, GLUSTERD, sites
 from bench.rig import namespaces, ours, theirs
 from bench.rig.namespaces import RigError
+from bench.rig.pool import GD2RAFT, GLUSTERD, pools
 from bench.rig.sides import NotDone
 
 GOAL = 0.5
@@ -72,7 +72,7 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def _measure(options: argparse.Namespace) -> tuple[Pair, Pair]:
-    with sites(GD2RAFT, GD2RAFT, GLUSTERD, GLUSTERD, keep=options.keep) as made:
+    with pools(GD2RAFT, GD2RAFT, GLUSTERD, GLUSTERD, keep=options.keep) as made:
         pairs = Pair(GD2RAFT, *made[:2]), Pair(f"glusterd {theirs.version()}", *made[2:])
         for number in range(options.rounds):
             for pair in pairs:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 
-from bench.georep.sites import COMMAND_S, Site
+from bench.rig.pool import COMMAND_S, Pool
 from bench.rig.sides import wait_for
 
 
-def with_token(primary: Site, secondary: Site, source: str, copy: str) -> None:
+def with_token(primary: Pool, secondary: Pool, source: str, copy: str) -> None:
     token = json.loads(secondary.gd2("--json", "georep", "invite", copy).stdout)["token"]
     primary.gd2("georep", "create", source, token)
 
@@ -17,7 +17,7 @@ class StockSession:
     """A session that is managed with the `gluster` command, whichever daemon the sites run."""
 
     def __init__(
-        self, primary: Site, secondary: Site, source: str, copy: str, user: str = "root"
+        self, primary: Pool, secondary: Pool, source: str, copy: str, user: str = "root"
     ) -> None:
         self.primary, self.secondary, self.source, self.copy = primary, secondary, source, copy
         login = "" if user == "root" else f"{user}@"
@@ -51,7 +51,7 @@ class StockSession:
         )
 
 
-def catch_up(primary: Site, volume: str, timeout_s: float) -> None:
+def catch_up(primary: Pool, volume: str, timeout_s: float) -> None:
     """Wait until gd2raft reports that all changes made so far have arrived."""
 
     def reached() -> bool:

@@ -17,10 +17,11 @@ from pathlib import Path
 import msgspec
 
 from bench.gluster.output import differences
-from bench.gluster.pools import GD2RAFT, GLUSTERD, machines
+from bench.gluster.pools import machines
 from bench.gluster.scene import SCENES, Played, Step, play, steps
 from bench.rig import ours, theirs
 from bench.rig.namespaces import why_not as no_rig
+from bench.rig.pool import GD2RAFT, GLUSTERD
 
 RECORDINGS = Path(__file__).parents[2] / ".dev" / "gluster"
 SHOWN_MAX = 12

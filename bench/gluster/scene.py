@@ -67,7 +67,7 @@ def play(machines: Machines, scene: list[Step], *, as_xml: bool = False) -> Iter
                 machines.down(int(peer))
             case "", ["form"]:
                 machines.up(*range(1, MEMBERS + 1))
-                machines.form_pool()
+                machines.assemble(MEMBERS)
             case "!", _:
                 machines.shell(step.peer, step.words)
             case "=", _:
@@ -90,11 +90,11 @@ def _command(machines: Machines, step: Step, words: str) -> Played:
     deadline = time.monotonic() + WORK_S
     while True:
         began = time.monotonic()
-        output = machines.gluster(step.peer, words)
+        output = machines.command(step.peer, words)
         seconds = round(time.monotonic() - began, 3)
         if step.kind != "~" or "in progress" not in output.out or began > deadline:
             break
         time.sleep(0.3)
     again = "--xml" not in words and (READS.search(words) or output.code)
-    xml = machines.gluster(step.peer, f"{words} --xml") if again else None
+    xml = machines.command(step.peer, f"{words} --xml") if again else None
     return Played(words, seconds, output, xml)

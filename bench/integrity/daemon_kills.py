@@ -13,13 +13,13 @@ from collections.abc import Iterator
 
 from bench.common.killer import Killer
 from bench.common.orders import Answered, Orders
-from bench.georep.sites import GD2RAFT, PROGRAMS
 from bench.integrity import disks
 from bench.integrity.cell import SETTLE_S, Cell, Refused
 from bench.integrity.pool import Pool
 from bench.integrity.reshaping import COMMIT_ATTEMPTS
 from bench.rig.namespaces import Host
 from bench.rig.ours import Peer
+from bench.rig.pool import GD2RAFT, PROGRAMS
 from bench.rig.sides import NotDone, wait_for
 
 KILL_EVERY_S = 15.0

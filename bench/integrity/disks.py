@@ -12,7 +12,7 @@ import struct
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from bench.georep import machine
+from bench.rig import machine
 from bench.rig.namespaces import Host
 from bench.rig.sides import wait_for
 

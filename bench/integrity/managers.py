@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from bench.georep import machine
-from bench.georep.sites import GD2RAFT
 from bench.integrity.cell import Cell
 from bench.integrity.pool import Pool
+from bench.rig import machine
+from bench.rig.pool import GD2RAFT
 from bench.rig.sides import NotDone
 
 

@@ -6,7 +6,6 @@ import functools
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from bench.georep.sites import GD2RAFT, GLUSTERD
 from bench.integrity import (
     checks,
     daemon_kills,
@@ -20,6 +19,7 @@ from bench.integrity import (
 from bench.integrity.cell import Cell
 from bench.integrity.pool import PEERS, Pool
 from bench.integrity.volume_types import TYPES, VolumeType
+from bench.rig.pool import GD2RAFT, GLUSTERD
 
 
 @dataclass(frozen=True)

@@ -17,14 +17,14 @@ from pathlib import Path
 from typing import NamedTuple, cast
 
 from bench.common.report import ROOT
-from bench.georep import machine
-from bench.georep.sites import COMMAND_S, GD2RAFT, GLUSTERD, PROGRAMS, Done, Site
 from bench.integrity import bricks, disks
 from bench.integrity.disks import Disk
 from bench.integrity.volume_types import VolumeType
 from bench.integrity.workload import AUTHKEY, Workload, Workloads
-from bench.rig import ours
+from bench.rig import machine, ours
 from bench.rig.namespaces import Host, Rig
+from bench.rig.pool import COMMAND_S, GD2RAFT, GLUSTERD, PROGRAMS, Done
+from bench.rig.pool import Pool as RigPool
 from bench.rig.sides import NotDone, wait_for
 
 PEERS = 3
@@ -121,7 +121,7 @@ class Client(Mounter):
         return cast(Workload, create(root, seed, journal, kind, applications))
 
 
-class Pool(Site):
+class Pool(RigPool):
     """The last peer receives the commands. The operations disturb the others."""
 
     def __init__(self, daemon: str, hosts: Sequence[Host], client: Client, rig: Rig) -> None:

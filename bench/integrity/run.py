@@ -19,7 +19,6 @@ import msgspec
 
 from bench import debian
 from bench.common import arguments, records, report
-from bench.georep.sites import GLUSTERD
 from bench.integrity import results
 from bench.integrity.operations import OPERATIONS
 from bench.integrity.results import FAILED, INTERRUPTED, REFUSED, Attempt, Result
@@ -27,6 +26,7 @@ from bench.integrity.versus import run as versus
 from bench.integrity.volume_types import TYPES
 from bench.peers.against import environment_of
 from bench.rig import namespaces, theirs
+from bench.rig.pool import GLUSTERD
 from bench.rig.sides import NotDone
 
 CELLS = [f"{row.name}/{kind.name}" for row in OPERATIONS.values() for kind in row.types]

@@ -6,13 +6,13 @@ import json
 import shutil
 from dataclasses import replace
 
-from bench.georep import machine
 from bench.integrity import bricks, disks, model, reshaping
 from bench.integrity.cell import SETTLE_S, Cell, Refused, WrongBytes
 from bench.integrity.outages import CHANGES
 from bench.integrity.pool import PEERS, Pool
 from bench.integrity.tree import Tree
 from bench.integrity.volume_types import VolumeType
+from bench.rig import machine
 from bench.rig.sides import NotDone, wait_for
 
 FILLER = f"{disks.BRICKS}/filler"

@@ -12,10 +12,10 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.georep import machine
 from bench.integrity import disks
 from bench.integrity.pool import PEERS
 from bench.moves.scene import Scene
+from bench.rig import machine
 from bench.rig.sides import wait_for
 
 STEPS = ("copy", "flag", "publish", "retire", "unlink")

@@ -25,7 +25,6 @@ from msgspec.structs import replace
 
 from bench import debian
 from bench.common import arguments, records, report
-from bench.georep.sites import GD2RAFT, GLUSTERD
 from bench.integrity import disks, second_site
 from bench.integrity.pool import PEERS, Pool, pools
 from bench.integrity.run import PACKAGES
@@ -36,6 +35,7 @@ from bench.moves.results import Attempt
 from bench.moves.rows import ROWS
 from bench.moves.scene import Scene
 from bench.rig import namespaces, theirs
+from bench.rig.pool import GD2RAFT, GLUSTERD
 from bench.rig.sides import NotDone
 
 CELLS = [f"{n}/{t}/{m}" for n, row in ROWS.items() for t in row.types for m in row.movers]

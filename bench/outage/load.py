@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.outage import writer
-from bench.outage.pools import DEADLINE_S, POLL_S, Pool
+from bench.outage.pools import DEADLINE_S, POLL_S, OutagePool
 from bench.rig.sides import wait_for
 
 
@@ -38,11 +38,11 @@ class Write(NamedTuple):
 class Load:
     """Writes with fsync from the pool's first client for the duration of the context."""
 
-    def __init__(self, pool: Pool, shape: Shape) -> None:
+    def __init__(self, pool: OutagePool, shape: Shape) -> None:
         self._pool, self._shape, name = pool, shape, uuid.uuid4().hex
         self._log = pool.client.directory / f"{name}.writes"
         self._paths = [
-            str(pool.mount(pool.client, volume) / f"{name}-{number}")
+            str(pool.mount_point(pool.client, volume) / f"{name}-{number}")
             for volume in pool.volumes
             for number in range(shape.files)
         ]
@@ -75,7 +75,7 @@ class Load:
     def wrong_blocks(self, volume: str) -> list[str]:
         """List the acknowledged blocks for which the second client reads other bytes."""
         other, wrong = self._pool.other_client, []
-        mount = other.path(str(self._pool.mount(other, volume)))
+        mount = other.path(str(self._pool.mount_point(other, volume)))
         last = {(write.path, write.offset): write for write in self.writes(volume)}
         for path in {path for path, _ in last}:
             data = (mount / os.path.basename(path)).read_bytes()

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-import abc
 import contextlib
 import re
-import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from bench.rig import ours, theirs
+from bench.rig.bare_pool import BarePool
 from bench.rig.namespaces import Host, Rig
+from bench.rig.pool import GD2RAFT, GLUSTERD
 from bench.rig.sides import wait_for
 
-HOSTS = 5
+PEERS = 3
+HOSTS = PEERS + 2
 DEADLINE_S, POLL_S = 240.0, 0.5
 VOLUMES = {
     "replicated": ("replica", "3"),
@@ -22,39 +23,38 @@ VOLUMES = {
 }
 
 
-class Pool(abc.ABC):
+class OutagePool(BarePool):
+    command_s = DEADLINE_S
     label: str
 
-    def __init__(self, rig: Rig, volumes: Mapping[str, Sequence[str]] = VOLUMES) -> None:
-        self.rig, self.volumes = rig, volumes
-        *self.peers, self.client, self.other_client = rig.hosts
+    def __init__(self, daemon: str, rig: Rig, volumes: Mapping[str, Sequence[str]]) -> None:
+        super().__init__(daemon, rig, PEERS)
+        self.volumes = volumes
+        self.other_client = rig.hosts[-1]
 
     def form(self) -> None:
-        """Start the daemons and create the volumes."""
-        for host in self.peers:
-            self.start_daemon(host)
-        self._wait_for_peers(1)
-        for host in self.peers[1:]:
-            self.manage("peer", "probe", host.address)
-        self._wait_for_peers(len(self.peers))
+        """Form the pool and create the volumes."""
+        super().form()
         for volume, counts in self.volumes.items():
-            bricks = [self.brick(host, volume) for host in self.peers]
+            bricks = [self.brick(volume, at) for at in range(PEERS)]
             self.manage("volume", "create", volume, *counts, *bricks, "force")
+
+    def manage(self, *arguments: str) -> str:
+        """Run the side's own management command on the first peer, and return its output."""
+        program = self.gd2 if self.daemon == GD2RAFT else self.gluster
+        return program(*arguments).stdout
 
     def serve(self) -> None:
         """Start the volumes and mount them on both clients."""
         for volume in self.volumes:
             self.manage("volume", "start", volume)
             for host in (self.client, self.other_client):
-                (target := self.mount(host, volume)).mkdir()
+                (target := self.mount_point(host, volume)).mkdir()
                 source = f"{self.peers[0].address}:/{volume}"
                 host.run(["mount", "-t", "glusterfs", source, target])
         self.wait_until_healed()
 
-    def brick(self, host: Host, volume: str) -> str:
-        return f"{host.address}:{host.directory}/bricks/{volume}"
-
-    def mount(self, host: Host, volume: str) -> Path:
+    def mount_point(self, host: Host, volume: str) -> Path:
         return host.directory / volume
 
     def brick_pids(self, host: Host) -> list[str]:
@@ -65,7 +65,7 @@ class Pool(abc.ABC):
         """Return the socket inodes of both clients' established connections to the bricks."""
         found = set()
         for host in (self.client, self.other_client):
-            target = str(self.mount(host, volume))
+            target = str(self.mount_point(host, volume))
             pids = [pid for pid, argv in host.processes().items() if argv[-1] == target]
             query = ["ss", "-Htnpe", "state", "established", f"dport != :{ours.CLIENT_PORT}"]
             sockets = re.findall(r"pid=(\d+),.* ino:(\d+)", host.run(query).stdout)
@@ -85,54 +85,23 @@ class Pool(abc.ABC):
     def _is_healed(self, volume: str) -> bool:
         if len(self.connections(volume)) < 2 * len(self.peers):
             return False
-        info = self._gluster(self.peers[0], "volume", "heal", volume, "info")
+        info = self.gluster("volume", "heal", volume, "info", check=False).stdout
         if re.findall(r"Number of entries: (\S+)", info) == ["0"] * len(self.peers):
             return True
-        self._gluster(self.peers[0], "volume", "heal", volume)
+        self.gluster("volume", "heal", volume, check=False)
         return False
 
-    def _wait_for_peers(self, count: int) -> None:
-        def sees_them(host: Host) -> bool:
-            joined = self._gluster(host, "peer", "status").count("Peer in Cluster (Connected)")
-            return joined == count - 1 and "Connected" in self._gluster(host, "pool", "list")
 
-        wait_for("the daemons answer", lambda: all(map(sees_them, self.peers)), DEADLINE_S, POLL_S)
-
-    def _gluster(self, host: Host, *arguments: str, check: bool = False) -> str:
-        command = ["gluster", "--mode=script", *arguments]
-        return host.run(command, timeout_s=DEADLINE_S, check=check).stdout
-
-    @abc.abstractmethod
-    def start_daemon(self, host: Host) -> None: ...
-
-    @abc.abstractmethod
-    def manage(self, *arguments: str) -> str:
-        """Run the side's own management command on the first peer, and return its output."""
-
-
-class Gd2raftPool(Pool):
+class Gd2raftPool(OutagePool):
     label = ours.PROGRAM
 
     def __init__(self, rig: Rig, volumes: Mapping[str, Sequence[str]] = VOLUMES) -> None:
-        super().__init__(rig, volumes)
-        self.daemons = {host: ours.Peer(host) for host in self.peers}
-
-    def start_daemon(self, host: Host) -> None:
-        self.daemons[host].start()
+        super().__init__(GD2RAFT, rig, volumes)
 
     def hanging_bricks(self) -> list[str]:
-        with contextlib.closing(self.daemons[self.peers[0]]) as daemon:
+        with contextlib.closing(self.daemons[0]) as daemon:
             findings = daemon.call("GET", "/v1/health")["findings"]
         return [each["what"] for each in findings if each["code"] == "BRICK_HANGS"]
-
-    def manage(self, *arguments: str) -> str:
-        host = self.peers[0]
-        command = [
-            str(Path(sys.executable).parent / "gd2"),
-            *("--endpoints", f"http://{host.address}:{ours.CLIENT_PORT}"),
-            *("--secret-file", str(self.daemons[host].state / "auth")),
-        ]
-        return host.run([*command, *arguments], timeout_s=DEADLINE_S).stdout
 
 
 class FastFailoverPool(Gd2raftPool):
@@ -144,13 +113,7 @@ class FastFailoverPool(Gd2raftPool):
             self.manage("volume", "set", volume, "group", "fast-failover")
 
 
-class GlusterdPool(Pool):
+class GlusterdPool(OutagePool):
     def __init__(self, rig: Rig, volumes: Mapping[str, Sequence[str]] = VOLUMES) -> None:
-        super().__init__(rig, volumes)
+        super().__init__(GLUSTERD, rig, volumes)
         self.label = f"glusterd {theirs.version()}"
-
-    def start_daemon(self, host: Host) -> None:
-        host.run(["glusterd", "-p", "/run/gluster/glusterd.pid"], timeout_s=DEADLINE_S)
-
-    def manage(self, *arguments: str) -> str:
-        return self._gluster(self.peers[0], *arguments, check=True)

@@ -21,7 +21,14 @@ from bench.common import arguments as common
 from bench.common import report
 from bench.outage import faults, trials
 from bench.outage.load import HEAVY, LIGHT
-from bench.outage.pools import HOSTS, VOLUMES, FastFailoverPool, Gd2raftPool, GlusterdPool, Pool
+from bench.outage.pools import (
+    HOSTS,
+    VOLUMES,
+    FastFailoverPool,
+    Gd2raftPool,
+    GlusterdPool,
+    OutagePool,
+)
 from bench.outage.trials import Outcome, Outcomes
 from bench.rig import namespaces, ours, theirs
 from bench.rig.namespaces import Rig, RigError
@@ -114,10 +121,10 @@ def measure(options: argparse.Namespace) -> tuple[Results, Results, Results]:
         return mine, default.result(), other.result()
 
 
-def _on_either_side(pool: Pool, options: argparse.Namespace) -> Results:
+def _on_either_side(pool: OutagePool, options: argparse.Namespace) -> Results:
     print(f"{pool.label} in {pool.rig.directory}", file=sys.stderr)
     results = Results(pool.label)
-    faults.add_disk(pool.peers[1])
+    faults.add_disk(pool.hosts[1])
     pool.form()
     pool.serve()
     for victim in itertools.islice(itertools.cycle(pool.peers), options.rounds):

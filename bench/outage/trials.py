@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from bench.outage import faults
 from bench.outage.load import HEAVY, LIGHT, Load, Shape
-from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, Pool
+from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, OutagePool
 from bench.rig.namespaces import Host
 from bench.rig.sides import NotDone, wait_for
 
@@ -32,7 +32,7 @@ class Outcome(NamedTuple):
 Outcomes = dict[str, Outcome]
 
 
-def dead_server(pool: Pool, victim: Host) -> Outcomes:
+def dead_server(pool: OutagePool, victim: Host) -> Outcomes:
     def fault(load: Load) -> None:
         with faults.packets_dropped(pool.rig, victim):
             load.wait_for_progress()
@@ -43,11 +43,11 @@ def dead_server(pool: Pool, victim: Host) -> Outcomes:
     return found
 
 
-def dead_client_lock(pool: Pool) -> Outcomes:
+def dead_client_lock(pool: OutagePool) -> Outcomes:
     """Measure how long the second client waits for a lock that the dead first client holds."""
 
     def acquire(volume: str) -> Outcome:
-        path = pool.mount(pool.other_client, volume) / name
+        path = pool.mount_point(pool.other_client, volume) / name
         pool.other_client.run(["flock", path, "true"], timeout_s=DEADLINE_S)
         return Outcome(time.monotonic() - began)
 
@@ -59,7 +59,7 @@ def dead_client_lock(pool: Pool) -> Outcomes:
     return found
 
 
-def throttled_disk(pool: Pool, host: Host, seconds: float) -> Outcomes:
+def throttled_disk(pool: OutagePool, host: Host, seconds: float) -> Outcomes:
     began = time.monotonic()
     with faults.disk_throttled(host, pool.brick_pids(host), THROTTLE_BYTES_PER_S):
         found = _under_load(pool, HEAVY, lambda _: time.sleep(seconds))
@@ -79,7 +79,7 @@ def frozen_disk(pool: Gd2raftPool, host: Host) -> tuple[float, Outcomes]:
 
     def isolate(load: Load, volume: str) -> None:
         began = time.monotonic()
-        pool.manage("volume", "isolate-brick", volume, pool.brick(host, volume))
+        pool.manage("volume", "isolate-brick", volume, pool.brick(volume, pool.hosts.index(host)))
         wait_for(
             "the writer continues", lambda: load.writes(volume)[-1].began > began, every=POLL_S
         )
@@ -96,7 +96,7 @@ def frozen_disk(pool: Gd2raftPool, host: Host) -> tuple[float, Outcomes]:
     return reported_s[0], {v: outcome._replace(pause_s=pauses_s[v]) for v, outcome in found.items()}
 
 
-def client_cut_off(pool: Pool, seconds: float) -> Outcomes:
+def client_cut_off(pool: OutagePool, seconds: float) -> Outcomes:
     """Interrupt the network of a client that writes and holds a lock."""
 
     def fault(_: Load) -> None:
@@ -108,7 +108,7 @@ def client_cut_off(pool: Pool, seconds: float) -> Outcomes:
         return {v: o._replace(lock_lost=not _is_locked(pool, v, name)) for v, o in found.items()}
 
 
-def suspended_bricks(pool: Pool, shape: Shape, seconds: float) -> Outcomes:
+def suspended_bricks(pool: OutagePool, shape: Shape, seconds: float) -> Outcomes:
     """Suspend one peer's bricks. Heavy writes then close their TCP receive windows."""
 
     def fault(_: Load) -> None:
@@ -118,7 +118,7 @@ def suspended_bricks(pool: Pool, shape: Shape, seconds: float) -> Outcomes:
     return _under_load(pool, shape, fault)
 
 
-def _under_load(pool: Pool, shape: Shape, fault: Callable[[Load], None]) -> Outcomes:
+def _under_load(pool: OutagePool, shape: Shape, fault: Callable[[Load], None]) -> Outcomes:
     before = {volume: pool.connections(volume) for volume in pool.volumes}
     with Load(pool, shape) as load:
         fault(load)
@@ -139,10 +139,12 @@ def _outcome(load: Load, volume: str, disconnects: int) -> Outcome:
 
 
 @contextlib.contextmanager
-def _locks_held(pool: Pool) -> Iterator[str]:
+def _locks_held(pool: OutagePool) -> Iterator[str]:
     """Lock a new file in each volume from the first client, and yield the files' name."""
     name, host = uuid.uuid4().hex, pool.client
-    command = [w for v in pool.volumes for w in ("flock", "-F", str(pool.mount(host, v) / name))]
+    command = [
+        w for v in pool.volumes for w in ("flock", "-F", str(pool.mount_point(host, v) / name))
+    ]
     holder = host.popen([*command, "sh", "-c", "echo locked; exec sleep infinity"], log=name)
     try:
         log = host.directory / name
@@ -155,6 +157,11 @@ def _locks_held(pool: Pool) -> Iterator[str]:
         holder.wait(DEADLINE_S)
 
 
-def _is_locked(pool: Pool, volume: str, name: str) -> bool:
-    command = ["flock", "--nonblock", str(pool.mount(pool.other_client, volume) / name), "true"]
+def _is_locked(pool: OutagePool, volume: str, name: str) -> bool:
+    command = [
+        "flock",
+        "--nonblock",
+        str(pool.mount_point(pool.other_client, volume) / name),
+        "true",
+    ]
     return pool.other_client.run(command, check=False).returncode == 1

@@ -8,47 +8,33 @@ from __future__ import annotations
 
 import abc
 import re
-import sys
 import time
 from pathlib import Path
 
 from bench.rig import ours, theirs
+from bench.rig.bare_pool import BarePool
 from bench.rig.namespaces import Host, Rig
+from bench.rig.pool import GD2RAFT, GLUSTERD, PROGRAMS
 from bench.rig.sides import as_installed, wait_for
 
 VOLUME = "v"
-BIN = Path(sys.executable).parent
 COMMAND_S, POLL_S = 120.0, 0.5
 NETWORK_STOP_S = 0.2
 """The time between the exit of the last process and the loss of the network."""
 
 
-class RebootablePool(abc.ABC):
+class RebootablePool(BarePool, abc.ABC):
     """The last host of the rig is the client, and the others are peers."""
 
+    command_s = COMMAND_S
     label: str
 
-    def __init__(self, rig: Rig) -> None:
-        self.rig = rig
-        *self.peers, self.client = rig.hosts
-
-    def form(self) -> None:
-        for host in self.peers:
+    def __init__(self, daemon: str, rig: Rig) -> None:
+        super().__init__(daemon, rig, len(rig.hosts) - 1)
+        for host in self.hosts:
             as_installed(host, "groups")
-            self.start_daemon(host)
-        for host in self.peers:
-            self._wait_for_daemon(host)
-        first = self.peers[0]
-        for host in self.peers[1:]:
-            self.gluster(first, "peer", "probe", host.address)
-        self._wait_for_pool()
-        bricks = [f"{host.address}:{self.brick(host)}" for host in self.peers]
-        self.gluster(
-            first, "volume", "create", VOLUME, "replica", str(len(bricks)), *bricks, "force"
-        )
-        self.gluster(first, "volume", "start", VOLUME)
 
-    def mount(self, name: str) -> Path:
+    def new_mount(self, name: str) -> Path:
         """Mount the volume on the client, and return the path at which this process sees it."""
         target = self.client.directory / name
         target.mkdir()
@@ -58,12 +44,13 @@ class RebootablePool(abc.ABC):
         self.client.run(["mount", "-t", "glusterfs", "-o", options, source, target])
         return self.client.path(str(target))
 
-    def brick(self, host: Host) -> Path:
+    def brick_directory(self, host: Host) -> Path:
         return host.directory / "bricks" / VOLUME
 
-    def reboot(self, host: Host, down_s: float) -> None:
+    def reboot_cleanly(self, at: int, down_s: float) -> None:
         """Reboot one peer, and return when the next one can be rebooted."""
-        self.shut_down(host)
+        host = self.hosts[at]
+        self.shut_down(at)
         # An exiting process disappears from the process list before its sockets are closed. systemd
         # waits for the whole exit, so the clients always receive the end of their connections.
         wait_for(f"{host.name} has closed its sockets", lambda: not host.listening(), every=0.05)
@@ -77,37 +64,16 @@ class RebootablePool(abc.ABC):
         )
         time.sleep(down_s)
         self.rig.plug(host)
-        self.start_daemon(host)
-        self._wait_for_daemon(host)
-        self.wait_until_healed(host)
-
-    def gluster(self, host: Host, *arguments: str, check: bool = True) -> str:
-        command = ["gluster", "--mode=script", *arguments]
-        return host.run(command, timeout_s=COMMAND_S, check=check).stdout
-
-    def _wait_for_daemon(self, host: Host) -> None:
-        wait_for(
-            f"the daemon on {host.name} answers",
-            lambda: "Connected" in self.gluster(host, "pool", "list", check=False),
-            every=POLL_S,
-        )
-
-    def _wait_for_pool(self) -> None:
-        def sees_all(host: Host) -> bool:
-            status = self.gluster(host, "peer", "status", check=False)
-            return status.count("Peer in Cluster (Connected)") == len(self.peers) - 1
-
-        wait_for("all peers see each other", lambda: all(map(sees_all, self.peers)), every=POLL_S)
+        self.start_daemon(at)
+        self.until_answers(at)
+        self.wait_until_healed(at)
 
     @abc.abstractmethod
-    def start_daemon(self, host: Host) -> None: ...
-
-    @abc.abstractmethod
-    def shut_down(self, host: Host) -> None:
+    def shut_down(self, at: int) -> None:
         """Do what the administrator and systemd do before the network goes down."""
 
     @abc.abstractmethod
-    def wait_until_healed(self, host: Host) -> None: ...
+    def wait_until_healed(self, at: int) -> None: ...
 
 
 class Gd2raftPool(RebootablePool):
@@ -116,75 +82,62 @@ class Gd2raftPool(RebootablePool):
     label = ours.PROGRAM
 
     def __init__(self, rig: Rig, *, plain: bool) -> None:
-        super().__init__(rig)
+        super().__init__(GD2RAFT, rig)
         self._plain = plain
-        self._daemons = {host: ours.Peer(host) for host in self.peers}
 
-    def start_daemon(self, host: Host) -> None:
-        self._daemons[host].start()
-
-    def shut_down(self, host: Host) -> None:
+    def shut_down(self, at: int) -> None:
         if self._plain:
-            self._wait_for_yes(host)
+            self._wait_for_yes(at)
         else:
-            self._gd2(host, "peer", "maintenance", host.address, "enter", "--wait")
-        daemon = self._daemons[host].process
+            self.gd2("peer", "maintenance", self.hosts[at].address, "enter", "--wait", at=at)
+        daemon = self.daemons[at].process
         daemon.terminate()
         daemon.wait(ours.EXIT_S)
-        host.run([BIN / ours.PROGRAM, "stop-processes"], timeout_s=COMMAND_S)
+        self.run(PROGRAMS / GD2RAFT, "stop-processes", at=at)
 
-    def wait_until_healed(self, host: Host) -> None:
+    def wait_until_healed(self, at: int) -> None:
         if self._plain:
-            self._wait_for_yes(next(other for other in self.peers if other is not host))
+            other = 1 if at == 0 else 0
+            self._wait_for_yes(other)
         else:
-            self._gd2(host, "peer", "maintenance", host.address, "exit", "--wait")
+            self.gd2("peer", "maintenance", self.hosts[at].address, "exit", "--wait", at=at)
 
-    def _wait_for_yes(self, host: Host) -> None:
+    def _wait_for_yes(self, at: int) -> None:
+        host = self.hosts[at]
+
         def is_ok() -> bool:
-            self.gluster(host, "volume", "heal", VOLUME, check=False)
-            return self._gd2(host, "peer", "ok-to-stop", host.address, check=False) == 0
+            self.gluster("volume", "heal", VOLUME, at=at, check=False)
+            return self.gd2("peer", "ok-to-stop", host.address, at=at, check=False).returncode == 0
 
         wait_for(f"{host.name} is ok to stop", is_ok, COMMAND_S, every=POLL_S)
-
-    def _gd2(self, host: Host, *arguments: str, check: bool = True) -> int:
-        endpoint = f"http://{host.address}:{ours.CLIENT_PORT}"
-        options = [
-            "--endpoints",
-            endpoint,
-            "--secret-file",
-            str(self._daemons[host].state / "auth"),
-        ]
-        command = [str(BIN / "gd2"), *options, *arguments]
-        return host.run(command, timeout_s=COMMAND_S, check=check).returncode
 
 
 class GlusterdPool(RebootablePool):
     """Follows GlusterFS's guide: reboot, start self-heal, and wait until `heal info` is empty."""
 
     def __init__(self, rig: Rig) -> None:
-        super().__init__(rig)
+        super().__init__(GLUSTERD, rig)
         self.label = f"glusterd {theirs.version()}"
 
-    def start_daemon(self, host: Host) -> None:
-        host.run(["glusterd", "-p", "/run/gluster/glusterd.pid"], timeout_s=COMMAND_S)
-
-    def shut_down(self, host: Host) -> None:
+    def shut_down(self, at: int) -> None:
         """Debian's glusterd.service sends SIGTERM to its whole control group, including bricks."""
+        host = self.hosts[at]
         host.run(["kill", "-TERM", *map(str, _gluster_pids(host))], check=False)
         wait_for(
             f"GlusterFS on {host.name} has exited", lambda: not _gluster_pids(host), every=0.05
         )
 
-    def wait_until_healed(self, host: Host) -> None:
-        def is_healed() -> bool:
-            self.gluster(host, "volume", "heal", VOLUME, check=False)
-            clients = self.gluster(host, "volume", "status", VOLUME, "clients", check=False)
-            info = self.gluster(host, "volume", "heal", VOLUME, "info", check=False)
-            return clients.count(f"\n{self.client.address}:") >= len(self.peers) and re.findall(
-                r"Number of entries: (\S+)", info
-            ) == ["0"] * len(self.peers)
+    def wait_until_healed(self, at: int) -> None:
+        def output(*arguments: str) -> str:
+            return self.gluster("volume", *arguments, at=at, check=False).stdout
 
-        wait_for(f"{host.name} is healed", is_healed, COMMAND_S, every=POLL_S)
+        def is_healed() -> bool:
+            output("heal", VOLUME)
+            connections = output("status", VOLUME, "clients").count(f"\n{self.client.address}:")
+            pending = re.findall(r"Number of entries: (\S+)", output("heal", VOLUME, "info"))
+            return connections >= len(self.peers) and pending == ["0"] * len(self.peers)
+
+        wait_for(f"{self.hosts[at].name} is healed", is_healed, COMMAND_S, every=POLL_S)
 
 
 def _gluster_pids(host: Host) -> list[int]:

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from bench.common import arguments as common
 from bench.common import report
-from bench.reboot.pools import Gd2raftPool, GlusterdPool, RebootablePool
+from bench.reboot.pools import VOLUME, Gd2raftPool, GlusterdPool, RebootablePool
 from bench.reboot.writer import Writer
 from bench.rig import namespaces, ours, theirs
 from bench.rig.namespaces import Rig, RigError
@@ -86,13 +86,14 @@ def roll(make: Callable[[Rig], RebootablePool], size: int, down_s: float, *, kee
             pool = make(rig)
             print(f"{pool.label}, {size} peers, in {rig.directory}", file=sys.stderr, flush=True)
             pool.form()
-            writer = Writer(pool.mount("mount"))
+            pool.volume(VOLUME)
+            writer = Writer(pool.new_mount("mount"))
             writer.start()
             try:
                 longest_s, took_s = _reboot_all(pool, writer, down_s)
             finally:
                 writer.finish()
-            copies = [*map(pool.brick, pool.peers), pool.mount("check")]
+            copies = [*map(pool.brick_directory, pool.peers), pool.new_mount("check")]
             errors = writer.errors + [line for copy in copies for line in writer.missing_in(copy)]
     except RigError as error:
         raise NotDone(str(error)) from error
@@ -110,9 +111,9 @@ def _reboot_all(
 
     longest_s, took_s = [], []
     wait_for_writes(WARM_UP_WRITES)
-    for host in pool.peers:
+    for at in range(len(pool.peers)):
         first, began = len(writer.durations_s), time.monotonic()
-        pool.reboot(host, down_s)
+        pool.reboot_cleanly(at, down_s)
         took_s.append(time.monotonic() - began)
         wait_for_writes(1)  # The write in progress belongs to this reboot.
         longest_s.append(max(writer.durations_s[first:]))

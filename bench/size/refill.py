@@ -18,9 +18,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench.georep.sites import GD2RAFT, GLUSTERD
 from bench.integrity import disks
 from bench.integrity.pool import PEERS, Pool, pools
+from bench.rig.pool import GD2RAFT, GLUSTERD
 from bench.rig.sides import NotDone, wait_for
 
 MIB, BLOCK = 1 << 20, 4096

@@ -15,7 +15,6 @@ import json
 import os
 import random
 import shutil
-import sys
 import threading
 import time
 import xml.etree.ElementTree as ET
@@ -23,11 +22,11 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from bench.rig.namespaces import Host, Rig, RigError
+from bench.rig.pool import GLUSTERD, PROGRAMS, Pool
 from bench.rig.sides import wait_for
 
 ETC = Path("/etc/glusterfs")
 INSTALLED = Path("/var/lib/glusterd")
-PROGRAMS = Path(sys.executable).parent
 BRICKS = "/run/b"
 """Short: glusterd 10.3 fails to create a thin arbiter when bricks have long names."""
 READY_S = 120.0
@@ -132,18 +131,15 @@ class Cluster:
     def __enter__(self) -> Cluster:
         with contextlib.ExitStack() as stack:
             hosts = stack.enter_context(self._rig).hosts
-            self.peers, self.outside = hosts[: self._size], hosts[-1]
+            self.outside = hosts[-1]
+            self._pool = Pool(GLUSTERD, hosts, self.outside, self._rig)
+            self._pool.command_s = READY_S
+            self.peers = self._pool.peers
             for host in hosts:
                 _furnish(host, hosts, self.ipv6)
-            for peer in self.peers:
-                peer.run(["glusterd"])
-            for peer in self.peers:
-                self.until_answers(peer)
-            for peer in self.peers[1:]:
-                self.gluster("peer", "probe", peer.name)
-            if self.peers[1:]:
-                self.until_connected()
-                self.gluster("peer", "probe", self.peers[0].name, at=1)
+            for host in hosts[: self._size]:
+                host.run([GLUSTERD])
+            self._pool.assemble(self._size)
             self.until_connected()
             stack.callback(self._end_clients)
             self._stack = stack.pop_all()
@@ -164,38 +160,20 @@ class Cluster:
         Every 3 s, a glusterd dials a peer that was taken over, and counts it as connected until the
         reply arrives. A command at that moment changes nothing, and is repeated.
         """
-        command = ["gluster", "--mode=script", *words]
         for _ in range(3):
-            done = self.peers[at].run(command, check=False)
+            done = self._pool.gluster(*words, at=at, check=False)
             if "Locking failed on" not in done.stderr + done.stdout:
                 break
         if check and done.returncode:
-            raise RigError(
-                f"{self.peers[at].name}: {' '.join(command)}: {done.stderr or done.stdout}"
-            )
+            command = " ".join(done.args)
+            raise RigError(f"{self.peers[at].name}: {command}: {done.stderr or done.stdout}")
         return done.stdout
 
     def until_answers(self, peer: Host) -> None:
-        wait_for(
-            f"glusterd on {peer.name} answers",
-            lambda: peer.run(["gluster", "pool", "list"], check=False).returncode == 0,
-            READY_S,
-            every=0.2,
-        )
+        self._pool.until_answers(self._pool.hosts.index(peer))
 
     def until_connected(self) -> None:
-        wait_for(
-            "every glusterd sees the others",
-            lambda: all(
-                self.gluster("peer", "status", at=i, check=False).count(
-                    "Peer in Cluster (Connected)"
-                )
-                == len(self.peers) - 1
-                for i in range(len(self.peers))
-            ),
-            READY_S,
-            every=0.2,
-        )
+        self._pool.until_connected()
 
     def volume(self, name: str, shape: Sequence[str], bricks: int, *, start: bool = True) -> None:
         """Create a volume with `bricks` on the peers in turn. `shape` has the create arguments."""

@@ -11,12 +11,12 @@ import pytest
 from msgspec.structs import replace
 
 from bench.common import records
-from bench.georep.sites import GD2RAFT, GLUSTERD
 from bench.integrity import run
 from bench.integrity.versus import documents, space
 from bench.integrity.versus.clients import Clients
 from bench.integrity.versus.records import BYTES, CALLS, LOCKS, NAMES, SPOILED, Attempt, Cell
 from bench.integrity.versus.scene import TYPES
+from bench.rig.pool import GD2RAFT, GLUSTERD
 
 VERSUS = ("--versus", "glusterd", "--json")
 

@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 from kit.georep import PRE_S, glusterfind_changes, gsyncd_pids, until
 
-from bench.georep import machine, sessions, trees
-from bench.georep.sites import GD2RAFT, Site, sites
+from bench.georep import sessions, trees
+from bench.rig import machine
+from bench.rig.pool import GD2RAFT, Pool, pools
 from gd2raft.features.georep.programs.changelog_files import CHANGELOGS, index_paths
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(900)]
@@ -37,7 +38,7 @@ def times(index: Path) -> list[int]:
     return [int(entry[-10:]) for entry in index.read_bytes().split(b"\0")[:-1]]
 
 
-def expire(site: Site, index: Path) -> None:
+def expire(site: Pool, index: Path) -> None:
     """Restart the daemon, which cleans up at once if the other peer confirms its clock."""
     first = times(index)[0]
 
@@ -50,13 +51,13 @@ def expire(site: Site, index: Path) -> None:
     until("the index is shortened", has_expired)
 
 
-def assert_listed(site: Site, *lines: str) -> None:
+def assert_listed(site: Pool, *lines: str) -> None:
     until("glusterfind lists them", lambda: set(lines) <= glusterfind_changes(site, "backup", "v"))
 
 
 @pytest.mark.parametrize("mkfs", ["mkfs.xfs -q -l size=64m", "mkfs.ext4 -q -b 4096"])
 def test_sessions_and_glusterfind_continue_across_the_expiry_of_the_index(mkfs: str) -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=(2, 1)) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT, peers=(2, 1)) as (primary, secondary):
         host = primary.hosts[0]
         disk = f'truncate -s 2G "$0"; {mkfs} "$0"; mount -o loop "$0" {machine.BRICKS}'
         primary.run("sh", "-ec", disk, host.directory / "disk")

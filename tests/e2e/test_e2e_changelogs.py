@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.georep import machine
-from bench.georep.sites import GD2RAFT, sites
+from bench.rig import machine
+from bench.rig.pool import GD2RAFT, pools
 from bench.rig.sides import wait_for
 from gd2raft.features.georep.programs.changelog_files import CHANGELOGS, Index, decode, index_paths
 
@@ -55,7 +55,7 @@ def make_every_kind_of_change(top: Path) -> None:
 
 @pytest.mark.parametrize("deleted_paths", ["off", "on"])
 def test_the_reader_yields_the_same_lines_as_the_library(deleted_paths) -> None:
-    with sites(GD2RAFT) as (site,):
+    with pools(GD2RAFT) as (site,):
         site.volume("v")
         # With 1 s, a brick closes several changelogs per second, and the library's search fails.
         options = {"rollover-time": "3", "capture-del-path": deleted_paths, "changelog": "on"}

@@ -14,14 +14,14 @@ import pytest
 from searches import long_only
 
 from bench.common.browser import PHONE, WIDE, Page, open_page
-from bench.georep.sites import GD2RAFT, Site, sites
+from bench.rig.pool import GD2RAFT, Pool, pools
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
 NAME, DISK = "projects", "/run/disk"
 
 
-def create_on_btrfs(site: Site) -> None:
+def create_on_btrfs(site: Pool) -> None:
     for host in site.peers:
         (image := host.directory / "disk.img").touch()
         os.truncate(image, 2 << 30)
@@ -40,7 +40,7 @@ def submit(page: Page, button: str, field: str, text: str) -> None:
 
 
 def test_the_cards_show_a_check_a_snapshot_and_a_session_that_were_made_in_the_browser() -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=(3, 1)) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT, peers=(3, 1)) as (primary, secondary):
         create_on_btrfs(primary)
         (primary.mount(NAME) / "report").write_bytes(os.urandom(1 << 20))
         secondary.volume("backup")
@@ -84,7 +84,7 @@ def work_on(mounts: list[Path], seconds: int) -> None:
 
 @long_only
 def test_the_overview_charts_the_load_on_all_profiled_volumes() -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=(3, 1)) as (site, _):
+    with pools(GD2RAFT, GD2RAFT, peers=(3, 1)) as (site, _):
         create_on_btrfs(site)
         bricks = [f"{host.name}:{DISK}/images" for host in site.peers]
         site.gd2("volume", "create", "images", "disperse", "3", *bricks, "force")

@@ -39,14 +39,14 @@ def scene(tmp_path: Path) -> Iterator[Scene]:
 
 def test_slow_links_are_named_and_nothing_is_left_behind(scene: Scene, tmp_path: Path) -> None:
     volume, pool = scene.volume, scene.volume.site
-    first, (mount,) = pool.peers[0], volume.mounts.values()
+    first, (mount,) = pool.daemons[0], volume.mounts.values()
     before = volume.gd2("info"), sorted(mount.glob(".meta/graphs/*"))
     with pytest.raises(RigError, match="seconds"):
         volume.gd2("diagnose", "--seconds", "600")
 
     with scene.stack:
         causes.limit_rate(scene, first.host, inward=True)
-        text = pool.gd2("volume", "diagnose", "data", "--seconds", "3")
+        text = pool.gd2("volume", "diagnose", "data", "--seconds", "3").stdout
     assert f"1. The network link of peer {first.host.address} is slow" in text
 
     with first.host.network(), open_page() as page, scene.stack:
@@ -70,7 +70,7 @@ def test_slow_links_are_named_and_nothing_is_left_behind(scene: Scene, tmp_path:
 
 @pytest.mark.long
 def test_health_reports_a_brick_and_a_link_for_as_long_as_they_are_slow(scene: Scene) -> None:
-    first, second, _ = scene.volume.site.peers
+    first, second, _ = scene.volume.site.daemons
 
     def reported() -> set[tuple[str, str]]:
         first.close()

@@ -15,11 +15,11 @@ from kit.crashes import is_settled
 from kit.pool import MakePool
 from kit.waiting import until
 
-from bench.georep import machine
 from bench.integrity import disks
 from bench.integrity.cell import DAMAGED, Cell, Rendezvous
 from bench.integrity.pool import PEERS, Pool, pools
 from bench.integrity.volume_types import TYPES
+from bench.rig import machine
 from gd2raft.brick import bitrot, heal_index, marks
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core.copies.entries import RANGE_BYTES

@@ -16,9 +16,10 @@ import pytest
 from kit import system_python
 from kit.georep import WAIT_S, assert_read_only, gsyncd_pids, session, until
 
-from bench.georep import machine, sessions, trees
-from bench.georep.sites import GD2RAFT, Site, sites
+from bench.georep import sessions, trees
+from bench.rig import machine
 from bench.rig.namespaces import Host
+from bench.rig.pool import GD2RAFT, Pool, pools
 from gd2raft.features.georep import records, turns
 from gd2raft.features.georep.differences import TEST_FILE
 
@@ -36,7 +37,7 @@ def create_odd_names(top: Path) -> None:
     os.chmod(top / latin1, 0o751)
 
 
-def connect(primary: Site, secondary: Site) -> tuple[Path, Path, str]:
+def connect(primary: Pool, secondary: Pool) -> tuple[Path, Path, str]:
     """Replicate v, which already has files, to w. Return both mounts and the used token."""
     primary.volume("v")
     secondary.volume("w")
@@ -50,22 +51,22 @@ def connect(primary: Site, secondary: Site) -> tuple[Path, Path, str]:
     return here, there, token
 
 
-def states(site: Site) -> list[str]:
+def states(site: Pool) -> list[str]:
     return [worker["worker_status"] for worker in session(site)["workers"]]
 
 
-def refusal(site: Site, *words: str) -> str:
+def refusal(site: Pool, *words: str) -> str:
     done = site.gd2(*words, check=False)
     assert done.returncode != 0, done
     return done.stderr
 
 
-def health(site: Site) -> str:
+def health(site: Pool) -> str:
     return " ".join(site.gd2("health", check=False).stdout.split())
 
 
 def test_two_commands_make_a_copy_that_a_planned_failover_takes_over_without_loss() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         here, there, token = connect(primary, secondary)
         assert_read_only(there)
         assert "secondary of peer1::v" in secondary.gd2("georep", "status").stdout
@@ -109,7 +110,7 @@ def test_replication_and_failover_work_where_the_systems_python_is_3_9(
         furnish(host, release)
 
     monkeypatch.setattr(machine, "furnish", furnish_with_old_python)
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         here, there, _ = connect(primary, secondary)
         worker = gsyncd_pids(primary, "worker")[0]
         assert primary.run("readlink", f"/proc/{worker}/exe").stdout.endswith("python3.9\n")
@@ -121,18 +122,18 @@ def test_replication_and_failover_work_where_the_systems_python_is_3_9(
         trees.until_equal(there, here)
 
 
-def passwd(site: Site) -> str:
+def passwd(site: Pool) -> str:
     return site.run("cat", "/etc/passwd").stdout
 
 
-def metrics(site: Site) -> str:
+def metrics(site: Pool) -> str:
     fetch = "import urllib.request as u; print(u.urlopen('http://localhost:24007/metrics').read())"
     return site.run("/usr/bin/python3", "-c", fetch).stdout
 
 
 @long
 def test_a_failback_after_a_forced_failover_merges_the_changes_of_both_sites() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         here, there, _ = connect(primary, secondary)
         (here / "rots").write_text("the same at both sites")
         sessions.catch_up(primary, "v", 150)
@@ -176,7 +177,7 @@ def test_a_failback_after_a_forced_failover_merges_the_changes_of_both_sites() -
 
 @long
 def test_status_and_health_name_each_fault_and_replication_recovers() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         here, there, _ = connect(primary, secondary)
         primary.gd2("georep", "config", "v", "lag-limit=5")
         machine.stop_sshd(secondary.hosts[0])
@@ -202,7 +203,7 @@ def test_status_and_health_name_each_fault_and_replication_recovers() -> None:
 
 @long
 def test_files_that_arrive_empty_fail_the_start_and_a_resync_repairs_them() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         primary.volume("v")
         secondary.volume("w")
         trees.populate(primary.mount("v") / "before")
@@ -220,7 +221,7 @@ def test_files_that_arrive_empty_fail_the_start_and_a_resync_repairs_them() -> N
 
 @long
 def test_a_session_survives_a_replaced_brick_a_lost_host_a_dead_monitor_and_a_reboot() -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=(2, 3)) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT, peers=(2, 3)) as (primary, secondary):
         here, there, _ = connect(primary, secondary)
         until("the roles settle", lambda: states(primary) == ["Active", "Passive"])
 
@@ -256,7 +257,7 @@ def test_a_session_survives_a_replaced_brick_a_lost_host_a_dead_monitor_and_a_re
         until("both sets are idle", lambda: session(primary)["lag_seconds"] == 0)
 
 
-def until_healed(primary: Site) -> None:
+def until_healed(primary: Pool) -> None:
     def healed() -> bool:
         primary.gluster("volume", "heal", "v", check=False)
         return primary.gluster("volume", "heal", "v", "info").stdout.count("entries: 0") == 2
@@ -266,7 +267,7 @@ def until_healed(primary: Site) -> None:
 
 @long
 def test_renames_and_deletions_that_were_made_during_reboots_reach_the_secondary() -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=(2, 1)) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT, peers=(2, 1)) as (primary, secondary):
         here, there, _ = connect(primary, secondary)
         for name in ("0", "1", "lost"):
             trees.populate(here / name)
@@ -302,7 +303,7 @@ def test_renames_and_deletions_that_were_made_during_reboots_reach_the_secondary
         until("health reports the gap", lambda: "has skipped changes" in health(primary))
 
 
-def overwrite_a_changelog(primary: Site, mount: Path, prefix: str) -> None:
+def overwrite_a_changelog(primary: Pool, mount: Path, prefix: str) -> None:
     """Change an option while files are renamed, until the brick closes two changelogs at once.
 
     A worker also finds a new name without a changelog, but not the removal of the old name.
@@ -331,7 +332,7 @@ def overwrite_a_changelog(primary: Site, mount: Path, prefix: str) -> None:
 
 @long
 def test_an_overwritten_changelog_is_sent_or_else_reported_and_repaired() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         here, there, _ = connect(primary, secondary)
         for number in range(600):
             (here / f"old{number}").write_text(str(number))
@@ -372,7 +373,7 @@ print(u.urlopen(request, context=u.ssl._create_unverified_context()).read().deco
 """
 
 
-def rest_client(site: Site) -> Callable[..., Any]:
+def rest_client(site: Pool) -> Callable[..., Any]:
     site.gd2("user", "add", "robot", "role", "admin")
     token = site.gd2("token", "create", "robot").stdout.strip()
 
@@ -387,7 +388,7 @@ def rest_client(site: Site) -> Callable[..., Any]:
 
 @long
 def test_the_routes_of_glusterd2_set_up_a_session() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         primary.volume("v")
         secondary.volume("w")
         near, far = rest_client(primary), rest_client(secondary)

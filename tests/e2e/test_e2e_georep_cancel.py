@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 from kit.georep import assert_read_only, gsyncd_pids, session, until
 
-from bench.georep import machine, trees
-from bench.georep.sites import GD2RAFT, sites
+from bench.georep import trees
+from bench.rig import machine
+from bench.rig.pool import GD2RAFT, pools
 
 pytestmark = [
     pytest.mark.real,
@@ -17,7 +18,7 @@ pytestmark = [
 
 @pytest.mark.parametrize("link", ["up", "down"])
 def test_a_cancelled_failover_leaves_the_primary_writable_and_replicating(link: str) -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         primary.volume("v")
         secondary.volume("w")
         here, there = primary.mount("v"), secondary.mount("w")

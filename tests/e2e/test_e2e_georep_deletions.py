@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from kit.georep import WAIT_S, mount_disk
 
-from bench.georep import machine
 from bench.georep.sessions import catch_up, with_token
-from bench.georep.sites import GD2RAFT, Site, sites
+from bench.rig import machine
+from bench.rig.pool import GD2RAFT, Pool, pools
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.features.georep.programs.mount_options import GSYNCD_PID
@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 FILES = 500
 
 
-def mount_as_worker(site: Site, name: str) -> Path:
+def mount_as_worker(site: Pool, name: str) -> Path:
     (target := site.client.directory / name).mkdir()
     volume = ("--volfile-server", site.hosts[0].name, "--volfile-id", "w")
     site.client.run(["glusterfs", *volume, f"--client-pid={GSYNCD_PID}", target])
@@ -30,7 +30,7 @@ def mount_as_worker(site: Site, name: str) -> Path:
 
 
 def test_a_distribute_secondary_applies_one_deletion_at_a_time() -> None:
-    with sites(GD2RAFT) as (secondary,):
+    with pools(GD2RAFT) as (secondary,):
         mount_disk(secondary, "loop,wsync")
         secondary.volume("w")
         secondary.gluster("volume", "set", "w", "performance.enable-least-priority", "off")
@@ -55,7 +55,7 @@ def test_a_distribute_secondary_applies_one_deletion_at_a_time() -> None:
 
 
 def test_a_file_that_has_lost_its_link_file_on_the_secondary_is_still_replaced() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         primary.volume("v")
         host, paths = secondary.hosts[0], [f"{machine.BRICKS}/w{number}" for number in range(3)]
         secondary.gluster("volume", "create", "w", *(f"{host.name}:{p}" for p in paths), "force")

@@ -15,9 +15,10 @@ from typing import Any, NamedTuple
 import pytest
 
 from bench.common import report as bench_report
-from bench.georep import machine, sessions, trees
-from bench.georep.sites import GD2RAFT, Site, sites
+from bench.georep import sessions, trees
 from bench.peers.against import unpack
+from bench.rig import machine
+from bench.rig.pool import GD2RAFT, Pool, pools
 from bench.rig.sides import wait_for
 from gd2raft.features.georep import accounts
 from gd2raft.features.georep.differences import TEST_FILE
@@ -49,8 +50,8 @@ echo x | dd of=old-sparse bs=1M seek=9 conv=notrunc; setfattr -n security.NTACL 
 
 
 class Pair(NamedTuple):
-    primary: Site
-    secondary: Site
+    primary: Pool
+    secondary: Pool
     here: Path
     there: Path
 
@@ -74,7 +75,7 @@ class Pair(NamedTuple):
 
 
 def connect(
-    primary: Site, secondary: Site, *options: str, before: str = "", as_root: bool = False
+    primary: Pool, secondary: Pool, *options: str, before: str = "", as_root: bool = False
 ) -> Pair:
     for site, name in ((primary, "v"), (secondary, "w")):
         site.volume(name)
@@ -109,7 +110,7 @@ def write_images(top: Path, count: int) -> None:
 
 @pytest.fixture(scope="module")
 def sharded() -> Iterator[Pair]:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         yield connect(primary, secondary, *SHARDED, before=BEFORE)
 
 
@@ -216,7 +217,7 @@ def test_a_check_finds_damage_that_stops_a_failover_until_it_is_repaired(sharded
 
 @long
 def test_a_hundred_sharded_images_arrive_whole_while_a_busy_one_raises_no_alarm() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         pair = connect(primary, secondary, *SHARDED)
         for batch in range(4):
             write_images(pair.here / "images", 25)
@@ -236,7 +237,7 @@ def test_a_hundred_sharded_images_arrive_whole_while_a_busy_one_raises_no_alarm(
 
 @long
 def test_growing_the_primary_deletes_nothing_on_the_secondary() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         pair = connect(primary, secondary)
         primary.gluster(
             "volume", "add-brick", "v", primary.brick("v2"), primary.brick("v3"), "force"
@@ -260,7 +261,7 @@ def test_growing_the_primary_deletes_nothing_on_the_secondary() -> None:
 @long
 def test_renames_and_deletions_arrive_although_a_rebalance_moves_the_files_between_them() -> None:
     each = "for i in $(seq 30); do {}; done".format
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         pair = connect(
             primary,
             secondary,
@@ -292,7 +293,7 @@ def test_renames_and_deletions_arrive_although_a_rebalance_moves_the_files_betwe
 
 @pytest.mark.parametrize("as_root", [False, pytest.param(True, marks=long)])
 def test_a_file_is_sent_again_if_its_only_write_fails(as_root: bool) -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         disk = f"{machine.BRICKS}/w"
         secondary.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=1p", "tmpfs", disk)
         # With a reserve, the brick would soon refuse to open the file, which rsync does notice.
@@ -313,7 +314,7 @@ def test_a_file_is_sent_again_if_its_only_write_fails(as_root: bool) -> None:
 
 @long
 def test_files_arrive_whole_after_the_secondary_was_full() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         disk = f"{machine.BRICKS}/w"
         secondary.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=24m", "tmpfs", disk)
         pair = connect(primary, secondary)
@@ -333,7 +334,7 @@ def test_files_arrive_whole_after_the_secondary_was_full() -> None:
 
 @long
 def test_damage_on_the_secondarys_brick_stays_reported_until_the_advice_repairs_it() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         pair = connect(primary, secondary, before="echo intact | tee rots lost; touch -d @9 rots")
         pair.catch_up()
         brick = secondary.hosts[0].path(f"{machine.BRICKS}/w")
@@ -356,7 +357,7 @@ def test_damage_on_the_secondarys_brick_stays_reported_until_the_advice_repairs_
 
 @long
 def test_a_name_that_the_primary_cannot_look_up_is_reported_and_stops_no_other_file() -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=(2, 1)) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT, peers=(2, 1)) as (primary, secondary):
         pair = connect(primary, secondary, before="echo 1 > f")
         pair.catch_up()
         primary.gd2("georep", "pause", "v")
@@ -387,7 +388,7 @@ def shuffle_names(directory: Path, chosen: random.Random) -> None:
 
 @long
 def test_names_converge_although_several_workers_replay_their_changes_independently() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         primary.gluster("volume", "create", "v", *map(primary.brick, "xyz"), "force")
         primary.gluster("volume", "start", "v")
         secondary.volume("w")
@@ -411,7 +412,7 @@ def test_names_converge_although_several_workers_replay_their_changes_independen
 @long
 @pytest.mark.parametrize("senders", [1, 3], ids=["by the same brick", "by another brick"])
 def test_a_write_that_reached_only_some_replicas_of_a_full_secondary_is_repeated(senders) -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=(senders, 2)) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT, peers=(senders, 2)) as (primary, secondary):
         disk = f"{machine.BRICKS}/w"
         for at in (0, 1):
             secondary.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=6m", "tmpfs", disk, at=at)
@@ -447,7 +448,7 @@ def test_a_write_that_reached_only_some_replicas_of_a_full_secondary_is_repeated
 
 @long
 def test_a_copy_that_a_full_dispersed_secondary_has_ruined_is_replaced_or_named() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         bricks = [f"{machine.BRICKS}/w{number}" for number in range(3)]
         named = [f"{secondary.hosts[0].name}:{brick}" for brick in bricks]
         secondary.gluster("volume", "create", "w", "disperse", "3", *named, "force")
@@ -493,7 +494,7 @@ def test_a_copy_that_a_full_dispersed_secondary_has_ruined_is_replaced_or_named(
 
 @long
 def test_a_file_that_cannot_be_written_is_named_and_the_key_reads_only_the_volume() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         outside = f"{machine.BRICKS}/other"
         secondary.run("sh", "-c", f"mkdir {outside}; echo private > {outside}/file")
         pair = connect(primary, secondary, before=f"mkdir locked; echo 1 > own; ln -s {outside} l")
@@ -526,7 +527,7 @@ def test_a_sharded_session_of_an_earlier_release_repairs_itself_after_the_upgrad
 ) -> None:
     unpack((bench_report.ROOT / "tests/released/0.8.0/commit").read_text().strip(), tmp_path)
     monkeypatch.setenv("PYTHONPATH", f"{tmp_path}:{tmp_path}/cli:{tmp_path}/volgen")
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         pair = connect(primary, secondary, *SHARDED, before="head -c 10M /dev/urandom > image")
         pair.catch_up()
         assert (pair.there / "image").stat().st_size == 0
@@ -542,7 +543,7 @@ def test_a_sharded_session_of_an_earlier_release_repairs_itself_after_the_upgrad
 
 @long
 def test_a_root_session_loses_no_shard() -> None:
-    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
         pair = connect(primary, secondary, *SHARDED, as_root=True)
         pair.catch_up()
         pair.shell("for i in $(seq 40); do dd if=/dev/urandom of=$i bs=1M count=14; done")

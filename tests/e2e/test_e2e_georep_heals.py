@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from kit.georep import WAIT_S, session, until
 
-from bench.georep import machine
 from bench.georep.sessions import catch_up, with_token
-from bench.georep.sites import GD2RAFT, sites
+from bench.rig import machine
+from bench.rig.pool import GD2RAFT, pools
 from gd2raft.core.volumes.brick_layout import HEAL_DIRECTORY
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
@@ -22,7 +22,7 @@ def files(root: Path) -> dict[str, str]:
 
 
 def test_directories_are_renamed_and_deleted_without_the_active_brick() -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=[3, 1]) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT, peers=[3, 1]) as (primary, secondary):
         primary.volume("v")
         secondary.volume("w")
         mount, renames = primary.mount("v"), {"a/one": "b/new 100%", "b/two": "a/moved"}

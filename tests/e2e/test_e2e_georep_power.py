@@ -7,9 +7,10 @@ import subprocess
 import pytest
 from kit.georep import mount_disk, session, until
 
-from bench.georep import machine, sessions, trees
-from bench.georep.sites import GD2RAFT, GLUSTERD, Site, sites
+from bench.georep import sessions, trees
 from bench.integrity.disks import Disk
+from bench.rig import machine
+from bench.rig.pool import GD2RAFT, GLUSTERD, Pool, pools
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 long = pytest.mark.long
@@ -18,7 +19,7 @@ FIRST = "mkdir d; for f in a b c d/e; do head -c 300K /dev/urandom > $f; done"
 CHANGES = "mv a d/a; rm b; ln -s d l; mkdir new; chmod 700 d; echo more >> c; echo new > new/f"
 
 
-def connect(primary: Site, secondary: Site, way: str) -> None:
+def connect(primary: Pool, secondary: Pool, way: str) -> None:
     if way == "token":
         sessions.with_token(primary, secondary, "v", "w")
         return
@@ -40,7 +41,7 @@ def connect(primary: Site, secondary: Site, way: str) -> None:
 def test_a_checkpoint_survives_a_power_cut_of_the_secondary(
     daemon: str, way: str, options: str
 ) -> None:
-    with sites(GD2RAFT, daemon) as (primary, secondary):
+    with pools(GD2RAFT, daemon) as (primary, secondary):
         mount_disk(secondary, options)
         primary.volume("v")
         secondary.volume("w")
@@ -64,7 +65,7 @@ def test_a_checkpoint_survives_a_power_cut_of_the_secondary(
 
 @long
 def test_changes_count_as_sent_only_while_a_quorum_of_the_secondary_can_flush() -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=(1, 3)) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT, peers=(1, 3)) as (primary, secondary):
         primary.volume("v")
         secondary.volume("w")
         connect(primary, secondary, "token")

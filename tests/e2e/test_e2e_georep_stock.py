@@ -8,9 +8,10 @@ from pathlib import Path
 import pytest
 from kit.waiting import until
 
-from bench.georep import machine, sessions, trees
+from bench.georep import sessions, trees
 from bench.georep.sessions import StockSession
-from bench.georep.sites import GD2RAFT, GLUSTERD, Site, sites
+from bench.rig import machine
+from bench.rig.pool import GD2RAFT, GLUSTERD, Pool, pools
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 long = pytest.mark.long
@@ -19,7 +20,7 @@ USER = "geo"
 MARKER = "vols/v/marker.tstamp"
 
 
-def volumes(primary: Site, secondary: Site) -> tuple[Path, Path]:
+def volumes(primary: Pool, secondary: Pool) -> tuple[Path, Path]:
     """Make the volumes v and w, put files in v, and return both mounts."""
     primary.volume("v")
     secondary.volume("w")
@@ -46,7 +47,7 @@ def until_follows_changelogs(session: StockSession) -> None:
     until(lambda: "Changelog Crawl" in crawls(), "a worker follows the changelogs", 120, every=1)
 
 
-def unprivileged_session(primary: Site, secondary: Site) -> StockSession:
+def unprivileged_session(primary: Pool, secondary: Pool) -> StockSession:
     """Follow GlusterFS's guide for a session that does not log in as root."""
     for at in range(len(secondary.peers)):
         # GlusterFS's forced command refuses rsync if the login shell is dash.
@@ -70,7 +71,7 @@ def unprivileged_session(primary: Site, secondary: Site) -> StockSession:
 
 
 def test_a_session_works_through_its_whole_lifecycle() -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=[2, 1]) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT, peers=[2, 1]) as (primary, secondary):
         source, copy = volumes(primary, secondary)
         session, port = StockSession(primary, secondary, "v", "w"), ("ssh-port", "2222")
         machine.stop_sshd(secondary.hosts[0])
@@ -125,7 +126,7 @@ def test_a_session_works_through_its_whole_lifecycle() -> None:
 @pytest.mark.parametrize("user", ["root", USER])
 @pytest.mark.parametrize("daemons", [(GLUSTERD, GD2RAFT), (GD2RAFT, GLUSTERD)], ids="-to-".join)
 def test_either_side_may_be_glusterd(daemons: tuple[str, str], user: str) -> None:
-    with sites(*daemons, peers=[1, 2] if daemons[1] == GD2RAFT else [2, 1]) as (primary, secondary):
+    with pools(*daemons, peers=[1, 2] if daemons[1] == GD2RAFT else [2, 1]) as (primary, secondary):
         source, copy = volumes(primary, secondary)
         if user == USER:
             session = unprivileged_session(primary, secondary)
@@ -145,7 +146,7 @@ def test_either_side_may_be_glusterd(daemons: tuple[str, str], user: str) -> Non
 @pytest.mark.timeout(1800)  # On a new machine, this waits for debootstrap.
 @pytest.mark.parametrize("way", ["token", "gluster"])
 def test_files_arrive_whole_on_debian_13(way: str) -> None:
-    with sites(GD2RAFT, GD2RAFT, release=13) as (primary, secondary):
+    with pools(GD2RAFT, GD2RAFT, release=13) as (primary, secondary):
         assert "glusterfs 11" in primary.gluster("--version").stdout
         source, copy = volumes(primary, secondary)
         session = StockSession(primary, secondary, "v", "w")
@@ -161,7 +162,7 @@ def test_files_arrive_whole_on_debian_13(way: str) -> None:
         assert "sync_jobs:3\n" in session.gluster("config")
 
 
-def monitors(site: Site) -> list[str]:
+def monitors(site: Pool) -> list[str]:
     """Return the program of each running monitor."""
     every = (line for host in site.hosts for line in host.processes().values())
     lines = [line for line in every if {"monitor", "--monitor"} & set(line)]
@@ -171,7 +172,7 @@ def monitors(site: Site) -> list[str]:
 @long
 @pytest.mark.timeout(1500)
 def test_a_takeover_and_its_undo_keep_a_session_without_a_resync() -> None:
-    with sites(GLUSTERD, GLUSTERD, peers=[2, 1]) as (primary, secondary):
+    with pools(GLUSTERD, GLUSTERD, peers=[2, 1]) as (primary, secondary):
         source, copy = volumes(primary, secondary)
         session = unprivileged_session(primary, secondary)
         assert "arriving empty" in primary.gd2("takeover", "check").stdout
@@ -220,7 +221,7 @@ def test_a_takeover_and_its_undo_keep_a_session_without_a_resync() -> None:
 
 @long
 def test_an_undo_gives_glusterd_the_sessions_that_were_created_and_deleted() -> None:
-    with sites(GLUSTERD, GD2RAFT, peers=[2, 1]) as (primary, secondary):
+    with pools(GLUSTERD, GD2RAFT, peers=[2, 1]) as (primary, secondary):
         source, copy = volumes(primary, secondary)
         machine.allow_login(primary.hosts[0], secondary.hosts[0])
         deleted, created = (StockSession(primary, secondary, "v", name) for name in ("x", "w"))

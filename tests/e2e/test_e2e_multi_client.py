@@ -17,9 +17,9 @@ from kit.pool import MakePool
 from kit.waiting import until
 
 from bench.common.browser import open_page
-from bench.georep.sites import GD2RAFT, Site, sites
 from bench.integrity.volume_types import TYPES
 from bench.rig.namespaces import RigError
+from bench.rig.pool import GD2RAFT, Pool, pools
 
 pytestmark = pytest.mark.real
 
@@ -38,7 +38,7 @@ VERIFY = "select count(*) from t; pragma integrity_check"
 
 
 class Mounts(NamedTuple):
-    site: Site
+    site: Pool
     volume: str
     points: list[str]
 
@@ -53,13 +53,13 @@ class Mounts(NamedTuple):
 
 
 @pytest.fixture(scope="module")
-def site() -> Iterator[Site]:
-    with sites(GD2RAFT) as (made,):
+def site() -> Iterator[Pool]:
+    with pools(GD2RAFT) as (made,):
         yield made
 
 
 @pytest.fixture(scope="module", params=["replica3", *OTHERS])
-def mounts(site: Site, request: pytest.FixtureRequest) -> Mounts:
+def mounts(site: Pool, request: pytest.FixtureRequest) -> Mounts:
     """Mount a volume twice, with the options that `gd2` prints."""
     kind = TYPES[request.param]
     bricks = (site.brick(f"{kind.name}{number}") for number in range(kind.width))

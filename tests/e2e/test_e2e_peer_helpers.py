@@ -10,7 +10,7 @@ import pytest
 from kit.georep import glusterfind_changes
 from kit.waiting import until
 
-from bench.georep.sites import GD2RAFT, Done, Site, sites
+from bench.rig.pool import GD2RAFT, Done, Pool, pools
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -18,18 +18,18 @@ WORKDIR = "/var/lib/glusterd"
 
 
 @pytest.fixture(scope="module")
-def site() -> Iterator[Site]:
-    with sites(GD2RAFT, peers=[2]) as (made,):
+def site() -> Iterator[Pool]:
+    with pools(GD2RAFT, peers=[2]) as (made,):
         yield made
 
 
-def refusal(site: Site, *words: str) -> str:
+def refusal(site: Pool, *words: str) -> str:
     done = site.gluster("system::", *words, check=False)
     assert done.returncode == 1, done
     return done.stderr
 
 
-def test_helpers_run_on_every_peer_and_other_programs_do_not(site: Site) -> None:
+def test_helpers_run_on_every_peer_and_other_programs_do_not(site: Pool) -> None:
     assert "common_secret.pem.pub" in site.gluster("system::", "execute", "gsec_create").stdout
     common = f"{WORKDIR}/geo-replication/common_secret.pem.pub"
     collected = site.hosts[0].path(common).read_text()
@@ -49,7 +49,7 @@ def test_helpers_run_on_every_peer_and_other_programs_do_not(site: Site) -> None
     assert site.gluster(remote, "system::", "execute", "gsec_create", check=False).returncode == 1
 
 
-def test_glusterfind_lists_the_changes_on_all_peers(site: Site) -> None:
+def test_glusterfind_lists_the_changes_on_all_peers(site: Pool) -> None:
     site.volume("v", replicated=False)
     mount = site.mount("v")
     (mount / "before").write_text("not listed")
@@ -75,7 +75,7 @@ def test_glusterfind_lists_the_changes_on_all_peers(site: Site) -> None:
     assert "No sessions" in site.run("glusterfind", "list").stdout
 
 
-def test_the_mountbroker_gives_a_user_only_the_granted_volume(site: Site) -> None:
+def test_the_mountbroker_gives_a_user_only_the_granted_volume(site: Pool) -> None:
     site.gluster("volume", "create", "copy", site.brick("copy"), "force")
     site.gluster("volume", "start", "copy")
     site.run("useradd", "--user-group", "geo")

@@ -10,8 +10,9 @@ from kit.network import defaults, health_says, mounted
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
-from bench.georep.machine import kill
-from bench.georep.sites import GD2RAFT, GLUSTERD, Site, sites
+from bench.rig.machine import kill
+from bench.rig.pool import GD2RAFT, GLUSTERD, pools
+from bench.rig.pool import Pool as RigPool
 from bench.rig.sides import count
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -75,22 +76,22 @@ def test_only_peers_can_mount_shared_storage(make_pool: MakePool) -> None:
         assert (own / "file").read_text() == "text"
 
 
-def switch(site: Site, value: str) -> None:
+def switch(site: RigPool, value: str) -> None:
     site.gluster("volume", "set", "all", "cluster.enable-shared-storage", value)
 
 
-def mounts(site: Site) -> list[int]:
+def mounts(site: RigPool) -> list[int]:
     """Return how often each server has the volume mounted."""
     tables = (Path(f"/proc/{host.pid}/mounts").read_text() for host in site.hosts)
     return [table.count(f" {MOUNT_POINT} fuse.glusterfs ") for table in tables]
 
 
-def shared_file(site: Site, at: int) -> Path:
+def shared_file(site: RigPool, at: int) -> Path:
     return site.hosts[at].path(f"{MOUNT_POINT}/file")
 
 
 def test_the_option_creates_mounts_and_deletes_the_volume() -> None:
-    with sites(GD2RAFT, peers=[2], spare=[1]) as (site,):
+    with pools(GD2RAFT, peers=[2], spare=[1]) as (site,):
         switch(site, "enable")
         assert mounts(site) == [1, 1, 0]
         shared_file(site, 0).write_text("text")
@@ -133,7 +134,7 @@ def test_the_option_creates_mounts_and_deletes_the_volume() -> None:
 
 @pytest.mark.long
 def test_shared_storage_that_glusterd_made_is_taken_over() -> None:
-    with sites(GLUSTERD, peers=[2]) as (site,):
+    with pools(GLUSTERD, peers=[2]) as (site,):
         switch(site, "enable")
         fstabs = [host.path("/etc/fstab") for host in site.hosts]
         until(lambda: all(SHARED in each.read_text() for each in fstabs), "glusterd's hook has run")

@@ -9,7 +9,8 @@ from kit.machine import Namespaced, Running
 
 from bench.rig import namespaces, theirs
 from bench.rig.namespaces import Host
-from bench.takeover.cluster import PROGRAMS, READY_S, Cluster, config
+from bench.rig.pool import PROGRAMS
+from bench.takeover.cluster import READY_S, Cluster, config
 
 pytestmark = [
     pytest.mark.real,

@@ -10,11 +10,10 @@ from typing import NamedTuple
 
 from bench.advice.follower import is_well
 from bench.fleet.state import ZONES, zone_of
-from bench.georep import machine
-from bench.georep.sites import GD2RAFT, PROGRAMS, Done
 from bench.integrity.disks import STATE
-from bench.rig import ours
+from bench.rig import machine, ours
 from bench.rig.namespaces import Host, Rig
+from bench.rig.pool import GD2RAFT, PROGRAMS, Done
 from bench.rig.sides import NotDone, wait_for
 
 DEVICE_BYTES = 8 * 2**30

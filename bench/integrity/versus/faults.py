@@ -6,12 +6,12 @@ import time
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from bench.georep.sites import GLUSTERD
 from bench.integrity import disks
 from bench.integrity.pool import PEERS, Pool
 from bench.integrity.versus.scene import MOUNTING_PEERS, Scene
 from bench.integrity.volume_types import VolumeType
 from bench.rig.namespaces import Host
+from bench.rig.pool import GLUSTERD
 
 BREAKS_S = ((5, 11), (12, 25))
 REST_S = 3.0

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from bench.common import records, report
-from bench.georep.sites import GD2RAFT, GLUSTERD
+from bench.rig.pool import GD2RAFT, GLUSTERD
 
 NAMES, BYTES, CALLS, LOCKS = "lost names", "wrong files", "failed calls", "double locks"
 READS, MOUNTS, SPACE = "failed reads", "ended mounts", "files that keep space"

@@ -15,7 +15,6 @@ from pathlib import Path
 
 from bench.common import report
 from bench.common.records import Log, now, portable
-from bench.georep.sites import GD2RAFT, GLUSTERD
 from bench.integrity.row import DEADLINE_S
 from bench.integrity.versus import records
 from bench.integrity.versus.faults import FAULTS
@@ -23,6 +22,7 @@ from bench.integrity.versus.records import Attempt, Comparison
 from bench.integrity.versus.scene import TYPES
 from bench.peers.against import environment_of
 from bench.rig import namespaces, theirs
+from bench.rig.pool import GD2RAFT, GLUSTERD
 from bench.rig.sides import NotDone
 
 CELLS = [f"{fault}/{kind}" for fault in FAULTS for kind in TYPES]

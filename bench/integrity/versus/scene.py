@@ -10,8 +10,6 @@ from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
-from bench.georep import machine
-from bench.georep.sites import GD2RAFT
 from bench.integrity import disks, volume_types
 from bench.integrity.cell import SETTLE_S
 from bench.integrity.pool import PEERS, Finding, Mounter, Pool
@@ -19,7 +17,9 @@ from bench.integrity.versus import documents, space
 from bench.integrity.versus.clients import Clients
 from bench.integrity.versus.records import MOUNTS, SPACE
 from bench.integrity.volume_types import VolumeType
+from bench.rig import machine
 from bench.rig.namespaces import Host
+from bench.rig.pool import GD2RAFT
 from bench.rig.sides import NotDone, wait_for
 
 _KNOWN = volume_types.TYPES | {"replica2x2": VolumeType("replica2x2", "replica 2", 2, sets=2)}

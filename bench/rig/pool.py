@@ -1,6 +1,6 @@
-"""Two real pools on one network, each managed by gd2raft or by the real glusterd.
+"""The common lab: real pools on one network, each managed by gd2raft or by the real glusterd.
 
-    with sites(GD2RAFT, GLUSTERD) as (primary, secondary):
+    with pools(GD2RAFT, GLUSTERD) as (primary, secondary):
         primary.volume("v")
         secondary.volume("w")
         ...
@@ -8,6 +8,8 @@
 
 Both daemons use their default paths, so `gd2` and `gluster` need no options. Every server runs
 sshd, but no server can log in to another until `machine.allow_login` is called.
+
+A benchmark that prepares its servers in another way derives its pool from `Pool` or `BarePool`.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from bench.georep import machine
+from bench.rig import machine
 from bench.rig.namespaces import Host, Rig
 from bench.rig.sides import wait_for
 
@@ -31,8 +33,12 @@ LOG_TAIL_CHARS = 3000
 Done = subprocess.CompletedProcess[str]
 
 
-class Site:
+class Pool:
     """One pool. In every method, `at` is the index of a server in `hosts`."""
+
+    command_s = COMMAND_S
+    by_address = False
+    """Whether the peers are probed by their addresses instead of their names."""
 
     def __init__(self, daemon: str, hosts: Sequence[Host], client: Host, rig: Rig) -> None:
         self.daemon = daemon
@@ -40,7 +46,7 @@ class Site:
         """The servers, including spare ones that have not joined the pool."""
         self.peers = self.hosts[:1]
         self.client = client
-        """The machine that mounts volumes. Both sites share it."""
+        """The machine that mounts volumes. All pools of a rig share it."""
         self.rig = rig
 
     def gluster(self, *words: str, at: int = 0, check: bool = True) -> Done:
@@ -50,15 +56,26 @@ class Site:
         return self.run(PROGRAMS / "gd2", "-y", *words, at=at, check=check)
 
     def run(self, *command: str | Path, at: int = 0, check: bool = True) -> Done:
-        return self.hosts[at].run(command, timeout_s=COMMAND_S, check=check)
+        return self.hosts[at].run(command, timeout_s=self.command_s, check=check)
 
-    def probe(self, at: int) -> None:
-        """Add a server to the pool."""
-        self.gluster("peer", "probe", self.hosts[at].name)
-        self.peers.append(self.hosts[at])
+    def assemble(self, size: int) -> None:
+        """Wait for the started daemons of the first `size` servers, and join them in one pool."""
+        for at in range(size):
+            self.until_answers(at)
+        if size > 1:
+            self.probe(*range(1, size))
+
+    def probe(self, *servers: int) -> None:
+        """Add servers to the pool, and wait until all peers see each other."""
+        was_alone = len(self.peers) == 1
+        for at in servers:
+            host = self.hosts[at]
+            self.gluster("peer", "probe", host.address if self.by_address else host.name)
+            self.peers.append(host)
         self.until_connected()
-        if len(self.peers) == 2:  # The first peer is known only by its address until now.
-            self.gluster("peer", "probe", self.hosts[0].name, at=at)
+        if was_alone and not self.by_address:
+            # The others know the first peer only by its address until now.
+            self.gluster("peer", "probe", self.hosts[0].name, at=servers[0])
 
     def brick(self, name: str, at: int = 0) -> str:
         return f"{self.hosts[at].name}:{machine.BRICKS}/{name}"
@@ -125,7 +142,7 @@ class Site:
 
     def until_answers(self, at: int) -> None:
         what = f"{self.daemon} on {self.hosts[at].name} answers"
-        wait_for(what, lambda: self._connected(at) > 0, COMMAND_S, every=0.3)
+        wait_for(what, lambda: self._connected(at) > 0, self.command_s, every=0.3)
 
     def until_connected(self) -> None:
         waiting = [self.hosts.index(peer) for peer in self.peers]
@@ -134,7 +151,7 @@ class Site:
             waiting[:] = [at for at in waiting if self._connected(at) < len(self.peers)]
             return not waiting
 
-        wait_for("every peer sees the others", all_connected, COMMAND_S, every=0.3)
+        wait_for("every peer sees the others", all_connected, self.command_s, every=0.3)
 
     def logs(self) -> str:
         """Return the ends of the logs of the daemons, sshd and gsyncd."""
@@ -157,16 +174,16 @@ class Site:
 
 
 @contextlib.contextmanager
-def sites(
+def pools(
     *daemons: str,
     peers: Sequence[int] = (),
     spare: Sequence[int] = (),
     release: int | None = None,
     keep: bool = False,
-) -> Iterator[list[Site]]:
+) -> Iterator[list[Pool]]:
     """Start one pool for each daemon. If the block raises, the logs are added to the exception.
 
-    `peers` and `spare` give, for each site, the servers in the pool (default 1) and the servers
+    `peers` and `spare` give, for each pool, the servers in the pool (default 1) and the servers
     that run a daemon but have not joined (default 0). `release` selects a Debian release.
     `keep` leaves the rig's directory in place.
     """
@@ -176,25 +193,24 @@ def sites(
         *servers, client = rig.hosts
         free = iter(servers)
         made = [
-            Site(daemon, [next(free) for _ in range(count)], client, rig)
+            Pool(daemon, [next(free) for _ in range(count)], client, rig)
             for daemon, count in zip(daemons, counts, strict=True)
         ]
         try:
             _start(made, sizes, release)
             yield made
         except Exception as error:
-            error.add_note("\n".join(site.logs() for site in made))
+            error.add_note("\n".join(pool.logs() for pool in made))
             raise
 
 
-def _start(made: Sequence[Site], sizes: Sequence[int], release: int | None) -> None:
-    for site in made:
-        for at, host in enumerate(site.hosts):
+def _start(made: Sequence[Pool], sizes: Sequence[int], release: int | None) -> None:
+    for pool in made:
+        for at, host in enumerate(pool.hosts):
             machine.furnish(host, release)
-            site.start_daemon(at)
+            pool.start_daemon(at)
             machine.start_sshd(host)
-    for site, size in zip(made, sizes, strict=True):
-        for at in range(len(site.hosts)):
-            site.until_answers(at)
-        for at in range(1, size):
-            site.probe(at)
+    for pool, size in zip(made, sizes, strict=True):
+        pool.assemble(size)
+        for spare in range(size, len(pool.hosts)):
+            pool.until_answers(spare)
