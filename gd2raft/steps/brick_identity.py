@@ -19,11 +19,12 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.volumes import misplaced
 from gd2raft.core.volumes.misplaced import Sighting
 from gd2raft.gluster.generations import search
-from gd2raft.gluster.generations.gate import Gate, listens
+from gd2raft.gluster.generations.gate import CONNECT_S, Gate
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps import brick_paths, brick_use
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.steps.threads import in_thread
+from gd2raft.sunrpc.listening import accepts_connection
 
 
 async def check_not_another_brick(context: StepContext, volume: model.Volume, path: str) -> None:
@@ -113,7 +114,8 @@ async def adopt(context: StepContext, arguments: AdoptBrick) -> Facts:
     await in_thread(brick_use.check_unserved, path, context.running_bricks())
     features = context.features
     is_silent = brick.peer_id not in features.online() and brick.peer_id != context.peer_id
-    if is_silent and await listens(view.host(brick.peer_id), directory.stamp.own.port):
+    last_port = directory.stamp.own.port
+    if is_silent and await accepts_connection(view.host(brick.peer_id), last_port, CONNECT_S):
         raise StepFailed(
             f"brick {name} still runs without its daemon, so {path} can only be a copy of it",
             hint=f"start gd2raft on peer {view.host(brick.peer_id)}, or shut that machine down",

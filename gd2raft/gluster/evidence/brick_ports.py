@@ -6,8 +6,6 @@ their stamps, so their peers try it.
 
 from __future__ import annotations
 
-import asyncio
-
 import msgspec
 
 from gd2raft.core import model
@@ -15,6 +13,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.generations import stamp_file
 from gd2raft.process.disk_calls import DISKS
+from gd2raft.sunrpc.listening import accepts_connection
 
 READ_S, CONNECT_S, QUERY_S = 3.0, 2.0, 6.0
 
@@ -46,7 +45,7 @@ async def _answer(context: FeatureContext, volume: model.Volume, query: PortQuer
         port = await DISKS.run(
             witness.path, _remembered_port, volume, witness, brick, timeout_s=READ_S
         )
-        if port and await _accepts_connection(context.view().brick_host(brick), port):
+        if port and await accepts_connection(context.view().brick_host(brick), port, CONNECT_S):
             return PortReport(listening=True)
     return PortReport(listening=False)
 
@@ -59,16 +58,6 @@ def _remembered_port(volume: model.Volume, witness: model.Brick, brick: model.Br
     if found is None or found.stamp is None or brick.id not in found.stamp.seen:
         return 0
     return found.stamp.seen[brick.id].port
-
-
-async def _accepts_connection(host: str, port: int) -> bool:
-    try:
-        async with asyncio.timeout(CONNECT_S):
-            _, writer = await asyncio.open_connection(host, port)
-    except OSError:
-        return False
-    writer.close()
-    return True
 
 
 QUERY = Query("brick-port", _answer, PortQuery)

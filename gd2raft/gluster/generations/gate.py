@@ -26,6 +26,7 @@ from gd2raft.gluster.generations.exchange import Exchange, Report, Reports
 from gd2raft.gluster.generations.local_brick import LocalBrick, LocalBricks
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.specs import Refusal
+from gd2raft.sunrpc.listening import accepts_connection
 from gd2raft.tasks import loop_time
 
 BOOT_S = 6.0
@@ -193,7 +194,8 @@ class Gate:
         """
         view = self._context.view()
         ports = {b: stamp.seen[b.id].port for b in silent if b.id in stamp.seen}
-        found = await asyncio.gather(*(listens(view.host(b.peer_id), ports[b]) for b in ports))
+        attempts = (accepts_connection(view.host(b.peer_id), ports[b], CONNECT_S) for b in ports)
+        found = await asyncio.gather(*attempts)
         serving = [brick for brick, listens in zip(ports, found, strict=True) if listens]
         if _can_serve(local, serving):
             raise Refusal(
@@ -208,13 +210,3 @@ def _can_serve(local: LocalBrick, bricks: list[model.Brick]) -> bool:
     subvols = tuple(s for s in local.volume.subvols if local.brick in s.bricks)
     own_set = msgspec.structs.replace(local.volume, subvols=subvols)
     return availability.usable(own_set, {b.id for b in own_set.bricks() if b not in bricks})
-
-
-async def listens(host: str, port: int) -> bool:
-    try:
-        async with asyncio.timeout(CONNECT_S):
-            _, writer = await asyncio.open_connection(host, port)
-    except OSError:
-        return False
-    writer.close()
-    return True
