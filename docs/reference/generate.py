@@ -264,7 +264,7 @@ def _route_cell(route: str, with_body: Container[str]) -> str:
 
 
 async def _endpoints() -> tuple[Endpoint, ...]:
-    """Those of a server that nobody can reach: none of them is asked."""
+    """Return the endpoints of a server that is never started and receives no request."""
     server = RestServer(cast(Any, None), registry().endpoints)
     await server.start()
     return server.endpoints

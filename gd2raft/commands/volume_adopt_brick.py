@@ -100,7 +100,7 @@ def _check_movable(view: View, volume: model.Volume, brick: model.Brick) -> None
     name = brick_name(view, brick)
     if disk_copies.is_mounted_by_daemon(view, brick):
         raise Refused(
-            f"brick {name} is on storage that its peer manages, so it cannot move by itself",
+            f"brick {name} is on storage that its peer manages, so it cannot be moved alone",
             hint="move its whole device with `gd2 device adopt`, or move all disks of that peer to "
             "a machine without bricks and run `gd2 peer replace`",
             code="bad-brick",

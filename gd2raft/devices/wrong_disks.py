@@ -45,7 +45,7 @@ def check_successor(view: model.View, here: str, missing: str, found: Iterable[s
                 hint=f"if you meant to replace {host}, name that peer instead. Otherwise take "
                 "that disk out of the new machine, and repeat the command",
             )
-        # LVM finds each of the lost peer's disks by itself, but a directory has only one place.
+        # LVM finds each of the lost peer's disks under any name, but a directory has only one place.
         if other.peer_id == lost.peer_id and lost.provisioner == "loop":
             raise ProvisionRefused(
                 problem, hint=f"mount that disk at {other.path}, and repeat the command"

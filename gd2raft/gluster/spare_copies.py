@@ -45,7 +45,7 @@ async def awaited_bricks(
 async def _may_work(
     context: FeatureContext, volume: model.Volume, brick: model.Brick, fault: Fault | None
 ) -> bool:
-    """Return whether the brick is a usable copy, or is expected to become one by itself."""
+    """Return whether the brick is a usable copy, or will become one without a command."""
     if brick.peer_id not in context.online():
         # Bricks outlive their daemon, so a peer that is offline may still serve.
         return await brick_ports.is_listening(context, volume, brick)

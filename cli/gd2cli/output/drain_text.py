@@ -34,7 +34,7 @@ def preview_text(what: str, preview: dict[str, Any], paint: Paint) -> str:
         ]
         lines += map(clean, notes[:STAYS_MAX])
     elif preview["staying"]:
-        lines.append(f"A drain of {what} moves no brick by itself.")
+        lines.append(f"A drain of {what} moves no brick automatically.")
     else:
         lines.append(f"There are no bricks on {what}.")
     lines += _stay_lines(preview)

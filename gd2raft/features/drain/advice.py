@@ -171,7 +171,7 @@ class Adviser:
 
     def _on_open_files(self, stay: Stay) -> str:
         named = self._named or (self._view.host(stay.brick.peer_id),)
-        stop = "Stop the programs that use these files, and the brick moves by itself."
+        stop = "Stop the programs that use these files, and the brick moves automatically."
         if open_files.is_protected(stay.volume):
             return f"{stop} Because of {open_files.PROTECT}, the risk cannot be accepted."
         accept = quoted("peer", "drain", *named, "accept", stay.volume.name)

@@ -35,7 +35,7 @@ class DrainedPeer(Shape, frozen=True, kw_only=True):
 
 
 class StayInfo(Shape, frozen=True, kw_only=True):
-    """A brick or a snapshot's copy that does not move by itself. `do` has the commands."""
+    """A brick or a snapshot's copy that does not move automatically. `do` has the commands."""
 
     reason: Reason
     volume: str

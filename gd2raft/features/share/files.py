@@ -376,7 +376,7 @@ monitor)
 check-directory)
     enter "$2" ;;
 disconnect)
-    # Linux's client reconnects by itself, but not after `smbcontrol close-share`.
+    # Linux's client reconnects automatically, but not after `smbcontrol close-share`.
     node=$(ctdb pnn 2>/dev/null) || exit 0
     smbstatus --shares | sed -n "s/^$2  *$node:\\([0-9]*\\) .*/\\1/p" | xargs -r kill ;;
 log-out)

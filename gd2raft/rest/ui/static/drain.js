@@ -38,7 +38,7 @@ async function preview(selection, name) {
   const amount = `This moves ${count(found.moving, "brick")} (${size(found["moving-size"])}).`;
   dialog({
     title: `Drain ${name}`, verb: "Drain", danger: true,
-    text: found.moving ? `${amount} ${found.fits ? "All bricks fit." : "Not all bricks fit."}` : "No brick moves by itself.",
+    text: found.moving ? `${amount} ${found.fits ? "All bricks fit." : "Not all bricks fit."}` : "No brick moves automatically.",
     fields: [
       found.peers.filter((peer) => !peer.online).slice(0, STAYS).map(offline_note),
       rows.length > 0 && table(["Volume", "From", "To"], rows, ""),
