@@ -1,15 +1,25 @@
 """Moves one regular file under the clients' own locks.
 
     step      source              target                  clients use
+    journal   unchanged           empty link file         the source
     copy      unchanged           link file with data     the source
     flag      setgid and sticky   link file, synced       the source, and repeat writes
+    verify    setgid and sticky   link file, synced       the source, and repeat writes
     publish   setgid and sticky   real mode, synced       the target, or both
     retire    link file, synced   real mode               the target
     unlink    gone                real mode               the target
 
-GlusterFS's process goes through the same states, so clients can handle each one without our locks.
-Our graphs update their marks only after a call has returned, so a step waits until their own locks
-are free before it relies on what the bricks show.
+A link file is DHT's pointer to the set that has the data. Its mode is only the sticky bit, and its
+attribute LINK_TO names that set. An error before `publish` undoes the move. After a crash at any
+step, recovery.py decides which copy stays.
+
+The locks keep clients from changing the file meanwhile, and move_locks.py says which operation each
+one stops. A crash releases them. GlusterFS's process goes through the same states, so clients can
+handle each state without our locks.
+
+We read and write through a client graph for each set, whose own locks have the suffix OWN. A graph
+updates its marks (`trusted.afr.*`, `trusted.ec.*`) only after a call has returned. A step therefore
+waits until those locks are free before it relies on what the bricks show.
 """
 
 from __future__ import annotations
@@ -93,6 +103,7 @@ class Move(contextlib.ExitStack):
             # Another mover has died here. The journal makes the recovery clean up after it.
             self.write_journal(status._replace(mode=status.mode & ~MOVING), [])
             raise Postponed("an earlier migration was interrupted while it moved this file")
+        # Any other file on the target may hold a client's data, which the copy would overwrite.
         if not is_link(link) or link.values.get(LINK_TO) != self.source.address:
             raise Postponed("it exists on two sets; run `gd2 volume check`")
         self._added_names = [other for other in self.names[1:] if not self.target.has(other)]
@@ -103,10 +114,11 @@ class Move(contextlib.ExitStack):
 
     def _examine(self, name: Name) -> tuple[Status, Status]:
         """Return the statuses of the source and of its link file, if the file can move."""
+        # If the replicas differ, we could copy an outdated one and then delete the current one.
         on_source, on_target = self._healthy_on_both(name)
         self._check_unused(on_source, own_descriptors=0)
         self.find_names(name, on_source[0])
-        if is_link(on_source[0]):
+        if is_link(on_source[0]):  # After a crash, nothing would show which copy has the data.
             raise Postponed("it has the mode of a link file")
         return on_source[0], on_target[0]
 
@@ -124,8 +136,10 @@ class Move(contextlib.ExitStack):
         with contextlib.ExitStack() as undo:
             undo.callback(self.empty_target)
             self.copy(status, link, tick)
+            # A deletion or a rename during the switch would reach only one of the sets.
             self.locks.lock_names(self.names)
             self.locks.yield_to_clients()
+            # The undo is registered first, because `flag` can fail halfway.
             undo.callback(self.remove_link_files, self._added_names)
             undo.callback(self.unflag, status)
             self.flag(status)
@@ -135,7 +149,8 @@ class Move(contextlib.ExitStack):
         try:
             self.publish(status.mode, status)
         except (OSError, Postponed):
-            # Without any lock on the target, clients may have changed it. The recovery decides then.
+            # Our locks end with our connections. If no brick of the target answers, clients may
+            # have written to it, so an undo could lose their data. The recovery decides then.
             errors = self.volume.attempt(b.look_up(ROOT_GFID) for b in self.target.set.bricks)
             is_still_locked = None in errors
             if is_still_locked:
@@ -171,6 +186,7 @@ class Move(contextlib.ExitStack):
 
     def flag(self, status: Status) -> None:
         """Make clients repeat their changes on the target, in case a crash ends our locks."""
+        # Each hard link needs its name on the target, or it would disappear with the source.
         other_names = self.names[1:]
         for name in other_names:
             if self.source.has(name) and not self.target.has(name):
@@ -209,7 +225,7 @@ class Move(contextlib.ExitStack):
         self.volume.wait_until_free([self.target.metadata_lock(OWN)])
         # Without this sync, a power cut after `retire` could leave two link files and no file.
         self.target.set.sync(self.gfid)
-        if self.target.healthy()[0].mode != mode:
+        if self.target.healthy()[0].mode != mode:  # The source must outlive a failed chmod.
             raise Postponed("its mode cannot be set")
 
     def retire(self) -> None:
@@ -234,11 +250,14 @@ class Move(contextlib.ExitStack):
             for name in filter(self.source.has, late_names):
                 if not self.target.has(name):
                     self.target.link(name)
-                    self.target.set.sync(self.gfid)
+                    self.target.set.sync(self.gfid)  # A power cut must leave the name on one set.
                 self.source.unlink(name)
 
     def complete(self, names: Sequence[Name]) -> None:
-        """Remove the source once the target is published."""
+        """Remove the source once the target is published.
+
+        The journal is deleted last, so the next worker finishes whatever a crash leaves undone.
+        """
         self.retire()
         self.unlink(names)
         self.target.file.remove_attribute(LINK_TO)
@@ -247,6 +266,7 @@ class Move(contextlib.ExitStack):
     # Undoing
 
     def unflag(self, before: Status) -> None:
+        """Restore the mode before removing the address, which clients need while they see flags."""
         self.source.set_mode(before.mode)
         self.source.file.remove_attribute(LINK_TO)
 
@@ -294,6 +314,7 @@ class Move(contextlib.ExitStack):
         return [name for name in self.local.recorded_names() if self.source.has(name)]
 
     def _admit_posix_locks(self) -> None:
+        """Release the requests for POSIX locks that `verify` has made the source's bricks queue."""
         self._reading.close()  # Afterwards, the bricks would reject that call and log an error.
         values = {META_UNLOCK: 1}
         if self.locks.source_is_retired:
@@ -311,6 +332,7 @@ class Move(contextlib.ExitStack):
             raise Postponed("it has changed")
 
     def _check_unused(self, statuses: Sequence[Status], own_descriptors: int) -> None:
+        """Postpone a locked file, whose lock would be lost, and an open one unless we insist."""
         _check_no_posix_lock(statuses)
         is_open = any(status.number(DESCRIPTORS) > own_descriptors for status in statuses)
         if is_open and not self.locks.insists:
