@@ -63,6 +63,8 @@ class Brick:
         self.held: set[Lock] = set()
         self.held_by_clients: set[Lock] = set()
         self.notices = deque[bytes]()
+        self.lock_orders: list[set[str]] = []
+        """The keys of each call that has made the brick queue or release POSIX locks."""
         self.total_bytes = 1 << 30
         self.compresses = False
         self.login = Login(host="", port=0, brick="", username="", password="", op_version=0)
@@ -93,7 +95,9 @@ class Brick:
 
     async def set_attributes(self, gfid: str, values: dict[str, bytes]) -> None:
         self._volume.call("set_attributes")
-        if not values.keys() & {move.META_LOCK, move.META_UNLOCK}:
+        if values.keys() & {move.META_LOCK, move.META_UNLOCK}:
+            self.lock_orders.append(set(values))
+        else:
             self.inodes[gfid].values.update(values)
 
     async def seek(self, gfid: str, offset: int, what: int) -> int | None:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import itertools
 import stat
 import threading
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from memory_volume_kit import FILE_MODE, Inode, Killed, MemoryVolume
@@ -18,8 +20,9 @@ from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.migration import link_files, move_locks, reporter, special_files, waiting_clients
 from gd2raft.migration.connection import Postponed
 from gd2raft.migration.copies import LINK_MODE, Name, Unhealed
-from gd2raft.migration.move import Move
+from gd2raft.migration.move import META_LOCK, META_UNLOCK, Move
 from gd2raft.sunrpc.brick_access import Lock
+from gd2raft.sunrpc.brick_files import ACL
 
 pytestmark = pytest.mark.fast
 
@@ -99,7 +102,8 @@ def test_a_fault_at_any_call_leaves_exactly_one_whole_file(tmp_path, monkeypatch
     assert call_count > 30
 
 
-def test_every_change_happens_under_the_locks_that_clients_take(volume):
+@pytest.mark.parametrize("insists", [False, True])
+def test_every_change_happens_under_the_locks_that_clients_take(volume, insists):
     gfid = volume.add_file(FILE, NAME)
 
     def check_locks(call):
@@ -111,7 +115,7 @@ def test_every_change_happens_under_the_locks_that_clients_take(volume):
             assert all(needed <= brick.held for brick in each.bricks), call
 
     volume.on_call = check_locks
-    run(volume, gfid)
+    run(volume, gfid, insists=insists)
     assert {"write", "unlink", "set_attribute"} <= set(volume.calls)
 
 
@@ -152,6 +156,14 @@ def test_a_file_that_needs_healing_is_not_read(volume, mark):
     assert "read" not in volume.calls
 
 
+def test_a_file_that_is_open_is_not_read(volume):
+    gfid = volume.add_file(FILE, NAME)
+    CHANGES["an open"](volume, gfid)
+    with pytest.raises(Postponed, match="has it open"):
+        run(volume, gfid)
+    assert "read" not in volume.calls
+
+
 def test_a_real_file_on_the_target_is_not_overwritten(volume):
     gfid = volume.add_file(FILE, NAME)
     volume.target.change(gfid, mode=FILE_MODE, data=b"other")
@@ -187,6 +199,91 @@ def test_a_hard_link_that_is_made_after_the_last_check_moves_too(volume):
     assert not volume.source.inodes(gfid)
 
 
+def test_a_client_gets_time_to_repeat_its_late_hard_link_on_the_target(volume, monkeypatch):
+    gfid = volume.add_file(FILE, NAME)
+
+    def link_on(side):
+        for brick in side.bricks:
+            brick.names[SECOND_NAME] = gfid
+
+    monkeypatch.setattr("gd2raft.migration.move.LATE_LINK_S", 600)
+    clock = SimpleNamespace(monotonic=lambda: 0, sleep=lambda _: link_on(volume.target))
+    monkeypatch.setattr("gd2raft.migration.move.time", clock)
+    run(volume, gfid, publish=lambda: link_on(volume.source))
+    assert volume.target.get(SECOND_NAME) == FILE
+    assert "link" not in volume.calls
+
+
+def test_a_name_that_the_target_already_has_is_not_linked_again(volume):
+    gfid = volume.add_file(FILE, NAME, SECOND_NAME)
+    volume.target.put(gfid, volume.target.get(NAME), SECOND_NAME)
+    run(volume, gfid)
+    assert "link" not in volume.calls
+
+
+def test_a_moved_file_keeps_its_acl(volume):
+    file = replace(FILE, values={ACL: b"acl"})
+    run(volume, volume.add_file(file, NAME))
+    assert volume.target.get(NAME) == file
+
+
+def test_the_data_of_an_interrupted_copy_does_not_show_through_holes(volume):
+    gfid = volume.add_file(replace(FILE, data=b"\0\0data"), NAME)
+    volume.target.change(gfid, data=b"left")
+    for brick in volume.source.bricks:
+        brick.holes = {0, 1}
+    run(volume, gfid)
+    assert volume.target.get(NAME).data == b"\0\0data"
+
+
+def test_a_waiting_writer_stops_the_copy_after_the_current_part(volume):
+    gfid = volume.add_file(FILE, NAME)
+    once_at(volume, "write", lambda: volume.source.request_lock(gfid))
+    with pytest.raises(Postponed, match="a client is changing it"):
+        run(volume, gfid)
+    assert volume.calls.count("write") == 1
+    assert not volume.journal.exists()
+
+
+def fail_calls(volume, *names) -> None:
+    def fail(call):
+        if call in names:
+            raise OSError(errno.EIO, "Input/output error")
+
+    volume.on_call = fail
+
+
+@pytest.mark.parametrize("is_reachable", [True, False])
+def test_a_failed_publication_is_undone_only_while_the_target_is_locked(volume, is_reachable):
+    gfid = volume.add_file(FILE, NAME)
+    failing = ["sync"] if is_reachable else ["sync", "look_up"]
+    with pytest.raises(OSError, match="Input/output"):
+        run(volume, gfid, verify=lambda: fail_calls(volume, *failing))
+    assert volume.journal.exists() != is_reachable
+    assert volume.bricks[0].lock_orders == [{META_LOCK}, {META_UNLOCK}]
+    assert volume.target.get(NAME).data == (b"" if is_reachable else FILE.data)
+
+
+def test_the_journal_stays_if_the_flags_cannot_be_removed(volume):
+    gfid = volume.add_file(FILE, NAME)
+    with pytest.raises(OSError, match="Input/output"):
+        run(volume, gfid, flag=lambda: fail_calls(volume, "set_attributes", "set_status"))
+    assert volume.journal.exists()
+
+
+def test_queued_posix_locks_are_sent_to_the_target_after_the_move(volume):
+    run(volume, volume.add_file(FILE, NAME))
+    for brick in volume.source.bricks:
+        assert brick.lock_orders == [{META_LOCK}, {META_UNLOCK, "status"}]
+
+
+def test_a_worker_that_cannot_release_queued_posix_locks_knows_that_it_holds_them(volume):
+    with volume.moving(volume.add_file(FILE, NAME)) as move:
+        move.run(NAME, lambda: None, insists=False, is_idle=True)
+        fail_calls(volume, "set_attributes")
+    assert move.volume.may_hold_locks
+
+
 def test_the_flags_of_another_interrupted_mover_are_not_taken_for_the_mode(volume):
     gfid = volume.add_file(FILE, NAME)
     flags = {**FILE.values, LINK_TO: volume.target.address}
@@ -208,6 +305,8 @@ NEW_MODE = {"mode": stat.S_IFREG | 0o600}
         ({}, WRITTEN),
         (NEW_MODE, {}),
         (NEW_MODE | WRITTEN, {}),
+        (NEW_MODE | {"data": b"same size!", "mtime_ns": 9}, {}),
+        (NEW_MODE | {"data": b"same time"}, {}),
         (NEW_MODE, WRITTEN),
         ({"owner": (1, 1)}, {}),
     ],
@@ -239,6 +338,40 @@ def test_the_recovery_does_not_bring_back_a_file_that_was_saved_over(volume):
     volume.target.put("00000000-0000-0000-0000-000000000777", saved, NAME)
     volume.recover()
     assert volume.real_files(NAME) == [saved]
+
+
+def test_the_recovery_moves_a_hard_link_that_the_journal_does_not_name(volume):
+    gfid = volume.add_file(FILE, NAME)
+    kill_after(volume, gfid, "publish")
+    for brick in volume.source.bricks:
+        brick.names[SECOND_NAME] = gfid
+    assert volume.recover() == 0
+    assert volume.target.get(SECOND_NAME) == FILE
+
+
+@pytest.mark.parametrize("fault", ["marked", "missing"])
+def test_the_recovery_keeps_the_source_while_the_target_needs_healing(volume, fault):
+    gfid = volume.add_file(FILE, NAME)
+    kill_after(volume, gfid, "publish")
+    if fault == "marked":
+        volume.target.inodes(gfid)[0].values[marks.AFR_DIRTY] = b"\0\0\0\1"
+    else:
+        volume.target.bricks[1].remove(NAME)
+    assert volume.recover() == 1
+    assert volume.source.get(NAME).mode == FILE.mode | MOVING
+
+
+def test_the_recovery_waits_in_line_for_a_file_that_is_written_without_a_pause(volume):
+    gfid = volume.add_file(FILE, NAME)
+    kill_after(volume, gfid, "publish")
+    busy = Lock(volume.source.name, gfid)
+
+    async def refuse_data_lock(locks):
+        return [errno.EAGAIN if lock == busy else 0 for lock in locks]
+
+    volume.bricks[0].try_locks = refuse_data_lock
+    assert volume.recover() == 0
+    assert volume.real_files(NAME) == [FILE]
 
 
 def recreate(volume, gfid) -> None:
