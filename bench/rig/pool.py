@@ -143,6 +143,8 @@ class Pool:
     def until_answers(self, at: int) -> None:
         what = f"{self.daemon} on {self.hosts[at].name} answers"
         wait_for(what, lambda: self._connected(at) > 0, self.command_s, every=0.3)
+        if self.daemon == GLUSTERD:  # A new glusterd stores its id only when a command needs it.
+            self.run("env", "PYTHON=/bin/true", "gluster", "pool", "list", at=at, check=False)
 
     def until_connected(self) -> None:
         waiting = [self.hosts.index(peer) for peer in self.peers]
