@@ -81,6 +81,8 @@ def test_swapped_disks_of_a_dispersed_volume_are_named_and_lose_nothing(
     asked.gd2_done(*shlex.split(misplaced(asked)[0]["command"])[1:])
     wait_until_healthy(pool)
     assert copies.files(pool.mount("v").path) == copies.OLD
+    # The mount may get its new graph before the bricks start, and retries every three seconds.
+    until(old_mount.stat, "the old mount has reconnected")
     assert copies.files(old_mount) == copies.OLD
 
 
