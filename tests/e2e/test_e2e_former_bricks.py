@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(500)]
 NAMES = [f"f{number}" for number in range(20)]
 
 
-@pytest.mark.parametrize("command", ["peer replace", "replace-brick"])
+@pytest.mark.parametrize("command", ["peer replace", "replace-brick", "adopt-brick"])
 def test_writes_through_an_old_graph_reach_the_successor(make_pool: MakePool, command: str) -> None:
     pool = make_pool(4, "namespaces").start().form(3 if command == "peer replace" else 4)
     first, _, former, successor = pool.peers
@@ -32,6 +32,10 @@ def test_writes_through_an_old_graph_reach_the_successor(make_pool: MakePool, co
         shell(successor, f"mount -t tmpfs disk {former.bricks}")  # The machines share their files.
         first.gd2_done("peer", "replace", former.address, successor.address, "force")
         new_brick = successor.machine.seen(former.brick_directory("v"))
+    elif command == "adopt-brick":
+        new_brick = successor.brick_directory("v")
+        shell(successor, f"cp -a {former.brick_directory('v')} {new_brick}")
+        first.gd2_done("volume", "adopt-brick", "v", former.brick("v"), successor.brick("v"))
     else:
         bricks = former.brick("v"), successor.brick("v")
         first.gd2_done("volume", "replace-brick", "v", *bricks, "commit", "force")

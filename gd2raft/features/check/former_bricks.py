@@ -54,7 +54,7 @@ RETURNED = Code(
 
 
 def note_former_bricks(view: View, request: Request, planned: Plan) -> Plan:
-    """Record each brick that a command replaces while its peer is offline."""
+    """Record each brick that a command replaces or adopts elsewhere while its peer is offline."""
     if not feature_levels.enabled(view, "former-bricks"):
         return planned
     changes = list(planned.changes)
@@ -252,7 +252,8 @@ def _findings(view: model.View) -> Iterator[Finding]:
             yield Finding(RETURNED.name, what, *place, former.returned_at)
 
 
-AMENDMENTS = dict.fromkeys(("volume-replace-brick", "peer-replace"), note_former_bricks)
+MOVING_COMMANDS = ("volume-replace-brick", "volume-adopt-brick", "device-adopt", "peer-replace")
+AMENDMENTS = dict.fromkeys(MOVING_COMMANDS, note_former_bricks)
 CHECK = HealthCheck(RETURNED, _findings)
 CONTROLLER = KeyedController(
     name="former bricks",
