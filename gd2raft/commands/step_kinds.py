@@ -79,6 +79,14 @@ class AdoptBrick(Arguments, frozen=True, kw_only=True):
     accept_loss: bool = False
 
 
+class MarkLeft(Arguments, frozen=True, kw_only=True):
+    """Note in the directory `path`, if it is a copy of the brick with this id, that it was left."""
+
+    volume: str
+    brick: str
+    path: str
+
+
 class SetAside(Arguments, frozen=True, kw_only=True):
     """Move the files of a stopped brick to the directory `name` in .glusterfs/stale."""
 
@@ -393,6 +401,12 @@ BRICK_CURRENT = StepKind("brick.current", HoldBrick, undoable=True, timeout_s=40
 INHERIT_BRICK = StepKind("brick.inherit", InheritBrick, undoable=True, timeout_s=40, traceless=True)
 ADOPT_BRICK = StepKind("brick.adopt", AdoptBrick, undoable=True, timeout_s=40, traceless=True)
 BRICK_VACATED = StepKind("brick.vacated", HoldBrick, undoable=True, timeout_s=20, traceless=True)
+MARK_LEFT = StepKind(
+    "brick.mark-left",
+    MarkLeft,
+    timeout_s=20,
+    missed="a copy of the brick at {path} may be taken for the current one, so move it away",
+)
 RELEASE_STORAGE = StepKind(
     "storage.release",
     HoldBrick,

@@ -24,9 +24,11 @@ from gd2raft.commands.peer_names import naming_peers
 from gd2raft.commands.step_kinds import (
     ADOPT_BRICK,
     BRICK_VACATED,
+    MARK_LEFT,
     PREPARE_BRICK,
     AdoptBrick,
     HoldBrick,
+    MarkLeft,
     PrepareBrick,
 )
 from gd2raft.commands.volume_change import follow_on_peers
@@ -90,7 +92,7 @@ def plan_adopt(view: View, request: VolumeAdoptBrick, ids: Ids) -> Plan:
             *claims_with_facts(view, volume, moved[:1], sum(map(len, checks))),
             vacated,
         ),
-        after=_follow(changed, old, new),
+        after=(*_mark_left(view, volume, old), *_follow(changed, old, new)),
         result={"volume": volume.name},
     )
     return naming_peers(view, made, [new])
@@ -188,6 +190,13 @@ def _prepare(volume: model.Volume, brick: model.Brick) -> plan.Step:
         volume=volume.name, volume_id=volume.id, path=brick.path, create_folder=False, keep=True
     )
     return PREPARE_BRICK.at(brick.peer_id, arguments)
+
+
+def _mark_left(view: View, volume: model.Volume, old: model.Brick) -> tuple[plan.Barrier, ...]:
+    if old.peer_id not in view.online:
+        return ()
+    arguments = MarkLeft(volume=volume.name, brick=old.id, path=old.path)
+    return ((MARK_LEFT.at(old.peer_id, arguments, must=False),),)
 
 
 def _follow(changed: model.Volume, old: model.Brick, new: model.Brick) -> tuple[plan.Barrier, ...]:

@@ -2,23 +2,30 @@
 
 brick.inherit checks a brick on the machine that replaces its peer. brick.adopt checks the directory
 to which a brick is about to move, and brick.vacated the place that it leaves. None changes anything.
+After the move, brick.mark-left notes in a directory that stays behind that it is only a former copy.
 """
 
 from __future__ import annotations
+
+import time
+
+from msgspec.structs import replace
 
 from gd2raft.commands.step_kinds import (
     ADOPT_BRICK,
     BRICK_VACATED,
     INHERIT_BRICK,
+    MARK_LEFT,
     AdoptBrick,
     HoldBrick,
     InheritBrick,
+    MarkLeft,
 )
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.volumes import misplaced
+from gd2raft.core.volumes import brick_lists, misplaced
 from gd2raft.core.volumes.misplaced import Sighting
-from gd2raft.gluster.generations import search
+from gd2raft.gluster.generations import brick_list_file, search
 from gd2raft.gluster.generations.gate import CONNECT_S, Gate
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps import brick_paths, brick_use
@@ -121,7 +128,7 @@ async def adopt(context: StepContext, arguments: AdoptBrick) -> Facts:
             hint=f"start gd2raft on peer {view.host(brick.peer_id)}, or shut that machine down",
         )
     gate = features.instance(Gate)
-    if not arguments.accept_loss and await gate.is_outdated(volume, brick, directory.stamp):
+    if not arguments.accept_loss and await gate.is_outdated(volume, brick, directory):
         raise StepFailed(
             f"{path} holds a stale copy of brick {name}, which was written to later",
             hint="name the brick's current directory; if that is lost, "
@@ -152,8 +159,32 @@ async def vacated(context: StepContext, arguments: HoldBrick) -> Facts:
     return {}
 
 
+async def mark_left(context: StepContext, arguments: MarkLeft) -> Facts:
+    """Store the volume's new bricks in the directory that an adopted brick has left behind.
+
+    No other brick may be there to tell that the directory is outdated, if an older export is
+    restored or the brick's new peer goes offline.
+    """
+    volume, brick = _locked(context, arguments.volume, arguments.brick)
+    view, path = context.view(), arguments.path
+    claim = search.missing(view, volume, brick).claim
+    listed = replace(brick_lists.of_volume(view, volume, time.time()), left=True)
+
+    def note() -> None:
+        if _owner(volume, search.marked(path)) != brick:
+            return
+        # The former path may be a second mount of the directory that the brick now serves.
+        if brick.peer_id != context.peer_id or not search.is_claimed(path, claim):
+            brick_list_file.update(path, listed)
+
+    with brick_paths.explained(path):
+        await in_thread(note)
+    return {}
+
+
 STEPS = (
     StepCode(INHERIT_BRICK, inherit, nothing_to_undo),
     StepCode(ADOPT_BRICK, adopt, nothing_to_undo),
     StepCode(BRICK_VACATED, vacated, nothing_to_undo),
+    StepCode(MARK_LEFT, mark_left),
 )

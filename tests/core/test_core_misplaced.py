@@ -84,6 +84,21 @@ def test_a_spare_peer_with_the_disk_of_an_offline_one_succeeds_it():
     assert "peer replace node1 node7" in hint_of_refusal(pool)
 
 
+def test_a_directory_that_no_online_peer_can_confirm_is_not_called_complete():
+    pool = pool_with()
+    find_stray(pool, 7, "/backup", "b1")
+    report_offline(pool, 1)
+    assert "No data is lost" in hint_of_refusal(pool)
+    for witness in (2, 3):
+        report_offline(pool, witness)
+    hint = hint_of_refusal(pool)
+    assert "No data is lost" not in hint and "or a backup" in hint
+    assert "adopt-brick v node1:/b1 node7:/backup" in hint
+    find_stray(pool, 7, "/b1", "b1")
+    hint = hint_of_refusal(pool)
+    assert "or a backup" in hint and "peer replace node1 node7" in hint
+
+
 def test_a_directory_that_another_brick_misses_is_not_overwritten():
     pool = pool_with()
     find_stamp(pool, 2, owner="b1")

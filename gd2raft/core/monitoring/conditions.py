@@ -41,6 +41,7 @@ class Reason(enum.StrEnum):
     STOPPED = "stopped"
     NO_DISK = "no-disk"
     ISOLATED = "isolated"
+    UNKNOWN_VOLUME = "unknown-volume"
 
 
 class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):

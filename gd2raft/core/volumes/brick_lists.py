@@ -28,6 +28,7 @@ class BrickList(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     at: When the list was written, in epoch seconds. It orders the lists of different pools.
     hosts: The host name of each peer by id, for the peers that an export does not know.
     claims, spaces: The claim of each brick, and its space if it is on a device, by brick id.
+    left: The brick was adopted at another place, and this directory is the copy that it left.
     """
 
     volume: str
@@ -39,6 +40,7 @@ class BrickList(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     hosts: dict[str, str] = {}
     claims: dict[str, model.BrickClaim] = {}
     spaces: dict[str, devices.Space] = {}
+    left: bool = False
 
     def bricks(self) -> list[model.Brick]:
         return [brick for subvol in self.subvols for brick in subvol.bricks]

@@ -19,9 +19,10 @@ from gd2raft.core.findings import Advice, brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import Refused
 from gd2raft.core.storage import devices, disk_copies, moved_devices
-from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes import generations, suspect_copies
 
 STRAYS = "health/strays/"
+TAKE_OVER = "No data is lost. Let that peer take over"
 
 
 class Stray(model.Record, frozen=True, kw_only=True):
@@ -128,7 +129,7 @@ def advice_for_device(view: model.View, device: devices.Device, peer_id: str, pa
     return moved_devices.way_back(view, device, peer_id, path)
 
 
-def succession(view: model.View, lost_peer: str, finder: str) -> Advice:
+def succession(view: model.View, lost_peer: str, finder: str, purpose: str = TAKE_OVER) -> Advice:
     """Return the advice if an unused peer has the disk of an offline one at its former path.
 
     `peer replace` also hands over the lost peer's other bricks, its devices and its snapshots.
@@ -136,7 +137,7 @@ def succession(view: model.View, lost_peer: str, finder: str) -> Advice:
     if view.brick_claims(finder) or lost_peer not in offline_peers(view):
         return Advice()
     hosts = (view.host(lost_peer), view.host(finder))
-    return Advice.to_run("No data is lost. Let that peer take over", "peer", "replace", *hosts)
+    return Advice.to_run(purpose, "peer", "replace", *hosts)
 
 
 def offline_peers(view: model.View) -> set[str]:
@@ -170,13 +171,26 @@ def shares_peer(volume: model.Volume, brick: model.Brick, peer_id: str, path: st
     return False
 
 
+def can_be_confirmed(view: model.View, volume: model.Volume, brick: model.Brick) -> bool:
+    """Return whether a peer is online that remembers the brick's latest generation."""
+    peers = {brick.peer_id, *(each.peer_id for each in generations.witnesses(volume, brick))}
+    return not peers <= offline_peers(view)
+
+
 def way_back(view: model.View, volume: model.Volume, seen: Sighting) -> Advice:
-    """Say how a brick gets its directory again. Neither way gives up any data."""
+    """Say how a brick gets its directory again."""
     name = brick_name(view, seen.brick)
     put_back = f"Mount that disk so that the directory is at {name} again"
     claim = view.brick_claims(seen.peer_id).get(seen.path)
+    is_confirmed = can_be_confirmed(view, volume, seen.brick)
+    doubt = (
+        "No peer that is online can tell whether this is the brick's current directory or a "
+        f"backup. If peer {view.host(seen.brick.peer_id)} still has its disk and can return, wait "
+        "for it. Otherwise"
+    )
     if seen.path == seen.brick.path:
-        replacement = succession(view, seen.brick.peer_id, seen.peer_id)
+        purpose = TAKE_OVER if is_confirmed else f"{doubt} let that peer take over"
+        replacement = succession(view, seen.brick.peer_id, seen.peer_id, purpose)
         if replacement.do:
             return replacement
     is_taken = claim is not None and claim.volume != volume.name
@@ -185,7 +199,9 @@ def way_back(view: model.View, volume: model.Volume, seen: Sighting) -> Advice:
     arguments = ["volume", "adopt-brick", volume.name, name, seen.place(view)]
     purpose = f"No data is lost. {put_back}, or use the directory where it is"
     suspect = suspect_copies.find(view, seen.brick)
-    if suspect is not None and not suspect.is_outdated:
+    if not is_confirmed:
+        purpose = f"{doubt} use the directory where it is"
+    elif suspect is not None and not suspect.is_outdated:
         purpose = (
             f"An older copy is being served at {name}, and what clients write there stays on "
             f"that disk. {put_back}, or use the current directory where it is"

@@ -32,6 +32,7 @@ from gd2raft.process.disk_calls import DISKS
 COMMIT_S, LOOK_S = 5.0, 3.0
 BRICKS_MAX = 100
 """Only this many missing bricks are searched for. `adopt-brick` also accepts the others."""
+WITHOUT_DIRECTORY = (Reason.NO_DISK, Reason.UNKNOWN_VOLUME)
 
 
 @dataclass
@@ -84,7 +85,7 @@ def _missing_places(view: model.View) -> Iterator[tuple[str, str]]:
         for condition in stored.found:
             if whose == conditions.POOL:
                 yield from ((condition.name, path) for path in view.brick_claims(condition.name))
-            elif condition.code == "BRICK_OFFLINE" and condition.reason == Reason.NO_DISK:
+            elif condition.code == "BRICK_OFFLINE" and condition.reason in WITHOUT_DIRECTORY:
                 yield whose, condition.name
 
 
@@ -106,7 +107,7 @@ async def _search(context: FeatureContext, places: list[tuple[str, str]]) -> Str
     for directory in directories:
         volume, brick, _ = wanted[directory.stamp.brick]
         # A backup of the brick, or the disk that it had before a refill, is not its directory.
-        if not await context.instance(Gate).is_outdated(volume, brick, directory.stamp):
+        if not await context.instance(Gate).is_outdated(volume, brick, directory):
             found[brick.id] = Stray(volume=volume.name, path=directory.path)
     return Strays(bricks=found, devices=found_devices)
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.core.volumes.brick_layout import BRICK_LIST
-from gd2raft.core.volumes.brick_lists import BrickList, places
+from gd2raft.core.volumes.brick_lists import BrickList, Places, places
 from gd2raft.durable_files import write_durably
 
 
@@ -26,9 +26,12 @@ def read(brick_path: str) -> BrickList | None:
 def update(brick_path: str, new: BrickList) -> None:
     """Store the list durably, unless the brick has an equal one. Raises OSError."""
     old = read(brick_path)
-    is_same_volume = old is not None and (old.volume, old.pool) == (new.volume, new.pool)
-    if old is None or not is_same_volume or places(old.subvols) != places(new.subvols):
+    if old is None or _essence(old) != _essence(new):
         write_durably(Path(brick_path, BRICK_LIST), msgspec.json.encode(new))
+
+
+def _essence(found: BrickList) -> tuple[str, str, bool, Places]:
+    return found.volume, found.pool, found.left, places(found.subvols)
 
 
 def remove(brick_path: str) -> None:

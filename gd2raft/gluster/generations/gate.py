@@ -93,9 +93,15 @@ class Gate:
                 await self._judge(local, peers & self._context.online())
         return local.held
 
-    async def is_outdated(self, volume: model.Volume, brick: model.Brick, stamp: Stamp) -> bool:
-        """Return whether a brick has had later contents than the directory with this stamp."""
+    async def is_outdated(
+        self, volume: model.Volume, brick: model.Brick, directory: search.Marked
+    ) -> bool:
+        """Return whether a brick has had later contents than this directory."""
+        stamp = directory.stamp
         if stamp.own.epoch < brick.epoch:
+            return True
+        # A distribute brick may have no witness, or lose all of them together with its peer.
+        if directory.was_left and volume.kind == "distribute":
             return True
         peers = {witness.peer_id for witness in generations.witnesses(volume, brick)}
         own = Reports([Report(volume.name, stamp, running=False)], from_disk=True)
@@ -109,7 +115,7 @@ class Gate:
         return not all(map(stamp.includes, remembered))
 
     async def _check_volume(self, local: LocalBrick) -> None:
-        """Raise Refusal if the directory is a brick of another volume of the pool."""
+        """Raise Refusal if the directory is a brick of another volume."""
         path, view = local.brick.path, self._context.view()
         found = await DISKS.run(path, search.marked, path, timeout_s=search.DISK_S)
         if found is None or found.volume_id == local.volume.id:
@@ -123,6 +129,12 @@ class Gate:
                     "mount each disk where it belongs, and the bricks start automatically",
                     Reason.NO_DISK,
                 )
+        if not any(volume.id == found.volume_id for volume in view.volumes()):
+            raise Refusal(
+                f"its directory belongs to a volume that the pool does not have ({found.volume_id})",
+                "run `gd2 health` for advice",
+                Reason.UNKNOWN_VOLUME,
+            )
 
     async def _examine(self, local: LocalBrick, *, patient: bool) -> Stamp | None:
         patient &= local.redundant and enabled(self._context.view(), "brick-generations")

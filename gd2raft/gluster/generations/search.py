@@ -19,7 +19,7 @@ from gd2raft.core import model
 from gd2raft.core.paths import within
 from gd2raft.core.volumes.brick_layout import STAMP
 from gd2raft.core.volumes.generations import Stamp
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.generations import brick_list_file, stamp_file
 from gd2raft.process.disk_calls import DISKS
 
 FILE_SYSTEMS = ("xfs", "ext4", "btrfs", "zfs")
@@ -27,11 +27,15 @@ DISK_S = 5.0
 
 
 class Marked(NamedTuple):
-    """A brick's directory, with the volume id from its mark."""
+    """A brick's directory, with the volume id from its mark.
+
+    `was_left` means that the brick has since been adopted in a copy of this directory.
+    """
 
     path: str
     volume_id: str
     stamp: Stamp
+    was_left: bool = False
 
 
 class Missing(NamedTuple):
@@ -45,9 +49,11 @@ def marked(path: str) -> Marked | None:
     try:
         stamp = stamp_file.latest(Path(path, STAMP))[1]
         volume_id = uuid.UUID(bytes=os.getxattr(path, "trusted.glusterfs.volume-id"))
+        listed = brick_list_file.read(path)
     except (OSError, ValueError):
         return None
-    return Marked(path, str(volume_id), stamp) if stamp else None
+    was_left = listed is not None and listed.left
+    return Marked(path, str(volume_id), stamp, was_left) if stamp else None
 
 
 def missing(view: model.View, volume: model.Volume, brick: model.Brick) -> Missing:
@@ -103,7 +109,10 @@ def candidates(point: str, brick_path: str) -> Iterator[str]:
 
 def _is_in_place(path: str, owner: Missing) -> bool:
     """Return whether the brick's own peer sees this very directory, on a shared file system."""
-    if path != owner.brick.path:
-        return False
+    return path == owner.brick.path and is_claimed(path, owner.claim)
+
+
+def is_claimed(path: str, claim: model.BrickClaim) -> bool:
+    """Return whether the path leads to the very directory that the claim describes. This blocks."""
     identity = os.statvfs(path).f_fsid, os.stat(path).st_ino
-    return identity == (owner.claim.fsid, owner.claim.inode)
+    return identity == (claim.fsid, claim.inode)

@@ -24,6 +24,7 @@ from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.pool import older_messages
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.transactions import walks
+from gd2raft.core.volumes import brick_lists
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.volumes.heal_blockers import NO_ROOM_PERCENT
 from gd2raft.core.volumes.stored_format import format_of
@@ -274,6 +275,8 @@ def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.B
             "Check `dmesg` on its peer. The brick restarts when its disk responds again. If the "
             "disk is lost, move the brick with `gd2 volume replace-brick`."
         )
+    if reason == Reason.UNKNOWN_VOLUME:
+        return _advice_for_unknown_volume(view, volume, brick)
     return _advice_without_disk(view, volume, brick) if reason == Reason.NO_DISK else Advice()
 
 
@@ -283,6 +286,21 @@ def _running_commit(view: model.View, volume: model.Volume, brick: model.Brick) 
         return transaction
     lock = view.lock(f"volume/{volume.name}")
     return lock.transaction if lock and lock.command == "volume-reset-brick-commit" else ""
+
+
+def _advice_for_unknown_volume(
+    view: model.View, volume: model.Volume, brick: model.Brick
+) -> Advice:
+    without_disk = _advice_without_disk(view, volume, brick)
+    # Deleting a volume destroys the bricks that the daemon has made.
+    is_managed = any(disk_copies.is_mounted_by_daemon(view, each) for each in volume.bricks())
+    if is_managed or not brick_lists.restored_at(view):
+        return without_disk
+    return Advice(
+        "If the volume was renamed or created again after the pool's export, no data is lost. "
+        f"Stop and delete volume {volume.name}, which keeps the files, and create the later volume "
+        f"with --reuse-bricks. Otherwise the wrong disk is mounted. {without_disk.do}"
+    )
 
 
 def _advice_without_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> Advice:
