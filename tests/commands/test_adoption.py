@@ -212,3 +212,9 @@ def test_a_device_is_not_adopted_at_a_place_that_would_endanger_data():
     assert refused(pool, ADOPT_DEVICE, **device_to("node4")).code == "not-possible"
     assert pool.plan(ADOPT_DEVICE, **device_to("node1")), "the copies stay with their peer"
     assert "adopt" not in moved_devices.way_back(pool.view(), device(1), peer_id(4), "/found").do
+
+
+def test_a_distribute_volume_on_a_device_does_not_hide_a_set_that_would_share_a_peer():
+    pool = on_devices(replica=3)
+    assert pool.do("volume-create", None, **sized("a", limit_peers=["node1"])).outcome == "done"
+    assert refused(pool, ADOPT_DEVICE, **device_to("node2")).code == "same-peer"

@@ -11,7 +11,7 @@ from peers_kit import add, refused
 from pool_kit import Pool, World, peer_id, peer_record
 from snapshot_kit import do, started, take, volume
 
-from gd2raft.commands import step_kinds
+from gd2raft.commands import inheritance, step_kinds
 from gd2raft.core import model, plan
 from gd2raft.core.monitoring.conditions import Condition, Conditions, key_of
 from gd2raft.core.pool import feature_levels
@@ -153,3 +153,21 @@ def test_a_device_with_bricks_may_be_missing_only_with_force(
 
     succeed(pool, World(pool.state, record), force=force)
     assert sent == [may_be_lost]
+
+
+def test_an_inherited_device_does_not_take_the_path_of_the_successors_own() -> None:
+    view = equipped(3).view()
+    (lost,) = devices.of_peer(view, LOST)
+    (change,) = inheritance.of_devices(view, [lost], peer_record(3), 0)
+    assert change.record and change.record["path"] == lost.former_path
+
+
+def test_a_job_without_the_lost_peer_does_not_hide_the_next_job() -> None:
+    pool = Pool()
+    for name, other in (("a", "node3"), ("b", "node2")):
+        pool.volume(name, f"node1:/{name}", f"{other}:/{name}")
+        do(pool, "volume-start", volume=name)
+        do(pool, "rebalance-start", volume=name)
+    volumes = [pool.view().volume(name) for name in "ab"]
+    (change,) = inheritance.of_jobs(pool.view(), volumes, peer_record(2), peer_record(3))
+    assert change.key == jobs.job_key(volumes[1].job)

@@ -137,3 +137,11 @@ def test_the_devices_get_the_spaces_of_the_list():
     assert len(awaited) == 2 and path not in awaited
     assert devices.space_of(pool.view(), restore(pool)) == space
     assert [each.brick for each in spaces(pool) if each.leaving] == [old.id]
+
+
+def test_a_brick_that_has_not_moved_keeps_the_host_by_which_clients_reach_it():
+    pool = exported()
+    named = pool.view().volume("v").with_bricks(lambda each: replace(each, host="storage"))
+    pool.store(model.volume_key("v"), named)
+    discover(pool, later_list(pool, epoch=1))
+    assert restore(pool).host == "storage"

@@ -95,3 +95,10 @@ def test_only_unlisted_bricks_that_were_claimed_after_the_export_are_the_pools_o
     pool.store(brick_lists.key_of(EXPORTED), Discovery(name="v", found=listing(shaped(width=1))))
     pool.store(model.CLUSTER, model.Cluster(id="pool", restored_at=revisions[1]))
     assert [b.id for b in brick_lists.changed_since_restore(pool.view(), EXPORTED)] == ["b3"]
+
+
+def test_a_list_names_its_pool_and_the_revision_of_its_volume():
+    pool = restored()
+    pool.store(model.volume_key("v"), EXPORTED)
+    written = brick_lists.of_volume(pool.view(), EXPORTED, 1.0)
+    assert (written.pool, written.revision) == ("pool", pool.state.revision)

@@ -84,3 +84,27 @@ def test_an_offline_peer_stops_the_heal_of_an_accused_replica():
     report(pool, peer_id(2), COPY_BEHIND, brick="b3")
     blockers = heal_blockers.of_absent_bricks(pool.view(), shaped())
     assert [blocker.cause for blocker in blockers] == ["stopped", "brick-absent"]
+
+
+def test_a_set_with_both_stalled_files_and_broken_links_can_still_heal():
+    pool = Pool()
+    report_brick(pool, 1, "HEAL_STUCK", reason="stalled")
+    report_brick(pool, 2, LINKS_BROKEN)
+    assert judged(pool, shaped())[1]
+
+
+def test_the_advice_never_names_the_source_of_a_heal_as_the_brick_to_refill():
+    pool = Pool()
+    report_brick(pool, 1, "HEAL_STUCK", reason="stalled")
+    for source, name in ((1, "BRICK"), (2, "node3:/b3")):
+        report_brick(pool, source, "HEAL_PENDING")
+        (blocker,) = heal_blockers.of_volume(pool.view(), shaped())
+        assert f"reset-brick v {name} refill" in blocker.do
+
+
+def test_a_full_fragment_is_explained_by_the_holes_that_self_heal_fills():
+    pool = Pool()
+    report_brick(pool, 1, "HEAL_PENDING")
+    report_brick(pool, 2, "BRICK_FULL", percent=99)
+    (blocker,) = heal_blockers.of_volume(pool.view(), shaped("disperse"))
+    assert "holes" in blocker.what

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from devices_kit import device
+from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 from shapes_kit import brick, report_brick, report_offline, shaped, with_brick
 
@@ -153,3 +154,60 @@ def test_a_report_about_a_deleted_volume_is_no_obstacle():
     report_brick(pool, 1, "BRICK_OFFLINE")
     find_stray(pool, 7, "/found", "b1")
     assert hint_of_refusal(pool) == ""
+
+
+def test_only_the_disk_of_a_known_device_at_another_place_of_an_online_peer_is_astray():
+    pool = pool_with()
+    own = device(1)
+    pool.store(devices.device_key(own.id), own)
+    pool.store(misplaced.key_of(peer_id(1)), Strays(devices={own.id: own.path, "deleted": "/d"}))
+    for finder in (6, 7):
+        pool.store(misplaced.key_of(peer_id(finder)), Strays(devices={own.id: "/own"}))
+    report_offline(pool, 6)
+    assert list(misplaced.stray_devices(pool.view().glance)) == [(own, peer_id(7), "/own")]
+    report_offline(pool, 1)
+    for path, command in ((own.path, "peer replace"), ("/own", "device adopt")):
+        assert command in misplaced.advice_for_device(pool.view(), own, peer_id(7), path).run
+
+
+def test_a_device_is_in_use_only_while_a_started_volume_serves_a_brick_on_it():
+    own = device(1)
+    volume = with_brick(VOLUME, "b1", device=own.id)
+    pool = pool_with(replace(volume, state=model.VolumeState.STOPPED))
+    space = devices.Space(brick="b1", volume="v", path="/b1", size=1, pool=1)
+    pool.store(devices.space_key(own.id, "b1"), space)
+    assert not misplaced.is_in_use(pool.view(), own)
+    pool.store(model.volume_key("v"), volume)
+    assert misplaced.is_in_use(pool.view(), own)
+    report_brick(pool, 1, "BRICK_OFFLINE")
+    assert not misplaced.is_in_use(pool.view(), own)
+
+
+def test_a_refill_is_advised_only_for_a_directory_that_no_other_brick_misses():
+    def advised(volume: model.Volume = VOLUME) -> str:
+        return misplaced.advice_for(pool.view().glance, volume, brick(2)).run
+
+    pool = pool_with()
+    assert advised() == ""
+    find_stamp(pool, 2, owner="b1")
+    assert advised().endswith("node2:/b2 refill")
+    assert advised(shaped("distribute")) == ""
+    report_brick(pool, 1, "BRICK_OFFLINE")
+    assert "adopt-brick v node1:/b1 node2:/b2" in advised()
+
+
+def test_the_place_of_another_volumes_brick_is_not_offered_for_adoption():
+    pool = pool_with()
+    report_brick(pool, 1, "BRICK_OFFLINE")
+    find_stray(pool, 7, "/found", "b1")
+    pool.store(model.brick_key(peer_id(7), "/found"), model.BrickClaim(volume="other", brick="x"))
+    hint = hint_of_refusal(pool)
+    assert "Mount that disk" in hint and "adopt-brick" not in hint
+
+
+def test_a_stamp_that_was_seen_before_a_refill_is_no_obstacle():
+    volume = with_brick(VOLUME, "b2", epoch=1)
+    pool = pool_with(volume)
+    report_brick(pool, 1, "BRICK_OFFLINE")
+    find_stamp(pool, 2, owner="b1")
+    assert hint_of_refusal(pool, volume) == ""
