@@ -312,6 +312,16 @@ def test_versions_decide_what_is_compared_and_what_is_listed() -> None:
         assert judged(*states) == (Verdict.LEAVE, False), states
 
 
+def test_data_and_metadata_versions_are_each_compared_with_their_own_kind() -> None:
+    newer = State("file", (2, 5))
+    assert verdicts.lacks_mark(State("file", (1, 5)), {1: newer, 2: newer}, 2)
+
+
+def test_a_range_is_contradicted_only_if_it_does_not_fit_the_others() -> None:
+    assert not verdicts.is_contradicted(0, {0: "1a", 1: "1a", 2: "1a"}, 2)
+    assert verdicts.is_contradicted(0, {0: "2b", 1: "1a", 2: "1a"}, 2)
+
+
 def test_an_unreadable_range_is_contradicted_but_contradicts_nothing(brick: Path) -> None:
     (unreadable,) = on_disk.sums(str(brick), [(gfid_with(1), 0)])
     assert verdicts.is_contradicted(0, {0: unreadable, 1: "1", 2: "1"}, 2)
