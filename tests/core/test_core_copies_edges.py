@@ -9,6 +9,7 @@ import pytest
 from copies_kit import (
     DATA,
     EC21,
+    EC42,
     LINK_FILE,
     PAIR,
     REPLICA,
@@ -228,3 +229,33 @@ def test_only_a_file_without_any_attribute_of_a_fragment_is_imported():
     assert names.needs_import(EC21, raw)
     assert not names.needs_import(EC21, with_entries(raw, 0, encoding="2+1"))
     assert not names.needs_import(EC21, with_entries(raw, 0, version="1"))
+
+
+@pytest.mark.parametrize(("shape", "is_whole"), [(REPLICA, True), (EC21, False)])
+def test_a_lone_fragment_without_a_gfid_is_not_taken_for_a_whole_file(shape, is_whole):
+    found = in_set(shape, [other_file(DATA, ""), None, None])
+    (file,) = found.files
+    served = replace(file, copies={0: replace(file.copies[0], served=True)})
+    naming = names.decide_by_proof(replace(found, files=(served,)), names.Around())
+    assert bool(naming.proof) == is_whole
+
+
+def test_a_fragment_with_a_bitrot_mark_is_left_out_if_the_others_verify_themselves():
+    signed = [copy.but(signed=copy.data) for copy in sound(EC21)[1:]]
+    for shape, others in ((EC42, sound(EC42)[1:]), (EC21, signed)):
+        found = in_set(shape, [sound(shape)[0].but(marked_bad=True), *others])
+        assert 0 not in data.comparable(found, found.files[0])
+
+
+def test_the_actions_on_a_name_record_the_surviving_file_and_the_administrators_choice():
+    def planned(bricks: Any, proof: str) -> list[Any]:
+        found = in_set(REPLICA, bricks)
+        naming = names.Naming(found.named_at(0), proof)
+        return list(names.actions(found, naming, names.Around()))
+
+    removal = planned([GOOD, GOOD, other_file(DATA)], "proof")[0]
+    assert (removal.remedy, removal.good) == ("remove", (0, 1))
+    directory = other_file(b"", "", mode=stat.S_IFDIR | 0o755)
+    assert planned([directory, None, None], "proof")[0].remedy == "adopt"
+    unlinked = [GOOD, GOOD, GOOD.but(linked_as="")]
+    assert [planned(unlinked, proof)[0].chosen for proof in ("proof", CHOSEN)] == [False, True]
