@@ -11,10 +11,8 @@ from typing import NamedTuple
 
 from bench.common import report
 from bench.common.findings import Findings
-from bench.fleet.operate import files
 from bench.fleet.operate.files import Files
 from bench.fleet.operate.jobs import JOBS, await_writes, require, require_right_bytes
-from bench.fleet.operate.observers import SAMPLE_S
 from bench.fleet.operate.site import ZonedSite
 from bench.rig.namespaces import Rig, RigError, why_not
 from bench.rig.sides import NotDone
@@ -107,14 +105,8 @@ def _table(jobs: Sequence[str], outcomes: Sequence[Outcome]) -> list[list[str]]:
 
 def _write_docs(peers: int, table: list[list[str]]) -> None:
     facts = [
-        f"{peers} real daemons run in four zones, each in its own network namespace with one loop device and default timeouts. "
-        f"They hold {peers // 4} replica 3 volumes and {peers // 12} dispersed 4+2 volumes, all created by size. The jobs run in turn on this one pool.",
-        f"Each volume has {files.FIXED_FILES} fixed files of {files.FIXED_BYTES // 1024} KiB, and a FUSE client that writes and syncs one of {files.CHANGING_FILES} other files every second. "
-        "After each job, a new mount of every volume must show exactly the acknowledged bytes. After a drain, `volume check --deep` also compares the new bricks with the others.",
-        "A machine that loses power is unplugged first, and then its processes are killed. Its disk keeps what was in the page cache, which `bench integrity` covers instead.",
-        f"During a drain, the bricks' disks are examined every {SAMPLE_S:g} s, and a brick lacks its copy until it has the blocks of all fixed files. "
-        "Working peers are drained with `accept all`, because files are open. Failed writes miss the goal only in the first two jobs.",
-        "The times include the comparisons and the waits for alerts. The machine need not be idle, so they are no measure of speed.",
+        f"{peers} real daemons hold {peers // 4} replica 3 and {peers // 12} dispersed 4+2 volumes under writers. "
+        "[The method](../docs/design/many-peers.md#how-the-benchmark-operates-a-pool) describes the pool and the checks.",
     ]
     title = "Operating a pool in four zones"
     report.write_section("fleet-operate", title, facts, report.markdown(table))
