@@ -80,6 +80,19 @@ def _size_of_random_run(attempts: Sequence[Attempt]) -> int:
     return min(totals(attempts)["rounds"], FULL_ROUNDS)
 
 
+def _without_repeated_scenes(runs: Sequence[Sequence[Attempt]]) -> list[Sequence[Attempt]]:
+    """Keep only the first run of each scene with the same arguments."""
+    kept = []
+    scenes = set()
+    for own in runs:
+        arguments = own[0].arguments
+        if arguments not in scenes:
+            kept.append(own)
+        if "--scene" in arguments:
+            scenes.add(arguments)
+    return kept
+
+
 def section(attempts: Sequence[Attempt]) -> str:
     """Show the latest run of full size and any later ones, and count the earlier attempts."""
     facts = [
@@ -89,8 +102,8 @@ def section(attempts: Sequence[Attempt]) -> str:
     parts = []
     runs = list(reversed(records.grouped(attempts, lambda each: each.run).values()))
     sizes = [_size_of_random_run(own) for own in runs]
-    shown = sizes.index(max(sizes)) + 1
-    for own in runs[:shown]:
+    shown = _without_repeated_scenes(runs[: sizes.index(max(sizes)) + 1])
+    for own in shown:
         title = (
             "**Commit {}, seed {}, GlusterFS {}, `{}`: {passed} of {attempts} attempts passed.**"
         )
@@ -103,7 +116,7 @@ def section(attempts: Sequence[Attempt]) -> str:
             for failure, sentences in each.complaints.items()
         ]:
             parts.append(report.bullets(list(dict.fromkeys(failures))))
-    if earlier := [each for own in runs[shown:] for each in own]:
+    if earlier := [each for own in runs if own not in shown for each in own]:
         parts.append(
             "In earlier runs, {passed} of {attempts} attempts passed.".format(**totals(earlier))
         )
