@@ -253,7 +253,7 @@ def _is_arbiter(brick: model.Brick) -> bool:
 
 
 def advise_adoption(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
-    """Say how a brick continues on another peer, or return "" if it cannot move by itself."""
+    """Say how a brick continues on another peer, or return "" if only its device can move."""
     if disk_copies.is_mounted_by_daemon(view, brick):
         return ""
     adopt = _quoted("volume", "adopt-brick", volume.name, brick_name(view, brick), "PEER:/PATH")
