@@ -158,6 +158,7 @@ def is_upgraded_under_a_client_at_work(there: Machines, another: Path) -> None:
 
     with client_at_work(there, client):
         output = there.play("upgrade.yml", "-e", bundle).partition("PLAY RECAP")[0]
+    output = output.partition("PLAY [Upgrade peers]")[2]
     assert output.rindex("[peer1]") < output.index("[peer2]"), "one after the other"
     assert len(re.findall(r"Enter maintenance\] \*+\nchanged", output)) == PEERS, output
     assert all(

@@ -48,8 +48,11 @@ gd2raft_taking_over: false
 # Volumes without redundancy that may go offline while a peer is in maintenance, for example [scratch].
 gd2raft_accept_offline: []
 
-# How long to wait for self-heal before and after the maintenance of one peer.
+# How long to wait for self-heal before and after the maintenance of one peer or zone.
 gd2raft_maintenance_wait: 4h
+
+# Whether reboot.yml and upgrade.yml take all peers of a zone in one step, if the pool can spare them.
+gd2raft_by_zone: true
 
 # Whether bricks keep running during maintenance. upgrade.yml sets it, because it restarts only the daemon.
 gd2raft_keep_bricks: false

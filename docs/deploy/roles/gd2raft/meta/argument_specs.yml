@@ -57,6 +57,10 @@ argument_specs:
   maintenance_exit:
     short_description: Return the peer to service and wait for self-heal
     options: *maintenance
+  plan_steps:
+    short_description: Divide the peers into the steps of a rolling reboot or upgrade
+    options:
+      gd2raft_by_zone: {type: bool, description: Whether a step may take all peers of a zone}
   removable:
     short_description: Check that the peers to be removed are reachable
     options: {}

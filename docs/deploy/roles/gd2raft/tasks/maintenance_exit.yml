@@ -1,5 +1,5 @@
 ---
-# Returns this peer to service, and waits until its bricks are healed.
+# Returns this peer, or the zone of this step, to service, and waits until its bricks are healed.
 - name: Wait until the daemon has rejoined the pool
   ansible.builtin.command: "{{ gd2raft_gd2 }} --json cluster status"
   register: gd2raft_own_status
@@ -11,5 +11,6 @@
 
 - name: Exit maintenance and wait for self-heal
   ansible.builtin.command:
-    argv: ["{{ gd2raft_gd2 }}", peer, maintenance, "{{ gd2raft_this_peer }}", exit, --wait, for, "{{ gd2raft_maintenance_wait }}"]
+    argv: "{{ [gd2raft_gd2, 'peer', 'maintenance'] + gd2raft_wait_arguments + gd2raft_subject + ['exit'] }}"
+  when: gd2raft_sends_commands
   changed_when: true

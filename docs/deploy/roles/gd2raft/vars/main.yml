@@ -60,10 +60,56 @@ gd2raft_mount_unit: "mount{{ gd2raft_mount.path | urlencode | replace('-', '--')
 
 # The id of this host's peer (register gd2raft_own_status), and the arguments of `gd2 peer ok-to-stop` and `gd2 peer maintenance PEER enter`.
 gd2raft_this_peer: "{{ (gd2raft_own_status.stdout | from_json)['peer-id'] }}"
-gd2raft_stop_arguments: >-
-  {{ ['--wait', 'for', gd2raft_maintenance_wait]
-     + (['accept', gd2raft_accept_offline | join(',')] if gd2raft_accept_offline else [])
-     + (['keep-bricks'] if gd2raft_keep_bricks | bool else []) }}
+gd2raft_check_arguments: >-
+  {{ (['--accept', gd2raft_accept_offline | join(',')] if gd2raft_accept_offline else [])
+     + (['--keep-bricks'] if gd2raft_keep_bricks | bool else []) }}
+gd2raft_wait_arguments: ["--wait", "--for", "{{ gd2raft_maintenance_wait }}"]
+
+# What a step takes out of service: this peer, or the zone that plan_steps.yml has chosen. The first host of a zone sends the commands.
+# Options must come before these arguments, because a zone may have the name of a keyword.
+gd2raft_subject: "{{ ['zone', '--', gd2raft_step_zone] if gd2raft_step_zone | default('') else [gd2raft_this_peer] }}"
+gd2raft_sends_commands: "{{ not gd2raft_step_zone | default('') or inventory_hostname == ansible_play_batch[0] }}"
+
+# Maps each zone to its hosts (from gd2raft_zoned_peers), if it has several peers and all of them are in this play.
+gd2raft_whole_zones: >-
+  {%- set host_of = {} -%}{%- set members = {} -%}{%- set found = {} -%}
+  {%- for host in ansible_play_hosts -%}{%- set _ = host_of.update({hostvars[host].gd2raft_peer_id: host}) -%}{%- endfor -%}
+  {%- for peer in gd2raft_zoned_peers.stdout | default('[]') | from_json -%}
+  {%- set _ = members.setdefault(peer.metadata['_zone'], []).append(host_of.get(peer.id, '')) -%}
+  {%- endfor -%}
+  {%- for zone, hosts in members | dictsort if hosts | length > 1 and '' not in hosts -%}
+  {%- set _ = found.update({zone: hosts | sort}) -%}
+  {%- endfor -%}
+  {{ found }}
+
+# The steps, each with its hosts and its zone or "". The first host goes alone, so that a bad kernel or bundle harms only one peer.
+# Then follow the zones that the pool can spare now or after a wait (from gd2raft_zone_verdicts), and then the other hosts one by one.
+gd2raft_planned_steps: >-
+  {%- set whole = gd2raft_whole_zones -%}
+  {%- set taken = ansible_play_hosts[:1] -%}
+  {%- set steps = [{'zone': '', 'hosts': ansible_play_hosts[:1]}] -%}
+  {%- for asked in gd2raft_zone_verdicts.results | default([]) if asked.stdout | default('') -%}
+  {%- set verdict = asked.stdout | from_json -%}
+  {%- set hosts = whole[asked.item] | reject('in', taken) | list -%}
+  {%- if (verdict.get('ok') or verdict.get('waiting-helps')) and hosts | length > 1 -%}
+  {%- set _ = steps.append({'zone': asked.item, 'hosts': hosts}) -%}{%- set _ = taken.extend(hosts) -%}
+  {%- endif -%}
+  {%- endfor -%}
+  {%- for host in ansible_play_hosts if host not in taken -%}{%- set _ = steps.append({'zone': '', 'hosts': [host]}) -%}{%- endfor -%}
+  {{ steps }}
+
+# The findings that stop an upgrade (from gd2raft_health): errors, offline peers, and warnings that gd2raft_old_health did not have.
+gd2raft_upgrade_obstacles: >-
+  {%- set health = gd2raft_health.stdout | from_json -%}{%- set old = {} -%}{%- set found = [] -%}
+  {%- for each in (gd2raft_old_health.stdout | default('{}', true) | from_json).findings | default([]) if each.code != 'PEER_OFFLINE' -%}
+  {%- set _ = old.update({each.code ~ ' ' ~ each.about.name | default(''): true}) -%}
+  {%- endfor -%}
+  {%- for each in health.findings + health.muted | default([]) | selectattr('severity', 'eq', 'error') | list if not health.healthy -%}
+  {%- if each.severity == 'error' or (each.severity == 'warning' and each.code ~ ' ' ~ each.about.name | default('') not in old) -%}
+  {%- set _ = found.append(each.code ~ ': ' ~ each.what) -%}
+  {%- endif -%}
+  {%- endfor -%}
+  {{ found }}
 
 # The packages whose names depend on the system. Ansible validates the role's variables before packages.yml has detected the system.
 gd2raft_families:
