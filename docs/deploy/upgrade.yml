@@ -98,6 +98,7 @@
       register: gd2raft_health
       run_once: true
       changed_when: false
+      check_mode: false
       until: gd2raft_health.rc == 0 and gd2raft_upgrade_obstacles | length == 0
       retries: 120
       delay: 1
