@@ -116,14 +116,19 @@ def reboot(site: ZonedSite, volumes: Volumes) -> str:
 def dead_server(site: ZonedSite, volumes: Volumes) -> str:
     dead = _busiest(site, DEAD_SERVER_ZONE)[0]
     site.move_console(avoid=[dead])
-    name, moved = site.name(dead), _bricks_on(site, [dead])
+    moved = _bricks_on(site, [dead])
+    # Advice calls a peer by its host name, which is an address if nobody has probed that peer.
+    drains = {f"peer drain {site.name(dead)}", f"peer drain {dead.address}"}
+    advised: list[str] = []
     site.power_off([dead])
 
     def advises_drain() -> bool:
-        return any(f"peer drain {name}" in commands_in(each["do"]) for each in _causes(site))
+        for cause in _causes(site):
+            advised.extend(drains.intersection(commands_in(cause["do"])))
+        return bool(advised)
 
     wait_for("health advises the drain", advises_drain, WAIT_S, 1.0)
-    _type_next(site, site.gd2("peer", "drain", name, "--wait").stdout)
+    _type_next(site, site.gd2(*advised[0].split(), "--wait").stdout)
     site.peers.remove(dead)
     site.await_health()
     _require_zones_apart(site)
