@@ -84,9 +84,10 @@ def test_an_adopted_brick_keeps_its_id_and_is_checked_before_it_is_prepared():
     assert steps(plan.before) == checks
     prepare = plan.before[-1][0].arguments
     assert prepare["keep"] and not prepare["create_folder"]
-    waits = {step.peer_id: step.arguments["bricks"] for step in plan.after[0]}
+    assert steps(plan.after[:1]) == ["brick.mark-left 1"]
+    waits = {step.peer_id: step.arguments["bricks"] for step in plan.after[1]}
     assert waits == {peer_id(4): ["/found"], peer_id(1): [], peer_id(2): [], peer_id(3): []}
-    assert len(plan.after) == 2, "self-heal is started"
+    assert len(plan.after) == 3, "self-heal is started"
 
     assert pool.do(ADOPT_BRICK, None, **brick_to("node4")).outcome == "done"
     assert brick_on(pool, 4) == replace(old, peer_id=peer_id(4), path="/found", host="node4")
