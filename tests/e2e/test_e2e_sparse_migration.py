@@ -1,4 +1,4 @@
-"""A migration ends although the replicas of sparse files have different holes."""
+"""GlusterFS's process ends a migration although the replicas of sparse files have different holes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ SIZE, HEALED_BLOCK = 1 << 20, 128 << 10
 
 def test_a_sparse_file_whose_data_ends_later_on_another_replica_is_moved(make_pool) -> None:
     pool = make_pool(2, "namespaces").start().form()
-    pool.made("v", replica=2)
+    pool.made("v", replica=2, options={"user.careful-migration": "off"})
     mount, data = pool.mount("v"), os.urandom(4096)
     names = [f"image{number}" for number in range(12)]
     for name in names:
