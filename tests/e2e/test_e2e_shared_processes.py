@@ -224,10 +224,14 @@ def a_brick_that_cannot_attach_fails_alone(pool: Pool, pid: int) -> None:
     until(lambda: not holds(pid, directory), "the brick is detached")
     right = os.getxattr(directory, mark)
     os.setxattr(directory, mark, bytes(range(16)))
+    # With its stamp, the daemon would refuse the directory before the process sees it.
+    stamp = directory / ".glusterfs/gd2raft-generation"
+    aside = stamp.rename(directory.parent / "stamp")
     peer.restart()
     until(lambda: "mismatching volume-id" in peer.gd2("health").prose, "health has the cause", 60)
     assert pids(pool, "b") == {pid}
     os.setxattr(directory, mark, right)
+    aside.rename(stamp)
     peer.gd2_done("volume", "stop", "a")
     peer.gd2_done("volume", "start", "a")
 
