@@ -190,7 +190,7 @@ class VolumeConnection:
         calls = []
         for brick_set, lock in set(locks):
             calls += [take_and_release(brick, lock) for brick in brick_set.bricks]
-        errors = self.attempt(calls)
+        errors = self.attempt(calls) if calls else []
         if any(errors):
             self.may_hold_locks = True
         results_or_raise(errors)

@@ -18,7 +18,7 @@ one stops. A crash releases them. GlusterFS's process goes through the same stat
 handle each state without our locks.
 
 We read and write through a client graph for each set, whose own locks have the suffix OWN. A graph
-updates its marks (`trusted.afr.*`, `trusted.ec.*`) only after a call has returned. A step therefore
+can update its marks (`trusted.afr.*`, `trusted.ec.*`) after a call has returned. A step therefore
 waits until those locks are free before it relies on what the bricks show.
 """
 
@@ -40,7 +40,7 @@ from gd2raft.migration import contents, holes
 from gd2raft.migration.connection import BrickSet, Postponed, VolumeConnection
 from gd2raft.migration.copies import LINK_MODE, Copies, Name, file_size, is_flagged, is_link
 from gd2raft.migration.local_copy import LocalCopy
-from gd2raft.migration.move_locks import MoveLocks
+from gd2raft.migration.move_locks import MoveLocks, with_late_marks
 from gd2raft.migration.volfiles import OWN
 from gd2raft.sunrpc.brick_files import ACL, DESCRIPTORS, POSIX_LOCKS, Status
 
@@ -181,7 +181,7 @@ class Move(contextlib.ExitStack):
         parts = contents.chunks(brick_ranges, self.volume.config.fragments, size)
         contents.copy_data(reader, self.target, parts, size, before_each_part)
         contents.copy_attributes(self.source, self.target, status)
-        self.volume.wait_until_free(self.target.file_locks(OWN))
+        self.volume.wait_until_free([self.target.data_lock(OWN)])
         self.target.set.sync(self.gfid)  # A power cut must not publish data that is not on disk.
 
     def flag(self, status: Status) -> None:
@@ -197,7 +197,7 @@ class Move(contextlib.ExitStack):
         own_locks = [self.source.metadata_lock(OWN)]
         if other_names:
             own_locks.append(self.target.metadata_lock(OWN))
-        self.volume.wait_until_free(own_locks)
+        self.volume.wait_until_free(with_late_marks(own_locks))
 
     def verify(self, status: Status) -> None:
         """Check on every brick that the copy is complete, and that no client has come between.
@@ -222,7 +222,7 @@ class Move(contextlib.ExitStack):
         if ACL in source.values and not is_link(source):
             self.target.file.set_attribute(ACL, source.values[ACL])
             self.target.set_mode(mode)  # Setting an ACL changes the mode.
-        self.volume.wait_until_free([self.target.metadata_lock(OWN)])
+        self.volume.wait_until_free(with_late_marks([self.target.metadata_lock(OWN)]))
         # Without this sync, a power cut after `retire` could leave two link files and no file.
         self.target.set.sync(self.gfid)
         if self.target.healthy()[0].mode != mode:  # The source must outlive a failed chmod.

@@ -111,5 +111,16 @@ class MoveLocks:
 
     def _finish_changes(self, own_locks: list[SetLock]) -> None:
         """Wait for our graphs before clients get the locks, or both would update the same marks."""
+        if self.source_is_retired:  # Otherwise a change may have missed a brick.
+            own_locks = with_late_marks(own_locks)
         with contextlib.suppress(OSError):
             self._volume.wait_until_free(own_locks)
+
+
+def with_late_marks(own_locks: Sequence[SetLock]) -> list[SetLock]:
+    """Return those locks of metadata or names under which a graph updates marks after a call.
+
+    A replica set writes no mark for such a change if all its bricks take part. If one does not, the
+    others are marked as dirty before the change, which postpones the move.
+    """
+    return [(brick_set, lock) for brick_set, lock in own_locks if brick_set.is_dispersed]

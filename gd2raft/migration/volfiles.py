@@ -8,7 +8,10 @@ OWN = "-gd2mover"
 """A set's name is the domain of its locks. With this suffix, the clients' locks do not block us."""
 _DISTRIBUTING = ("cluster/distribute", "cluster/nufa", "cluster/switch")
 _OPTIONS = {
-    "cluster/replicate": {f"{part}-self-heal": "off" for part in ("data", "metadata", "entry")},
+    "cluster/replicate": {
+        **{f"{part}-self-heal": "off" for part in ("data", "metadata", "entry")},
+        "optimistic-change-log": "on",  # move_locks.with_late_marks relies on this default.
+    },
     "cluster/disperse": {
         "other-eager-lock": "off",
         "background-heals": "0",

@@ -21,6 +21,7 @@ from gd2raft.migration import link_files, move_locks, reporter, special_files, w
 from gd2raft.migration.connection import Postponed
 from gd2raft.migration.copies import LINK_MODE, Name, Unhealed
 from gd2raft.migration.move import META_LOCK, META_UNLOCK, Move
+from gd2raft.migration.volfiles import OWN
 from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brick_files import ACL
 
@@ -501,3 +502,40 @@ def test_a_fault_at_any_call_leaves_exactly_one_special_file(tmp_path, monkeypat
         assert volume.recover() == 0
         assert volume.real_files(NAME) == volume.real_files(SECOND_NAME) == [FIFO], call_count
     assert call_count > 15
+
+
+def awaited_own_locks(volume) -> set[tuple[str, str]]:
+    """Return a set that collects the domains and gfids of the graphs' locks that the move awaits."""
+    awaited = set()
+
+    def note(brick, locks) -> None:
+        awaited.update((lock.domain, lock.gfid) for lock in locks if OWN in lock.domain)
+
+    volume.after_unlock = note
+    return awaited
+
+
+def test_a_move_between_replica_sets_waits_only_for_the_marks_of_its_writes(volume):
+    gfid = volume.add_file(FILE, NAME)
+    awaited = awaited_own_locks(volume)
+    run(volume, gfid)
+    assert awaited == {(volume.target.name + OWN, gfid)}
+
+
+def test_a_move_that_is_given_up_waits_for_all_marks_before_it_admits_clients(volume):
+    gfid = volume.add_file(FILE, NAME)
+    awaited = awaited_own_locks(volume)
+    with pytest.raises(Postponed):
+        run(volume, gfid, flag=lambda: volume.source.change(gfid, owner=(1, 1)))
+    for side in (volume.source, volume.target):
+        assert (f"{side.name}{OWN}:metadata", gfid) in awaited
+        assert (side.name + OWN, ROOT_GFID) in awaited
+
+
+def test_a_move_between_dispersed_sets_waits_for_the_marks_of_every_change(tmp_path, monkeypatch):
+    volume = MemoryVolume(tmp_path, monkeypatch, width=3, fragments=2)
+    gfid = volume.add_file(FILE, NAME)
+    awaited = awaited_own_locks(volume)
+    run(volume, gfid)
+    for side in (volume.source, volume.target):
+        assert {(side.name + OWN, gfid), (side.name + OWN, ROOT_GFID)} <= awaited
