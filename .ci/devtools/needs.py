@@ -17,6 +17,7 @@ FOR_SYSTEM_TIER = {
     "getfattr": "attr",
     "ip": "iproute2",
     "nft": "nftables",
+    "iptables": "iptables",  # recognizes the login of a self-heal daemon in bench integrity
     "etcd": "etcd-server",
     "gcc": "gcc",
     "make": "make",  # builds the example in C of the peer RPC

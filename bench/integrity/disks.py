@@ -42,8 +42,21 @@ class Disk:
             self._mount_command(),
         )
 
+    def stop_storing(self) -> None:
+        """Write the journal, and let the next power cut discard every later change.
+
+        The caller must prevent any sync that matters, because the cut undoes that too.
+        """
+        if self.file_system == BTRFS:  # Its fsync stores only one file.
+            _shell(self.host, f"sync --file-system {self.mount_point}")
+        else:  # Unsynced contents stay in memory, as they do when XFS writes its journal by itself.
+            _shell(self.host, f"echo >> {self.mount_point}/mark", f"sync {self.mount_point}/mark")
+        wait_for(f"{self.image} is idle", self._copy_image, every=0.1)
+
     def cut_power(self) -> None:
         """Discard everything that has not been written to the device."""
+        if self.host.path(f"{self.image}.cut").exists():
+            return
         if self.file_system == BTRFS:
             wait_for(f"{self.image} is idle", self._copy_image, every=0.1)
             return

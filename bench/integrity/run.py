@@ -32,7 +32,7 @@ from bench.rig.sides import NotDone
 CELLS = [f"{row.name}/{kind.name}" for row in OPERATIONS.values() for kind in row.types]
 JOBS = max(1, min(4, (os.cpu_count() or 2) // 2))
 """One row keeps two cores busy. With less, its daemons starve and its deadlines pass."""
-PACKAGES = ("acl", "btrfs-progs", "git", "postgresql")
+PACKAGES = ("acl", "btrfs-progs", "git", "iptables", "postgresql")
 """What the rows need on another release of Debian, apart from GlusterFS."""
 
 

@@ -11,11 +11,12 @@ import pytest
 from msgspec.structs import replace
 
 from bench.common import records
-from bench.integrity import run
+from bench.integrity import disks, run
 from bench.integrity.versus import documents, space
 from bench.integrity.versus.clients import Clients
-from bench.integrity.versus.records import BYTES, CALLS, LOCKS, NAMES, SPOILED, Attempt, Cell
+from bench.integrity.versus.records import BYTES, CALLS, LOCKS, NAMES, SAVES, SPOILED, Attempt, Cell
 from bench.integrity.versus.scene import TYPES
+from bench.rig.namespaces import Rig
 from bench.rig.pool import GD2RAFT, GLUSTERD
 
 VERSUS = ("--versus", "glusterd", "--json")
@@ -86,14 +87,49 @@ def test_the_clients_notice_each_kind_of_harm(tmp_path: Path) -> None:
     (root / "client0/a/old0").unlink()
     (root / "client1/a/old0").write_bytes(bytes(5000))
     (root / "contest/ledger").write_bytes(b"")
-    (below / "document").write_bytes(b"line")
+    (below / "document0").write_bytes(b"line")
+    before_last_save = (below / "last-saved").read_bytes()
+    clients.write_last_draft()
+    clients.change_names()
+    (below / "last-saved").write_bytes(before_last_save)
     assert len(space.still_used([root])) == 1
     clients.delete_ballast(str(root))
     assert not space.still_used([root])
     (root / "sparse").write_bytes(bytes(len(space.SPARSE)))
     assert space.still_used([root])
     harm = clients.harm(str(root))
-    assert [len(harm[kind]) for kind in (NAMES, BYTES, SPOILED)] == [1, 4, 2] and harm[LOCKS]
+    counts = [len(harm[kind]) for kind in (NAMES, BYTES, SPOILED, SAVES)]
+    assert counts == [1, 4, 2, 1] and harm[LOCKS]
+
+
+@pytest.mark.real
+@pytest.mark.parametrize("file_system", [disks.XFS_WITHOUT_WSYNC, disks.BTRFS])
+def test_a_cut_undoes_exactly_what_follows_the_chosen_moment_whoever_syncs(
+    file_system: str,
+) -> None:
+    with Rig(1) as rig:
+        (host,) = rig.hosts
+        disk = disks.Disk(host, str(host.directory / "bricks"), file_system)
+        disk.create()
+        top = host.path(disk.mount_point)
+        (top / "unsynced").touch()
+        disk.stop_storing()
+        (top / "unsynced").rename(top / "renamed")
+        host.run(["sync", "--file-system", disk.mount_point])
+        disk.cut_power()
+        disk.remount()
+        assert (top / "unsynced").exists() and not (top / "renamed").exists()
+
+
+@pytest.mark.real
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_both_daemons_meet_the_same_cut_during_a_first_heal(tmp_path: Path) -> None:
+    options = ["--seed", "1", "--rounds", "1", "--records", str(tmp_path / "attempts")]
+    run.main([*VERSUS, "first-heal/replica2", *options])
+    one, other = records.load(tmp_path / "attempts", Attempt)
+    assert one.notes[0].startswith("the cut undid") and "undid 0 " not in one.notes[0]
+    assert (one.changes, one.notes[:2]) == (other.changes, other.notes[:2])
 
 
 @pytest.mark.real
@@ -109,6 +145,4 @@ def test_a_network_break_only_pauses_two_copies_except_under_1_0_0(
     (ours,) = (
         each for each in records.load(tmp_path / "attempts", Attempt) if each.daemon == GD2RAFT
     )
-    # A read that meets another mount's rename fails under both daemons, also in the row no-fault.
-    raced = {"failed reads"} if "read the document: Stale file handle" in ours.notes else set()
-    assert ours.changes and bool(ours.harm.keys() - raced) == bool(release), ours
+    assert ours.changes and bool(ours.harm) == bool(release), ours

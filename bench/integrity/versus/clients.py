@@ -10,6 +10,7 @@ import contextlib
 import os
 import re
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 from typing import TextIO
 
 from bench.integrity import model
@@ -17,8 +18,18 @@ from bench.integrity.changes import DIRECTORIES, Changes, Steps
 from bench.integrity.pacing import DEADLINE_S, Paced, Stuck
 from bench.integrity.tree import Tree, read_entry, read_tree
 from bench.integrity.versus.contest import Contender, Contest
-from bench.integrity.versus.documents import Document
-from bench.integrity.versus.records import BYTES, CALLS, LOCKS, NAMES, OTHER, READS, SPOILED
+from bench.integrity.versus.documents import SUBDIRECTORY, Document, Documents, Race, Repeated
+from bench.integrity.versus.records import (
+    BYTES,
+    CALLS,
+    LOCKS,
+    NAMES,
+    OTHER,
+    RACES,
+    READS,
+    SAVES,
+    SPOILED,
+)
 from bench.integrity.versus.space import LargeFiles
 from bench.integrity.volume_types import VolumeType
 from bench.integrity.workload import HIDDEN
@@ -84,7 +95,7 @@ class Client:
 class Clients:
     """Each client changes a tree of its own and takes part in the contest.
 
-    The last of the `roots` is on a machine that never fails, as is the mount `subdirectory`.
+    The last of the `roots` is on a machine that never fails, as is `subdirectory`.
     """
 
     def __init__(
@@ -99,7 +110,13 @@ class Clients:
         log = open(journal, "a", buffering=1)  # noqa: SIM115 (it is open until the process exits)
         self._contest = Contest()
         self._contest.create(roots[-1])
-        self._document, self._large = Document(roots[-1], subdirectory, log), LargeFiles(roots[-1])
+        self._documents = Documents(roots[-1], subdirectory, log)
+        self._last_saved = Document(Path(roots[-1], SUBDIRECTORY), "last-saved")
+        self._last_saved.save()
+        self._last_draft = Repeated("write the last draft", self._last_saved.write_draft, log)
+        self._last_rename = Repeated("rename the last draft", self._last_saved.rename_draft, log)
+        self._race = Race(roots[0], roots[-1], log)
+        self._large = LargeFiles(roots[-1])
         self._all = [
             Client(SmallChanges(root, f"client{n}", f"{seed}/{n}", kind), self._contest, log)
             for n, root in enumerate(roots)
@@ -123,8 +140,8 @@ class Clients:
         for client in self._alive():
             for program in client.programs:
                 program.set_pace(PACE_S)
-        self._document.saver.set_pace(PACE_S)
-        self._document.reader.set_pace(PACE_S / 3)
+        self._documents.saver.set_pace(PACE_S)
+        self._documents.reader.set_pace(PACE_S / 3)
 
     def work(self, turns: int) -> None:
         """Wait until each running writer has tried this many more changes."""
@@ -136,9 +153,21 @@ class Clients:
             every=0.2,
         )
 
-    def pause(self) -> None:
+    def work_exactly(self, turns: int) -> None:
+        """Let each program make this many changes and no more, so that the seed decides the files."""
+        for program in self._programs():
+            program.owe(turns)
+        self.pause()
+
+    def race(self) -> None:
+        self._race.run()
+
+    def _programs(self) -> list[Paced]:
         programs: list[Paced] = [program for client in self._all for program in client.programs]
-        programs += [self._document.saver, self._document.reader]
+        return [*programs, self._documents.saver, self._documents.reader]
+
+    def pause(self) -> None:
+        programs = self._programs()
         for program in programs:
             program.set_pace(None)
         for program in programs:
@@ -146,9 +175,21 @@ class Clients:
         for program in programs:
             program.close()
 
+    def write_last_draft(self) -> None:
+        self._last_draft.change()
+
     def change_names(self) -> None:
+        """Rename files and the last draft, without any sync."""
         for client in self._alive():
             client.writer.perform(client.changes.change_names())
+        if not self._last_draft.errors:
+            self._last_rename.change()
+
+    def read_some_old_files(self) -> None:
+        """Read half of the old files, which makes the mount create them on a new brick."""
+        for client in self._all:
+            paths = [p for p in client.changes.frozen if os.path.dirname(p).endswith(SAMPLED)]
+            _by_name(client.changes.root, paths)
 
     def add_ballast(self) -> None:
         self._large.add_ballast()
@@ -178,16 +219,23 @@ class Clients:
         """Open every file of a fresh mount by name, then list it, and return the harm by kind."""
         named = _by_name(root, (p for c in self._all for p in {*c.changes.tree, *c.uncertain()}))
         right = {path for client in self._all for path in client.right_paths(named)}
+        documents = [*self._documents.all, *self._race.documents]
+        with contextlib.suppress(OSError):  # That counts as an undone save.
+            self._last_saved.read(root)
+        savers = (self._documents.saver, self._race.saver, self._last_draft, self._last_rename)
         found = {
             NAMES: [],
             BYTES: self._contest.faults(root)
-            + self._document.faults(root)
+            + [fault for each in documents for fault in (*each.wrong_reads, *each.faults(root))]
+            + self._last_saved.wrong_reads
             + self._large.faults(root)
             + [f for c in self._all for f in c.writer.wrong_reads],
             CALLS: [error for client in self._all for error in client.errors()]
-            + self._document.saver.errors
+            + [error for saver in savers for error in saver.errors]
             + self._large.errors,
-            READS: self._document.reader.errors,
+            READS: self._documents.reader.errors + self._race.first_reader.errors,
+            RACES: self._race.second_reader.errors,
+            SAVES: self._last_saved.faults(root),
             LOCKS: self._contest.granted_twice,
             SPOILED: [f"{path!r} was right before" for path in sorted(self._were_right - right)],
         }

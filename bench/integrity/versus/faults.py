@@ -8,14 +8,15 @@ from typing import NamedTuple
 
 from bench.integrity import disks
 from bench.integrity.pool import PEERS, Pool
+from bench.integrity.versus import healers
+from bench.integrity.versus.names import REST_S
 from bench.integrity.versus.scene import MOUNTING_PEERS, Scene
 from bench.integrity.volume_types import VolumeType
 from bench.rig.namespaces import Host
 from bench.rig.pool import GLUSTERD
 
 BREAKS_S = ((5, 11), (12, 25))
-REST_S = 3.0
-"""Clients store their marks and versions about a second after their last change."""
+TURNS_BEFORE_CUT = 12
 OLD_FILES = 32
 """Each client has this many, so that a first heal takes a while."""
 # To add a replica, every glusterd writes the same file in /tmp, which the machines share.
@@ -29,6 +30,7 @@ mount --move /run/tmp /tmp
 def no_fault(scene: Scene) -> None:
     scene.set_up()
     scene.work(12)
+    scene.everywhere(lambda clients: clients.race())
 
 
 def replaced_disk(scene: Scene) -> None:
@@ -38,6 +40,7 @@ def replaced_disk(scene: Scene) -> None:
     for kind in scene.types:
         _replace(scene.pool, kind, scene.pool.new_bricks(kind.name, range(1, 2), "new"))
     scene.each_volume(scene.until_connected)
+    scene.everywhere(lambda clients: clients.race())
     scene.work(6)
 
 
@@ -89,7 +92,7 @@ def power_cut_twice(scene: Scene) -> None:
 def staggered(scene: Scene) -> None:
     """Cut the power of two peers. The first one, which is in every set, syncs before it follows."""
     scene.set_up()
-    scene.work(6)
+    scene.everywhere(lambda clients: clients.work_exactly(TURNS_BEFORE_CUT))
     scene.cut_power_after_renames(range(1, PEERS))
     scene.pool.write_back([0], disks.BRICKS)
     scene.cut_power([0])
@@ -97,17 +100,22 @@ def staggered(scene: Scene) -> None:
 
 
 def first_heal(scene: Scene) -> None:
-    """Cut the power of a peer from which new bricks are being filled."""
+    """Cut the power of a peer from which new bricks are being filled.
+
+    Until the cut, only the clients fill them. Self-heal would get further on the volumes that the
+    daemon happens to change first.
+    """
     pool = scene.pool
     for host in pool.hosts if pool.daemon == GLUSTERD else ():
         host.run(["sh", "-ec", _PRIVATE_TMP, host.directory])
     new: dict[VolumeType, list[str]] = {}
     scene.set_up(lambda kind: new.update({kind: _create_incomplete(pool, kind)}), OLD_FILES)
-    scene.work()
-    scene.pause()
+    scene.everywhere(lambda clients: clients.work_exactly(TURNS_BEFORE_CUT))
     pool.write_back(range(PEERS), disks.BRICKS)
+    healers.lock_out(pool.hosts)
     scene.each_volume(lambda kind: _complete(pool, kind, new[kind]))
     scene.each_volume(scene.until_connected)
+    scene.everywhere(lambda clients: clients.read_some_old_files())
     scene.cut_power_after_renames([0])
     for kind, bricks in new.items():
         at, path = pool.locate(bricks[0])

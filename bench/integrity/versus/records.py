@@ -10,7 +10,9 @@ from bench.rig.pool import GD2RAFT, GLUSTERD
 
 NAMES, BYTES, CALLS, LOCKS = "lost names", "wrong files", "failed calls", "double locks"
 READS, MOUNTS, SPACE = "failed reads", "ended mounts", "files that keep space"
-COMPARED = NAMES, BYTES, CALLS, LOCKS, READS, MOUNTS, SPACE
+RACES, SAVES = "reads that lost a race", "undone saves"
+"""Both daemons regularly have these two. As kinds of their own, they cannot hide other harm."""
+COMPARED = NAMES, BYTES, CALLS, LOCKS, READS, MOUNTS, SPACE, RACES, SAVES
 SPOILED = "spoiled files"
 """They were right through a mount before the daemon had settled, and wrong afterwards."""
 OTHER = "other differences"

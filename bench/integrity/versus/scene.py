@@ -9,15 +9,15 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from pathlib import Path
 
 from bench.integrity import disks, volume_types
 from bench.integrity.cell import SETTLE_S
 from bench.integrity.pool import PEERS, Finding, Mounter, Pool
-from bench.integrity.versus import documents, space
+from bench.integrity.versus import documents, healers, names, space
 from bench.integrity.versus.clients import Clients
 from bench.integrity.versus.records import MOUNTS, SPACE
 from bench.integrity.volume_types import VolumeType
-from bench.rig import machine
 from bench.rig.namespaces import Host
 from bench.rig.pool import GD2RAFT
 from bench.rig.sides import NotDone, wait_for
@@ -96,7 +96,10 @@ class Scene:
 
         roots = [mount(mounter) for mounter in self._mounters]
         documents.create_subdirectory(roots[-1])
-        below = mount(self.pool.clients, f"--subdir-mount=/{documents.SUBDIRECTORY}")
+        if kind.sharded:  # A subdirectory mount would damage its large files at random.
+            below = f"{mount(self.pool.clients)}/{documents.SUBDIRECTORY}"
+        else:
+            below = mount(self.pool.clients, f"--subdir-mount=/{documents.SUBDIRECTORY}")
         journal = str(self.pool.rig.directory / f"{kind.name}.journal")
         self.clients[kind.name] = self._new_clients(
             roots, below, self._seed, journal, kind, old_files
@@ -111,17 +114,35 @@ class Scene:
         self.everywhere(lambda clients: clients.pause())
 
     def cut_power_after_renames(self, peers: Sequence[int]) -> None:
-        """Cut the power at the worst moment, when changes of names are only in memory.
-
-        The daemons and healers die first. gd2raft syncs a stamp on its bricks every few seconds,
-        which also stores the renames, so the outcome would otherwise be a matter of luck.
-        """
+        """Rename files, and cut the power so that these peers forget all of that and no more."""
+        pool = self.pool
         self.pause()
-        for host in (self.pool.hosts[at] for at in peers):
-            healers = [pid for pid, argv in host.processes().items() if "glustershd" in argv]
-            machine.kill(host, self.pool.daemon_pids(host) + healers)
+        self.everywhere(lambda clients: clients.write_last_draft())
+        bricks = [brick for kind in self.types for brick in self._bricks(kind.name, range(PEERS))]
+        losing = {kind.name: self._bricks(kind.name, peers) for kind in self.types}
+        # A real disk would keep what a healer or a daemon syncs, so neither may write from now on.
+        healers.lock_out(pool.hosts)
+        for at in peers:
+            pool.kill_daemon(at)
+        names.until_at_rest(bricks)
+        for at in peers:
+            pool.brick_disks[at].stop_storing()
+        stored = {volume: names.on(own) for volume, own in losing.items()}
         self.everywhere(lambda clients: clients.change_names())
+        names.until_at_rest(bricks)
+        new = {volume: names.on(own) - stored[volume] for volume, own in losing.items()}
         self.cut_power(peers)
+        healers.admit(pool.hosts)
+        for at in peers:
+            pool.brick_disks[at].remount()
+        for volume, own in losing.items():
+            if names.on(own) != stored[volume]:
+                raise NotDone(f"the cut has not left {volume} with the names that were stored")
+            self.notes[volume].append(f"the cut undid {len(new[volume])} new names")
+
+    def _bricks(self, volume: str, peers: Collection[int]) -> list[Path]:
+        places = map(self.pool.locate, self.pool.bricks_of(volume))
+        return [self.pool.hosts[at].path(path) for at, path in places if at in peers]
 
     def until_connected(self, kind: VolumeType, *, subdirectory: bool = False) -> None:
         """Wait until the clients use all bricks, which they can find only through the daemons."""
@@ -181,8 +202,7 @@ class Scene:
         ]
 
     def _used(self, volume: str) -> list[str]:
-        places = map(self.pool.locate, self.pool.bricks_of(volume))
-        bricks = [self.pool.hosts[at].path(path) for at, path in places if at not in self._dead]
+        bricks = self._bricks(volume, [at for at in range(PEERS) if at not in self._dead])
         with contextlib.suppress(NotDone):  # Shards are deleted in the background.
             wait_for("the space is free", lambda: not space.still_used(bricks), FREE_S, every=2)
         return space.still_used(bricks)
