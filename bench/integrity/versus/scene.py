@@ -16,7 +16,7 @@ from bench.integrity.cell import SETTLE_S
 from bench.integrity.pool import PEERS, Finding, Mounter, Pool
 from bench.integrity.versus import documents, healers, names, space
 from bench.integrity.versus.clients import Clients
-from bench.integrity.versus.records import MOUNTS, SPACE
+from bench.integrity.versus.records import BYTES, MOUNTS, NAMES, OTHER, SPACE
 from bench.integrity.volume_types import VolumeType
 from bench.rig.namespaces import Host
 from bench.rig.pool import GD2RAFT
@@ -191,7 +191,12 @@ class Scene:
                 f"still reported: {', '.join(sorted({f.code for f in left}))}"
             )
         clients.delete_ballast(root := self._fresh_mount(volume))
-        harm = clients.harm(root) | {MOUNTS: self._ended_mounts(volume), SPACE: self._used(volume)}
+        harm = clients.harm(root)
+        if harm.keys() & {NAMES, BYTES, OTHER}:
+            # The lookup that heals a name prefers the larger copy. Later mounts can get an empty one.
+            for kind, faults in clients.harm(self._fresh_mount(volume)).items():
+                harm[kind] = max(harm.get(kind, []), faults, key=len)
+        harm |= {MOUNTS: self._ended_mounts(volume), SPACE: self._used(volume)}
         return {kind: faults for kind, faults in harm.items() if faults}
 
     def _ended_mounts(self, volume: str) -> list[str]:
