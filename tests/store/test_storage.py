@@ -211,7 +211,7 @@ def test_the_commit_hint_is_synced_for_new_peers_and_valid_only_in_its_pool(disk
     assert (synced, hint.read("pool"), hint.read("other")) == ([(5, 3), (7, 3)], (99, 3), (0, 0))
 
 
-@pytest.mark.parametrize("error", [0, errno.ENOSPC, errno.EROFS])
+@pytest.mark.parametrize("error", [0, errno.ENOSPC, errno.EROFS, errno.EIO])
 def test_what_was_read_at_startup_is_durable_only_in_new_files(disk, monkeypatch, error):
     (log := Log(5, 2, CONFIG, HardState(2, "other"))).append(entry(6))
     meta = snapshot.make_meta("pool", 5, 2, CONFIG, state := KeyValueState().freeze())
@@ -233,6 +233,10 @@ def test_what_was_read_at_startup_is_durable_only_in_new_files(disk, monkeypatch
             errors.clear()
             await files.flush()
         assert (files.full, files.kept_index, found.log.is_hard_durable) == (False, 6, True)
+        errors.append(errno.EIO)  # From now on, the peer has promised something.
+        files.rewrite()
+        with pytest.raises(StorageError, match="refused"):
+            await files.flush()
         await files.close()
 
     monkeypatch.setattr(os, "fsync", fsync)

@@ -14,6 +14,7 @@ This module does not depend on voting, messages or clients.
 from __future__ import annotations
 
 import asyncio
+import errno
 import logging
 import zlib
 from collections.abc import Callable, Iterable
@@ -137,6 +138,7 @@ class Storage:
         self._size = self._group_start = 0
         self._rewrite = False
         self._read_snapshot: bytes | None = None  # Read at startup, and not written again yet.
+        self._is_starting = False  # The files that were read at startup are being written again.
         self._saving_snapshot = asyncio.Lock()
         self._tried = asyncio.Event()  # A rewrite has finished, failed, or found the disk full.
         self.pace = Pace(asyncio.get_running_loop().time)
@@ -171,9 +173,10 @@ class Storage:
     async def write_again(self, read_snapshot: bytes | None) -> None:
         """Write the log and the snapshot that were read at startup to new files.
 
-        On a full or read-only disk, this returns and keeps trying in the background. No part of the
-        log counts as durable meanwhile, so the peer promises nothing. Raises StorageError.
+        On a full, read-only or failing disk, this returns and keeps trying in the background. No part
+        of the log counts as durable meanwhile, so the peer promises nothing. Raises StorageError.
         """
+        self._is_starting = True
         self.log.mark_unsynced()
         self.written_index = 0
         self._read_snapshot = read_snapshot
@@ -326,7 +329,7 @@ class Storage:
             logger.log(
                 logging.ERROR if full else logging.INFO,
                 "the disk of the Raft log (localstatedir) is %s",
-                "full; free some space, and this peer resumes automatically"
+                "full, read-only or failing; fix that, and this peer resumes automatically"
                 if full
                 else "usable again",
             )
@@ -356,9 +359,16 @@ class Storage:
                 file = await self._replace_files(content)
                 break
             except DiskFull:
-                self._set_full(True)
-                self._tried.set()
-                await asyncio.sleep(FULL_RETRY_S)
+                pass
+            except OSError as error:
+                # A daemon that exits at every start serves no mount and counts for no server quorum.
+                # Waiting is safe, because each attempt writes a whole new file from memory.
+                if not self._is_starting or error.errno != errno.EIO:
+                    raise
+            self._set_full(True)
+            self._tried.set()
+            await asyncio.sleep(FULL_RETRY_S)
+        self._is_starting = False
         self._set_full(False)
         if self._file is not None:
             self._file.close()

@@ -50,14 +50,14 @@ NO_QUORUM = Code(
 DISK_FULL = Code(
     "DISK_FULL",
     Severity.ERROR,
-    "The disk that holds the pool's state is full or read-only on a peer. That peer cannot "
+    "The disk that holds the pool's state is full, read-only or failing on a peer. That peer cannot "
     "lead or acknowledge changes, and its bricks do not follow changes. It does not serve "
     "volfiles of volumes that have changed since, so running mounts switch to another peer "
     "and new mounts must name another peer. The check covers the queried peer, the voters "
     "and, in a small pool, the learners. It waits at most one second for them.",
     "Free space on the disk of that peer's state directory (localstatedir), or remount it "
-    "read-write. The peer then resumes automatically. If the disk needs repair, stop the "
-    "daemon first.",
+    "read-write. The peer then resumes automatically. If the disk has space and is writable, look "
+    "for I/O errors in the kernel's log. If it needs repair, stop the daemon first.",
     "ssh {peer} df -h",
     on_request=True,
 )
@@ -184,7 +184,7 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     seen = facts.seen
     for peer_id in sorted(seen.disks_full):
         name = peer_name(view, peer_id)
-        what = f"the disk that holds the pool's state is read-only or full on peer {name}"
+        what = f"the disk that holds the pool's state is failing, read-only or full on peer {name}"
         yield Finding(DISK_FULL.name, what, About.PEER, name, peer_id)
     yield from _of_leadership(seen)
     yield from _of_peers(view, facts)
