@@ -15,7 +15,6 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.pool import feature_levels
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes import brick_lists, misplaced
 from gd2raft.core.volumes.brick_lists import BrickList, Discovery
@@ -35,9 +34,8 @@ class VolumeRestoreBricks(Request, frozen=True, kw_only=True):
 
 
 def plan_restore(view: View, request: VolumeRestoreBricks, ids: Ids) -> Plan:
-    feature_levels.require(
-        view, "adopted-bricks", "bricks cannot be restored until all peers are upgraded"
-    )
+    # No feature level is required. An export from before an upgrade restores the former level, and
+    # a peer that is lost keeps the pool there. Older daemons can read all that this plan stores.
     volume = lookup.volume(view, request.volume)
     if (found := brick_lists.unsettled(view, volume)) is None:
         raise Refused(

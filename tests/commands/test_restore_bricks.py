@@ -68,6 +68,13 @@ def test_a_replaced_brick_gives_way_to_its_successor_with_the_listed_claim():
     assert after.starts > before.starts and after.options == before.options
 
 
+def test_an_export_from_before_the_upgrade_gets_its_bricks_at_the_former_feature_level():
+    pool = exported()
+    pool.store(model.CLUSTER, replace(pool.view().cluster(), feature_level=9))
+    discover(pool, later_list(pool, id="new", path="/new"))
+    assert restore(pool).path == "/new"
+
+
 def test_a_new_brick_at_the_old_place_gets_the_claim():
     pool = exported()
     discover(pool, replace(later_list(pool, id="new"), claims={}))
