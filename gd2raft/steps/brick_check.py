@@ -57,7 +57,7 @@ async def do(context: StepContext, arguments: CheckBrick) -> Facts:
         ):
             advice = f"{ON_DEVICE} {advice}"
         if volume is not None and not replacing:
-            await brick_identity.check_not_another_brick(context, volume, arguments.path)
+            await brick_identity.check_may_start(context, volume, arguments.path)
         await in_thread(_check, arguments, advice)
         # With pool certificates, the daemon creates the files.
         if volume is not None and not volume.tls:

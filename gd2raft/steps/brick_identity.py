@@ -48,6 +48,18 @@ async def check_not_another_brick(context: StepContext, volume: model.Volume, pa
     )
 
 
+async def check_may_start(context: StepContext, volume: model.Volume, path: str) -> None:
+    """Raise StepFailed if the directory is another brick's, and cannot be served in this place."""
+    brick = misplaced.brick_at(volume, context.peer_id, path)
+    owner = _owner(volume, await in_thread(search.marked, path))
+    if owner is None or owner == brick:
+        return
+    with brick_paths.explained(path):
+        is_exchanged = brick is not None and await search.is_exchanged(volume, brick, owner.id)
+    if not is_exchanged:
+        await check_not_another_brick(context, volume, path)
+
+
 def _owner(volume: model.Volume, directory: search.Marked | None) -> model.Brick | None:
     if directory is None or directory.volume_id != volume.id:
         return None

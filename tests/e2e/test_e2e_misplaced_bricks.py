@@ -1,4 +1,4 @@
-"""A directory is known by its stamp: it never starts as another brick, and can be adopted."""
+"""A directory is known by its stamp: it does not start as another brick, and can be adopted."""
 
 from __future__ import annotations
 
@@ -84,6 +84,47 @@ def test_swapped_disks_of_a_dispersed_volume_are_named_and_lose_nothing(
     # The mount may get its new graph before the bricks start, and retries every three seconds.
     until(old_mount.stat, "the old mount has reconnected")
     assert copies.files(old_mount) == copies.OLD
+
+
+def test_disks_of_a_distribute_volume_that_swap_within_a_server_are_served(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1).start().form()
+    peer = pool[0]
+    one, other = peer.brick_directory("one"), peer.brick_directory("other")
+    peer.gd2_done("volume", "create", "v", peer.brick("one"), peer.brick("other"), "force")
+    peer.gd2_done("volume", "start", "v")
+    pool.online("v")
+    ids = [stamp_of(one).brick, stamp_of(other).brick]
+
+    def save(text: str) -> dict[str, str]:
+        mount = pool.mount("v")
+        wanted = {str(number): f"{text} {number}" for number in range(20)}
+        for name, content in wanted.items():  # Saving by a rename leaves link files.
+            (mount.path / "draft").write_text(content)
+            (mount.path / "draft").rename(mount.path / name)
+        mount.detach()
+        return wanted
+
+    def reboot_and_read() -> dict[str, str]:
+        power_off(peer)
+        swap(one, other)
+        peer.start().ready()
+        pool.online("v")
+        mount = pool.mount("v")
+        found = copies.files(mount.path)
+        mount.detach()
+        return found
+
+    assert save("first") == reboot_and_read()
+    until(lambda: len(misplaced(peer)) == 2, "health names both disks")
+    assert all("Clients can use all files" in each["do"] for each in misplaced(peer))
+    peer.gd2_done("volume", "stop", "v")
+    peer.gd2_done("volume", "start", "v")
+    wanted = save("second")
+    assert [stamp_of(other).brick, stamp_of(one).brick] == ids
+    assert reboot_and_read() == wanted
+    wait_until_healthy(pool)
 
 
 def test_a_distribute_brick_is_adopted_on_another_peer(make_pool: MakePool) -> None:

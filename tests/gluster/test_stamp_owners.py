@@ -57,7 +57,7 @@ def volume_of(*bricks: model.Brick) -> model.Volume:
     )
 
 
-def refusal_of(state: Path, brick: model.Brick) -> str:
+def refusal_of(state: Path, brick: model.Brick, other: model.Brick = OTHER) -> str:
     """Start the brick of a distribute volume in a restored pool, and return why it is refused."""
 
     async def stay_silent(*_: object) -> Answered:
@@ -68,7 +68,7 @@ def refusal_of(state: Path, brick: model.Brick) -> str:
         cluster = model.Cluster(id="pool", feature_level=FEATURE_LEVEL, restored_at=EXPORTED_AT)
         records = {
             model.CLUSTER: cluster,
-            model.volume_key("v"): volume_of(brick, OTHER),
+            model.volume_key("v"): volume_of(brick, other),
             model.brick_key("a", brick.path): model.BrickClaim(volume="v", brick=brick.id),
         }
         puts = tuple(Put(key, model.dump(record)) for key, record in records.items())
@@ -132,6 +132,33 @@ def test_the_directory_of_another_brick_neither_starts_nor_loses_its_stamp(tmp_p
     for record in (brick, generations.rewritten(brick), generations.emptied(brick)):
         assert refusal_of(tmp_path, record) == "it has the directory of brick b:/b"
     assert owner_on_disk(brick) == "other"
+
+
+@pytest.mark.parametrize(
+    ("peer_id", "at_other_place", "starts"),
+    [
+        ("a", stamp("own"), True),
+        ("a", stamp("other"), False),
+        ("a", stamp("former"), False),
+        ("a", None, False),
+        ("b", stamp("own"), False),
+    ],
+    ids=["exchanged", "a copy", "a former brick", "a missing disk", "another server"],
+)
+def test_only_distribute_bricks_of_one_peer_start_in_exchanged_places(
+    tmp_path: Path, peer_id: str, at_other_place: Stamp | None, starts: bool
+) -> None:
+    brick = brick_with(tmp_path, stamp("other"))
+    other = replace(
+        brick_with(tmp_path / "other", at_other_place), id="other", peer_id=peer_id, index=1
+    )
+    assert (refusal_of(tmp_path, brick, other) == "") == starts
+    assert owner_on_disk(brick) == "other"
+    assert stamp_file.recall(tmp_path, "own") == Memory()
+    for kind in (model.SubvolumeType.REPLICATE, model.SubvolumeType.DISPERSE):
+        subvols = (model.Subvolume(type=kind, bricks=(brick, other)),)
+        redundant = replace(volume_of(brick), subvols=subvols)
+        assert generations.interchangeable(redundant, brick, "other") is None
 
 
 def test_a_former_brick_does_not_start_in_place_of_one_that_has_run(tmp_path: Path) -> None:

@@ -11,7 +11,8 @@ counted past the remembered number since is then still recognized, because it la
 Commands that replace a brick's contents on purpose raise its epoch (`Brick.epoch`), which
 supersedes everything that is remembered of earlier epochs.
 
-The stamp also says whose directory it is, so a disk in the wrong place never starts (misplaced.py).
+The stamp also says whose directory it is, so a disk in the wrong place does not start (misplaced.py).
+The only exception is that of `interchangeable`.
 """
 
 from __future__ import annotations
@@ -176,14 +177,29 @@ def rollback_of(stamp: Stamp, memory: Memory, *, redundant: bool, heard: bool) -
     return None
 
 
-def with_owner(volume: model.Volume, owner: str, found: Rollback | None) -> Rollback | None:
+def interchangeable(volume: model.Volume, brick: model.Brick, owner: str) -> model.Brick | None:
+    """Return the other brick with the id `owner`, if the two may serve each other's directories.
+
+    The disks of one server can change their names at any boot. Without copies or fragments, clients
+    find every file all the same, because each directory carries its own layout.
+    """
+    if volume.kind != "distribute":
+        return None
+    others = (each for each in volume.bricks() if each.peer_id == brick.peer_id and each != brick)
+    return next((each for each in others if each.id == owner), None)
+
+
+def with_owner(
+    volume: model.Volume, owner: str, found: Rollback | None, *, is_exchanged: bool = False
+) -> Rollback | None:
     """Return the verdict on a directory whose stamp names the brick `owner` instead of its own.
 
     A clone, a restored snapshot and a reused brick begin with the stamp of a brick that the volume
     does not have. Such a stamp is wrong only if the brick has had its own, which `found` proves.
+    `is_exchanged` means that interchangeable bricks have each other's directories.
     """
     if any(brick.id == owner for brick in volume.bricks()):
-        return Rollback(lacks=Generation(), held=True, owner=owner)
+        return Rollback(lacks=Generation(), held=not is_exchanged, owner=owner)
     if found is None or found.empty:
         return found
     return replace(found, held=True, owner=owner)

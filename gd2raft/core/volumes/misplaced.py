@@ -180,6 +180,15 @@ def can_be_confirmed(view: model.View, volume: model.Volume, brick: model.Brick)
 def way_back(view: model.View, volume: model.Volume, seen: Sighting) -> Advice:
     """Say how a brick gets its directory again."""
     name = brick_name(view, seen.brick)
+    suspect = suspect_copies.find(view, seen.brick)
+    is_served = suspect is not None and not suspect.is_outdated
+    is_exchanged = is_served and bool(stamp_at(view, seen.brick))
+    if is_exchanged and volume.state is model.VolumeState.STARTED:
+        return Advice(
+            "Clients can use all files, because a distribute volume does not depend on the order "
+            "of its disks. Name each disk by its label in /etc/fstab, so that the directory is at "
+            f"{name} again after the next boot."
+        )
     put_back = f"Mount that disk so that the directory is at {name} again"
     claim = view.brick_claims(seen.peer_id).get(seen.path)
     is_confirmed = can_be_confirmed(view, volume, seen.brick)
@@ -198,10 +207,9 @@ def way_back(view: model.View, volume: model.Volume, seen: Sighting) -> Advice:
         return Advice(f"{put_back}. No data is lost.")
     arguments = ["volume", "adopt-brick", volume.name, name, seen.place(view)]
     purpose = f"No data is lost. {put_back}, or use the directory where it is"
-    suspect = suspect_copies.find(view, seen.brick)
     if not is_confirmed:
         purpose = f"{doubt} use the directory where it is"
-    elif suspect is not None and not suspect.is_outdated:
+    elif is_served and not is_exchanged:
         purpose = (
             f"An older copy is being served at {name}, and what clients write there stays on "
             f"that disk. {put_back}, or use the current directory where it is"

@@ -175,11 +175,12 @@ class Counter(Worker):
         elif known is None or known.own.epoch < local.brick.valid_from:
             # The process is older than this daemon, or than the decision to trust the brick.
             local.judge(found, heard=False)
-            local.begin(found)
+            if not local.has_wrong_directory:
+                local.begin(found)
         if replaced or local.held:
             self._context.processes.withdraw(local.brick.path)
             return False
-        return True
+        return not local.has_wrong_directory
 
     def _report(self, bricks: list[LocalBrick]) -> None:
         by_peer: dict[str, dict[LocalBrick, None]] = {}

@@ -73,6 +73,8 @@ class Gate:
             if (stamp := await self._examine(local, patient=known is None)) is None:
                 await self._check_volume(local)
                 return 0  # The process reports what is wrong with the directory.
+            if local.has_wrong_directory:
+                return 0  # It is served in an exchanged place, and keeps its stamp.
             await local.note_interrupted_writes()
             local.begin(stamp)
             if enabled(self._context.view(), "brick-generations"):
@@ -143,7 +145,7 @@ class Gate:
             stamp, view = hearing.stamp, self._context.view()
             if local.has_outdated_volume:
                 raise Refusal(OUTDATED, "run `gd2 health` for the command that restores them")
-            if local.rollback is not None and local.rollback.owner:
+            if local.rollback is not None and local.rollback.owner and local.rollback.held:
                 whose = suspect_copies.describe_owner(view, local.volume, local.rollback.owner)
                 raise Refusal(f"it {whose}", "run `gd2 health` for advice", Reason.NO_DISK)
             if local.held:

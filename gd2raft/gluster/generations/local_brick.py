@@ -19,7 +19,7 @@ from gd2raft.core.volumes.brick_lists import BrickList
 from gd2raft.core.volumes.generations import Generation, Memory, Rollback, Stamp
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import crash_note
-from gd2raft.gluster.generations import brick_list_file, stamp_file
+from gd2raft.gluster.generations import brick_list_file, search, stamp_file
 from gd2raft.process.disk_calls import BRIEF, DISKS
 
 T = TypeVar("T")
@@ -50,6 +50,7 @@ class LocalBrick:
         self.examined = False
         self.empty = False
         self._owner = ""  # The brick that the stamp on the disk names, if that is another one.
+        self._is_exchanged = False  # That brick and this one may serve each other's directories.
         self._memory: Memory | None = None
         self._has_run = False  # The stamp has a run for the current process.
 
@@ -75,6 +76,11 @@ class LocalBrick:
         if suspect is None or (self.examined and suspect.rollback is not None):
             return False
         return suspect_copies.is_held(view, self.volume, suspect)
+
+    @property
+    def has_wrong_directory(self) -> bool:
+        """Whether the stamp on the disk is another brick's, and must not be overwritten."""
+        return self.rollback is not None and bool(self.rollback.owner)
 
     @property
     def has_outdated_volume(self) -> bool:
@@ -112,9 +118,13 @@ class LocalBrick:
             self.brick_list = await self._on_disk(lambda: brick_list_file.read(self.brick.path))
             if self.has_outdated_volume:
                 self._bricks.on_verdict()
-        self.empty = found.empty
         is_foreign = found.stamp is not None and found.stamp.brick != self.brick.id
-        self._owner = found.stamp.brick if found.stamp and is_foreign else ""
+        owner = found.stamp.brick if found.stamp and is_foreign else ""
+        self._is_exchanged = bool(owner) and await search.is_exchanged(
+            self.volume, self.brick, owner
+        )
+        self._owner = owner
+        self.empty = found.empty
         return generations.valid_stamp(self.brick, found.stamp, empty=found.empty)
 
     async def store_brick_list(self) -> None:
@@ -145,6 +155,8 @@ class LocalBrick:
         """Decide from this peer's memory and the pool's record whether the brick was rolled back."""
         memory, suspect = self.memory, suspect_copies.find(self._context.view(), self.brick)
         known = suspect.rollback if suspect else None
+        if known is not None and known.owner and not known.held:
+            known = None  # Exchanged directories have lost nothing.
         if known is not None and known.witness and stamp.includes(memory.witnessed):
             memory = replace(memory, witnessed=known.lacks, witness=known.witness)
         elif known is not None and not known.held and stamp.includes(memory.lost):
@@ -152,7 +164,9 @@ class LocalBrick:
         found = generations.rollback_of(stamp, memory, redundant=self.redundant, heard=heard)
         found = found and replace(found, empty=self.empty and not stamp.runs)
         if self._owner and not stamp.runs:
-            found = generations.with_owner(self.volume, self._owner, found)
+            found = generations.with_owner(
+                self.volume, self._owner, found, is_exchanged=self._is_exchanged
+            )
         self._conclude(found)
 
     def forget_directory(self) -> None:
@@ -166,8 +180,7 @@ class LocalBrick:
 
     def note_missing(self) -> None:
         """Withdraw the verdict on another brick's directory, which has been taken away."""
-        has_owner = self.rollback is not None and bool(self.rollback.owner)
-        if has_owner or misplaced.stamp_at(self._context.view(), self.brick):
+        if self.has_wrong_directory or misplaced.stamp_at(self._context.view(), self.brick):
             self._conclude(None)
 
     def _conclude(self, found: Rollback | None) -> None:

@@ -17,6 +17,7 @@ from typing import NamedTuple
 from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.paths import within
+from gd2raft.core.volumes import generations
 from gd2raft.core.volumes.brick_layout import STAMP
 from gd2raft.core.volumes.generations import Stamp
 from gd2raft.gluster.generations import brick_list_file, stamp_file
@@ -54,6 +55,20 @@ def marked(path: str) -> Marked | None:
         return None
     was_left = listed is not None and listed.left
     return Marked(path, str(volume_id), stamp, was_left) if stamp else None
+
+
+async def is_exchanged(volume: model.Volume, brick: model.Brick, stamp_id: str) -> bool:
+    """Return whether a brick may serve the directory with this stamp for another. Raises OSError.
+
+    The other brick's place must have such a directory too. This one could otherwise be a copy, or
+    hide that a disk is missing, and clients would then delete the link files that point to it.
+    """
+    if (owner := generations.interchangeable(volume, brick, stamp_id)) is None:
+        return False
+    there = await DISKS.run(owner.path, marked, owner.path, timeout_s=DISK_S)
+    if there is None or there.volume_id != volume.id:
+        return False
+    return generations.interchangeable(volume, owner, there.stamp.brick) is not None
 
 
 def missing(view: model.View, volume: model.Volume, brick: model.Brick) -> Missing:
