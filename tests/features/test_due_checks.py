@@ -22,6 +22,7 @@ from gd2raft.features.check.due_checks import (
     urgent_cause,
 )
 from gd2raft.features.check.records import DUE, FILLING, RUNS, Due, Filling, Run
+from gd2raft.observe.brick_disk import LOCK_S
 
 pytestmark = pytest.mark.fast
 
@@ -36,6 +37,18 @@ def test_a_large_volume_is_read_again_after_a_crash_but_not_after_the_next_reboo
     interrupted = replace(RUN, due="earlier", stopping="a brick is offline")
     assert start_time(OUTAGE, interrupted, NOW, urgent=False) == NOW + 24 * HOUR
     assert start_time(CRASH, interrupted, NOW, urgent=True) == NOW
+
+
+def test_the_check_after_a_former_brick_stays_due_until_health_can_notice_a_heal() -> None:
+    due: Due | None = replace(CRASH, missed_since=NOW - HOUR)
+    now = NOW
+    while due is not None:
+        run = replace(RUN, cause="crash", healing=16, progress=replace(PROGRESS, ended=now))
+        due = after(due, run)
+        if due is not None:
+            now = start_time(due, run, NOW, urgent=True)
+    assert now - NOW > LOCK_S
+    assert start_time(CRASH, replace(RUN, healing=16), NOW, urgent=True) == NOW
 
 
 @pytest.mark.parametrize(("shape", "due"), [({"replica": 3}, []), ({"disperse": 3}, ["outage"])])

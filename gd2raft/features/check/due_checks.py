@@ -23,7 +23,7 @@ REST_S_MAX = 86400.0
 REST_FACTOR = 50
 """A check of the whole volume also waits this many times as long as the last automatic one took."""
 RETRY_S = 15.0
-"""The pause after an attempt that failed."""
+"""The pause after an attempt that failed, or that found a successor still being healed."""
 READ_S = 5.0
 """The pause after an administrator's run."""
 DECIDE_S = 600.0
@@ -128,7 +128,11 @@ def start_time(due: Due, last: Run | None, quiet_since: float, *, urgent: bool) 
     if not last.cause:
         pause_s = DECIDE_S if progress.counts else READ_S
     elif urgent:
-        pause_s = RETRY_S if last.due == due.id and (last.stopping or last.absent) else 0.0
+        # While all bricks are online, a fragment that waits for self-heal looks like a write for up
+        # to 20 s. The rounds must outlast that, or health would be "healthy" without redundancy.
+        awaits_heal = due.missed_since and last.healing
+        must_wait = last.stopping or last.absent or awaits_heal
+        pause_s = RETRY_S if last.due == due.id and must_wait else 0.0
     elif due.limited:
         pause_s = QUIET_S
     else:
