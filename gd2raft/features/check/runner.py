@@ -51,7 +51,10 @@ log = structlog.get_logger("check")
 
 
 def _keys(context: FeatureContext, name: str) -> list[Key]:
-    """Keep a volume's key after its run has ended or was replaced, because a run stops by itself."""
+    """Return the volume's key even if its run has ended or was replaced.
+
+    Losing the key would cancel the run's task, which notices the change and stops cleanly anyway.
+    """
     view = context.view()
     me = context.peer_id
     run = records.run_of(view, name)
