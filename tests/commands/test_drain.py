@@ -9,7 +9,8 @@ import pytest
 from devices_kit import GIB, device, refused
 from evacuation_kit import Fleet
 from msgspec.structs import replace
-from pool_kit import peer_id
+from pool_kit import peer_id, peer_record
+from shapes_kit import report
 from snapshot_kit import take
 
 from bench.advice.follower import commands_in
@@ -17,7 +18,8 @@ from gd2raft.core import model
 from gd2raft.core.findings import About, Finding, brick_name
 from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.expected import expected
-from gd2raft.core.storage import devices, zones
+from gd2raft.core.records import Drain
+from gd2raft.core.storage import devices, drains, zones
 from gd2raft.features.drain import health
 from gd2raft.features.drain.forecast import forecast
 from gd2raft.features.drain.reports import DrainPreview, DrainStatus, Reporter
@@ -324,3 +326,28 @@ def test_only_the_refill_of_a_drain_is_expected() -> None:
     set_self_heal(fleet, "on")
     finish(fleet)
     assert not expected(fleet.view(), refill)
+
+
+def test_a_repeated_order_adds_to_its_consent_and_records_which_bricks_are_dead_now() -> None:
+    fleet = Fleet(4)
+    fleet.pool.volume("plain", "node1:/p", "node2:/p", replica=2)
+    fleet.pool.volume("single", "node2:/s")
+    fleet.pool.volume("elsewhere", "node4:/e")
+    fleet.create("v", (1, 2), replica=2)
+    fleet.drain(2, accept=["v", "elsewhere"])
+    first = drains.of_peer(fleet.view(), peer_id(2))
+    assert first == Drain(
+        since=fleet.pool.now,
+        ordered=fleet.pool.now,
+        bricks=3,
+        accept=("v",),
+        directories=(("plain", 1),),
+    )
+    dead = fleet.brick(2).id
+    report(fleet.pool, peer_id(2), "BRICK_OFFLINE", brick=dead)
+    fleet.drain(2, accept=["plain"])
+    repeated = replace(first, ordered=fleet.pool.now, accept=("plain", "v"), dead=(dead,))
+    assert drains.of_peer(fleet.view(), peer_id(2)) == repeated
+    assert fleet.view().peer(peer_id(2)).state == "failed"
+    assert fleet.pool.do("peer-drain-cancel", None, peers=["node1", "node2"]).outcome == "done"
+    assert fleet.view().peer(peer_id(2)) == peer_record(2)

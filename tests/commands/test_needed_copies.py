@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 from types import SimpleNamespace
 from typing import Any
 
@@ -10,6 +11,7 @@ import pytest
 from devices_kit import GIB, device, refused, spaces
 from evacuation_kit import Fleet
 from pool_kit import host, peer_id
+from shapes_kit import report_brick, shaped
 
 from gd2raft.commands.step_kinds import BRICK_SPARE, BrickSpare
 from gd2raft.core import model
@@ -18,9 +20,10 @@ from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.records import Maintenance
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.rating import Fault
+from gd2raft.core.volumes.rating import Damaged, Fault, Unconfirmed
 from gd2raft.daemon.admission import device_moves
 from gd2raft.gluster import spare_copies
+from gd2raft.gluster.survey import Surveyor
 from gd2raft.rest.heketi import operations
 from gd2raft.steps import brick_spare
 from gd2raft.steps.step import StepFailed
@@ -315,3 +318,66 @@ def test_one_of_two_copies_can_be_replaced_while_only_its_daemon_is_down(
     fleet.switch_off(2)
     fleet.listening.add(peer_id(2))
     spare(fleet, 2, monkeypatch)
+
+
+def test_a_replacement_starts_self_heal_and_waits_for_it_unless_a_brick_is_down(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    fleet = replicated(3)
+    hurried = []
+
+    async def heal_in_two_passes(_: Any, volume: model.Volume, set_index: int) -> None:
+        hurried.append(set_index)
+        if len(hurried) == 2:
+            fleet.stale.clear()
+
+    def run_step() -> None:
+        context: Any = SimpleNamespace(view=fleet.view, features=fleet)
+        arguments = BrickSpare(volume="v", brick=fleet.brick(2).id, can_wait=False)
+        asyncio.run(brick_spare.do(context, arguments))
+
+    ticks = itertools.count(step=brick_spare.WAIT_S / 3)
+    monkeypatch.setattr(brick_spare, "loop_time", lambda: next(ticks))
+    monkeypatch.setattr(brick_spare, "POLL_S", 0)
+    monkeypatch.setattr(brick_spare, "hurry", heal_in_two_passes)
+    fleet.stopped.add(fleet.brick(3).id)
+    with pytest.raises(StepFailed) as caught:
+        run_step()
+    assert "bring the other brick back" in caught.value.hint and not hurried
+    fleet.stopped.clear()
+    fleet.stale.add(fleet.brick(3).id)
+    run_step()
+    assert hurried == [0, 0]
+
+
+HEALING = Fault(Copy.STALE, "is waiting for self-heal", passing=True)
+UNCONFIRMED = Unconfirmed(Copy.UNKNOWN, "may have missed writes", passing=False)
+
+
+@pytest.mark.parametrize(
+    ("own", "other", "can_wait", "waits"),
+    [
+        (None, UNCONFIRMED, True, True),
+        (None, UNCONFIRMED, False, False),
+        (None, Damaged(Copy.STALE, "is damaged", passing=False), True, False),
+        (UNCONFIRMED, HEALING, True, True),
+    ],
+)
+def test_damage_holds_no_move_back_and_a_doubt_only_one_that_can_wait(
+    monkeypatch: pytest.MonkeyPatch, own: Fault | None, other: Fault, can_wait: bool, waits: bool
+) -> None:
+    async def faults(*_: Any) -> dict[str, Fault]:
+        return {"b2": other, "b1": own} if own else {"b2": other}
+
+    def is_awaited() -> bool:
+        context: Any = fleet
+        volume = shaped()
+        moving = next(volume.bricks())
+        asking = spare_copies.awaited_bricks(context, volume, moving, can_wait=can_wait)
+        return bool(asyncio.run(asking))
+
+    fleet = Fleet(3)
+    monkeypatch.setattr(Surveyor, "faults", faults)
+    assert is_awaited() == waits
+    report_brick(fleet.pool, 1, "DISK_FAILED")
+    assert not is_awaited(), "no set needs a brick whose disk has failed"

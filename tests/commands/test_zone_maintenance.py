@@ -3,24 +3,28 @@
 from __future__ import annotations
 
 import asyncio
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from devices_kit import refused
 from evacuation_kit import Fleet
 from msgspec.structs import replace
-from pool_kit import peer_id
+from pool_kit import peer_id, peer_record
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.records import Maintenance
 from gd2raft.core.volumes.brick_survey import BrickReport, Survey
 from gd2raft.core.volumes.heal_sources import Marks
-from gd2raft.features.maintenance import health
-from gd2raft.features.maintenance.verdict import Stop
+from gd2raft.features.maintenance import health, zone_commands
+from gd2raft.features.maintenance.obstacles import Obstacle
+from gd2raft.features.maintenance.verdict import Stop, verdict_of
 from gd2raft.features.maintenance.zone_commands import Judgement, judgement_of
 from gd2raft.gluster.evidence import zone_reports
 from gd2raft.gluster.survey import Surveyor
+from gd2raft.store.interface import StoreError
 
 pytestmark = pytest.mark.fast
 ENTER = "zone-maintenance-enter"
@@ -111,6 +115,66 @@ def test_a_zone_does_not_take_over_the_maintenance_of_one_of_its_peers(fleet: Fl
     assert fleet.pool.do("peer-maintenance-enter", None, peer="node2", force=True).outcome == "done"
     why = refused(fleet.pool, ENTER, zone="b", judgement=judged(fleet, "b"))
     assert why.code == "in-maintenance" and "maintenance node2 exit" in why.hint
+    fleet.edit_peer(5, maintenance=Maintenance(since=1.0))
+    assert "maintenance zone b exit" in refused(fleet.pool, ENTER, zone="b", force=True).hint
+
+
+def test_force_overrides_the_judgement_but_not_an_old_daemon(fleet: Fleet) -> None:
+    assert fleet.pool.do(ENTER, None, zone="b", force=True, keep_bricks=True).outcome == "done"
+    record = Maintenance(since=fleet.pool.now, keep_bricks=True)
+    assert [peer.maintenance for peer in lookup.zone(fleet.view(), "b")] == [record] * 2
+    fleet.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=1))
+    assert refused(fleet.pool, ENTER, zone="a", force=True).code == "old-peer"
+
+
+def test_only_the_peers_in_maintenance_return_and_they_heal_first(fleet: Fleet) -> None:
+    fleet.edit_peer(2, maintenance=Maintenance(since=1.0))
+    assert fleet.pool.do("zone-maintenance-exit", None, zone="b").outcome == "done"
+    states = [peer.maintenance for peer in lookup.zone(fleet.view(), "b")]
+    assert states == [Maintenance(since=1.0, healing=True), None]
+    assert not fleet.pool.plan("zone-maintenance-exit", zone="b").changes
+
+
+def test_a_judgement_outlasts_the_return_of_a_peer_but_not_the_loss_of_a_voter(
+    fleet: Fleet,
+) -> None:
+    fleet.pool.store(model.peer_key(peer_id(7)), peer_record(7, maintenance=Maintenance(since=1.0)))
+    earlier = judged(fleet, "b", voters=(peer_id(1), peer_id(2), peer_id(3)))
+    fleet.pool.plan(ENTER, zone="b", judgement=earlier)
+    fleet.edit_peer(7, maintenance=None)
+    fleet.pool.plan(ENTER, zone="b", judgement=earlier)
+    fleet.switch_off(3)
+    assert "voters" in refused(fleet.pool, ENTER, zone="b", judgement=earlier).message
+
+
+def test_a_long_list_of_obstacles_keeps_those_that_last(
+    fleet: Fleet, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lasting = Obstacle(reason="voters", what="", do="")
+    found = [replace(lasting, waiting_helps=True)] * zone_commands.OBSTACLES_MAX + [lasting]
+    monkeypatch.setattr(zone_commands, "judge", lambda *_: verdict_of(found))
+    obstacles = judged(fleet, "b").obstacles
+    assert (len(obstacles), obstacles[0]) == (zone_commands.OBSTACLES_MAX, lasting)
+
+
+def test_the_initiator_asks_the_bricks_unless_they_keep_running_or_it_is_forced(
+    fleet: Fleet,
+) -> None:
+    async def without_quorum(timeout_s: float) -> None:
+        raise StoreError("no quorum")
+
+    def prepared(**fields: Any) -> Judgement:
+        request = fleet.pool.request(ENTER, zone="b", **fields)
+        return asyncio.run(zone_commands.ADMISSION.prepare(fleet, request)).judgement
+
+    revision = fleet.pool.state.revision
+    fleet.store = SimpleNamespace(
+        **vars(fleet.store), revision=revision, linearizable=without_quorum
+    )
+    fleet.stale.add(fleet.brick(1).id)
+    assert prepared(force=True) == Judgement()
+    assert not prepared(keep_bricks=True).obstacles and not fleet.queries.total()
+    assert [obstacle.volume for obstacle in prepared().obstacles] == ["v"]
 
 
 def test_a_zone_is_surveyed_with_one_query_for_each_peer_and_the_same_result(fleet: Fleet) -> None:

@@ -18,7 +18,7 @@ from pool_kit import Pool, peer_id
 
 from gd2raft.commands.step_kinds import DropDevice, FindDevice, MakeStorage, SetUpDevice
 from gd2raft.core.storage import devices
-from gd2raft.devices import lvm_report, lvm_watch
+from gd2raft.devices import lvm_report, lvm_watch, wrong_disks
 from gd2raft.devices.loop_device import MARK, Mark, make_nodes, write_mark
 from gd2raft.devices.manager import Storage
 from gd2raft.devices.run_command import ProvisionFailed, ProvisionRefused, WrongDisk
@@ -48,6 +48,34 @@ def test_force_does_not_give_a_disk_up_if_the_wrong_peer_was_named(tmp_path: Pat
     with pytest.raises(ProvisionRefused, match=f"but that of node2:{tmp_path}") as caught:
         asyncio.run(storage.find(forced_search(tmp_path)))
     assert "if you meant to replace node2" in caught.value.hint
+
+
+@pytest.mark.fast
+@pytest.mark.parametrize(
+    ("provisioner", "owner", "hint"),
+    [
+        ("loop", 1, "mount that disk at /disk"),
+        ("lvm", 1, ""),
+        ("lvm", 2, "if you meant to replace node2"),
+        ("loop", 3, ""),
+    ],
+)
+def test_a_successor_may_have_its_own_disks_and_the_lost_peers_under_lvm(
+    provisioner: str, owner: int, hint: str
+) -> None:
+    pool = Pool(3)
+    lost = device(1, provisioner=provisioner)
+    other = replace(device(owner, provisioner=provisioner), id="f" * 32)
+    for record in (lost, other):
+        pool.store(devices.device_key(record.id), record)
+    found = ["of another pool", other.id]
+    wrong_disks.check_successor(pool.view(), peer_id(3), "removed meanwhile", found)
+    if not hint:
+        wrong_disks.check_successor(pool.view(), peer_id(3), lost.id, found)
+        return
+    with pytest.raises(ProvisionRefused) as caught:
+        wrong_disks.check_successor(pool.view(), peer_id(3), lost.id, found)
+    assert hint in caught.value.hint
 
 
 @pytest.mark.fast

@@ -12,6 +12,7 @@ from gd2raft.brick import marks
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, KEPT
 from gd2raft.features.check import explanations
+from gd2raft.features.check.scan import requests
 
 pytestmark = pytest.mark.root
 GOOD, BAD = b"data", b"dat?"
@@ -66,7 +67,7 @@ def test_a_repair_reports_that_the_outvoted_data_has_spread(volume, dirty, advic
     overwrite(volume, "f", BAD)
     (left,) = volume.repair_all()
     assert (left.problem.detail, left.problem.repairable) == (explanations.OVERWRITTEN, False)
-    assert advice in left.problem.plan
+    assert advice in left.problem.plan and left.site.failed
     assert volume.ledger.run.progress.repaired == 0
 
 
@@ -89,3 +90,29 @@ def test_an_administrator_may_choose_the_outvoted_copy(volume):
     outvote(volume, "f")
     assert volume.repair_all(paths=("/f",), source=list(volume.record.bricks())[2].id) == []
     assert volume.copies("f") == [BAD] * 3
+
+
+def test_a_check_keeps_every_range_that_differs(volume):
+    same = bytes(RANGE_BYTES)
+    first = GOOD.ljust(RANGE_BYTES, b"1")
+    outvote(volume, "f", first + same + GOOD, BAD.ljust(RANGE_BYTES, b"1") + same + BAD, dirty=True)
+    assert [change.offset for change in volume.changes] == [0, 2 * RANGE_BYTES]
+    assert volume.findings[0].site.majority.kept
+
+
+def test_ranges_that_self_heal_overwrites_meanwhile_do_not_count_as_kept(volume):
+    def heal_first(request) -> None:
+        if isinstance(request, requests.Change):
+            overwrite(volume, "f", BAD)
+
+    volume.before = heal_first
+    outvote(volume, "f", dirty=True)
+    assert not volume.findings[0].site.majority.kept
+
+
+def test_a_file_that_a_client_has_deleted_is_not_taken_for_spread_data(volume):
+    outvote(volume, "f")
+    for file in list(volume.root.rglob("*")):
+        if file.is_file() and file.read_bytes() in (GOOD, BAD):
+            file.unlink()
+    assert volume.check_earlier_problems() == []

@@ -66,6 +66,7 @@ class Brick:
         self.lock_orders: list[set[str]] = []
         """The keys of each call that has made the brick queue or release POSIX locks."""
         self.total_bytes = 1 << 30
+        self.used_bytes = 0
         self.compresses = False
         self.login = Login(host="", port=0, brick="", username="", password="", op_version=0)
         self.holes: set[int] = set()
@@ -77,7 +78,8 @@ class Brick:
             gfid = self.names.get(Name(gfid, name), "")
         if (inode := self.inodes.get(gfid)) is None:
             return None
-        values = dict(inode.values)
+        # A lookup asks only for the attributes of GlusterFS and the ACL.
+        values = {key: value for key, value in inode.values.items() if not key.startswith("user.")}
         values[DESCRIPTORS] = self.descriptors[gfid].to_bytes(4)
         values[POSIX_LOCKS] = self.posix_locks[gfid].to_bytes(4)
         links = list(self.names.values()).count(gfid)
@@ -91,7 +93,7 @@ class Brick:
         return [Entry(name, self.inodes[child].mode >> 12) for name, child in own], None
 
     async def space(self, gfid: str) -> Space:
-        return Space(self.total_bytes, self.total_bytes)
+        return Space(self.total_bytes - self.used_bytes, self.total_bytes)
 
     async def set_attributes(self, gfid: str, values: dict[str, bytes]) -> None:
         self._volume.call("set_attributes")
@@ -109,6 +111,7 @@ class Brick:
 
     async def sync(self, gfid: str, *, is_directory: bool = False) -> None:
         self._volume.call("sync")
+        assert is_directory == stat.S_ISDIR(self.inodes[gfid].mode)
         self.synced[gfid] = copy.deepcopy(self.inodes[gfid])
 
     async def remove_link_file(self, parent: str, name: bytes) -> None:
@@ -235,9 +238,11 @@ class MemoryFile(contextlib.AbstractContextManager):
         inodes = self._inodes("set_attribute")
         if key == "glusterfs.gfid.newfile":
             _, _, gfid, mode = struct.unpack_from(">II37sI", value)
-            name = Name(self.gfid, value[49:].partition(b"\0")[0])
+            name, _, rest = value[49:].partition(b"\0")
             inode = Inode(mode & ~self._set.volume.denied_by_default_acl)
-            self._set.put(gfid[:36].decode(), inode, name)
+            if stat.S_ISLNK(mode):
+                inode.data = rest[: rest.index(b"\0")]
+            self._set.put(gfid[:36].decode(), inode, Name(self.gfid, name))
             return
         for inode in inodes:
             inode.values[key] = value
@@ -275,6 +280,9 @@ class MemoryLocalCopy:
     def recorded_names(self) -> list[Name]:
         return [name for name, gfid in self._brick.names.items() if gfid == self._gfid]
 
+    def symlink_target(self) -> bytes:
+        return self._brick.inodes[self._gfid].data
+
     def device_number(self) -> int:
         return 0
 
@@ -287,12 +295,14 @@ class SilentReporter:
         self.counts = Counter[str]()
         self.endangered_files = 0
         self.fraction_done = 0.0
+        self.waits_for_heal = False
+        self.slept_s = 0.0
 
     def tick(self) -> None:
         pass
 
     def sleep(self, seconds: float) -> None:
-        pass
+        self.slept_s += seconds
 
 
 class MemoryVolume:

@@ -11,26 +11,34 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from memory_volume_kit import FILE_MODE, Inode, Killed, MemoryVolume
+from memory_volume_kit import FILE_MODE, Inode, Killed, MemoryLocalCopy, MemoryVolume
 
 from gd2raft.brick import marks
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.migration import link_files, move_locks, reporter, special_files, waiting_clients
+from gd2raft.migration import (
+    contents,
+    link_files,
+    move_locks,
+    reporter,
+    special_files,
+    waiting_clients,
+)
 from gd2raft.migration.connection import Postponed
 from gd2raft.migration.copies import LINK_MODE, Name, Unhealed
 from gd2raft.migration.move import META_LOCK, META_UNLOCK, Move
 from gd2raft.migration.volfiles import OWN
 from gd2raft.sunrpc.brick_access import Lock
-from gd2raft.sunrpc.brick_files import ACL
+from gd2raft.sunrpc.brick_files import ACL, TIMES
 
 pytestmark = pytest.mark.fast
 
 NAME = Name(ROOT_GFID, b"file")
 SECOND_NAME = Name(ROOT_GFID, b"second")
 FILE = Inode(FILE_MODE, b"0123456789", (12, 34), 5, {"user.note": b"kept"})
-FIFO = Inode(stat.S_IFIFO | 0o666, b"", (12, 34), 5)
+FIFO = Inode(stat.S_IFIFO | 0o666, b"", (12, 34), 5, {"trusted.note": b"kept"})
+SYMLINK = Inode(stat.S_IFLNK | 0o777, b"elsewhere", (12, 34), 5)
 
 
 @pytest.fixture
@@ -171,6 +179,92 @@ def test_a_real_file_on_the_target_is_not_overwritten(volume):
     with pytest.raises(Postponed, match="two sets"):
         run(volume, gfid)
     assert volume.target.get(NAME).data == b"other"
+
+
+OBSTACLES = {
+    "has locked it": CHANGES["a POSIX lock"],
+    "mode of a link file": lambda volume, gfid: volume.source.change(gfid, mode=LINK_MODE),
+    "two sets": lambda volume, gfid: volume.target.change(gfid, values={LINK_TO: b"third\0"}),
+}
+
+
+@pytest.mark.parametrize("why", OBSTACLES)
+def test_even_a_move_that_insists_does_not_begin_with(volume, why):
+    gfid = volume.add_file(FILE, NAME)
+    OBSTACLES[why](volume, gfid)
+    with pytest.raises(Postponed, match=why):
+        run(volume, gfid, insists=True)
+    assert set(volume.calls) == {"status"}
+
+
+def test_a_file_stays_if_the_brick_has_not_recorded_one_of_its_names(volume, monkeypatch):
+    monkeypatch.setattr(MemoryLocalCopy, "recorded_names", lambda _: [NAME])
+    with pytest.raises(Postponed, match="hard links"):
+        run(volume, volume.add_file(FILE, NAME, SECOND_NAME))
+
+
+def test_a_posix_lock_just_before_the_bricks_queue_them_stops_the_move(volume):
+    gfid = volume.add_file(replace(FILE, values={}), NAME)
+    once_at(volume, "set_attributes", lambda: CHANGES["a POSIX lock"](volume, gfid))
+    with pytest.raises(Postponed, match="has locked it"):
+        run(volume, gfid, publish=pytest.fail)
+
+
+def test_the_source_stays_if_the_target_has_not_taken_its_mode(volume):
+    gfid = volume.add_file(FILE, NAME)
+    volume.on_call = lambda call: volume.target.change(gfid, mode=LINK_MODE)
+    with pytest.raises(Postponed, match="mode cannot be set"):
+        run(volume, gfid)
+    assert volume.real_files(NAME) == [FILE]
+
+
+@pytest.mark.parametrize(
+    ("previous", "step", "side", "kind"),
+    [
+        ("write_journal", "copy", "target", ""),
+        ("copy", "flag", "source", ":metadata"),
+        ("copy", "flag", "target", ":metadata"),
+        ("verify", "publish", "target", ":metadata"),
+    ],
+)
+def test_a_step_does_not_end_before_our_graph_has_updated_its_marks(
+    volume, previous, step, side, kind
+):
+    gfid = volume.add_file(FILE, NAME, SECOND_NAME)
+    busy = getattr(volume, side)
+
+    def keep_own_lock():
+        busy.bricks[1].held_by_clients.add(Lock(busy.name + OWN + kind, gfid))
+
+    with pytest.raises(TimeoutError):
+        run(volume, gfid, **{previous: keep_own_lock, step: pytest.fail})
+    assert volume.real_files(NAME) == [FILE]
+
+
+def test_a_move_keeps_self_heal_and_the_deletion_of_shards_out(volume):
+    gfid = volume.add_file(FILE, NAME)
+    for each, domain in ((volume.source, "v-shard"), (volume.target, "v-set-01:self-heal")):
+        each.bricks[1].held_by_clients = {Lock(domain, gfid)}
+        with volume.moving(gfid) as move, pytest.raises(Postponed):
+            move.volume.volfile.shards = ["v-shard"]
+            move.run(NAME, pytest.fail, insists=False, is_idle=True)
+        each.bricks[1].held_by_clients = set()
+
+
+def test_a_copy_has_the_times_of_its_source_but_no_attribute_that_a_brick_keeps_for_itself(volume):
+    values = {**FILE.values, TIMES: b"times"}
+    gfid = volume.add_file(replace(FILE, values={**values, "trusted.pgfid.1": b"1"}), NAME)
+    label = {"security.selinux": b"label"}
+    volume.target.change(gfid, values={LINK_TO: volume.source.address, "user.old": b"1", **label})
+    run(volume, gfid)
+    assert volume.target.get(NAME).values == values | label
+
+
+def test_a_long_copy_is_synced_in_parts(volume, monkeypatch):
+    monkeypatch.setattr(contents, "SYNC_BYTES", 8)
+    run(volume, volume.add_file(replace(FILE, data=b"1234" * 5), NAME))
+    calls = [call for call in volume.calls if call in ("write", "sync")]
+    assert calls[:11] == (["write"] * 2 + ["sync"] * 2) * 2 + ["write", "sync", "sync"]
 
 
 def test_a_lock_that_one_brick_refuses_is_released_on_the_others(volume):
@@ -380,10 +474,50 @@ def recreate(volume, gfid) -> None:
         special_files.recreate(move, NAME)
 
 
-def test_a_special_file_moves_with_all_its_names(volume):
-    recreate(volume, volume.add_file(FIFO, NAME, SECOND_NAME))
+@pytest.mark.parametrize("file", [FIFO, SYMLINK])
+def test_a_special_file_moves_with_all_its_names(volume, file):
+    recreate(volume, volume.add_file(file, NAME, SECOND_NAME))
     for name in (NAME, SECOND_NAME):
-        assert (volume.source.get(name), volume.target.get(name)) == (None, FIFO)
+        assert (volume.source.get(name), volume.target.get(name)) == (None, file)
+
+
+def test_a_special_file_is_locked_and_its_new_name_is_synced_before_the_old_one_goes(volume):
+    gfid = volume.add_file(FIFO, NAME)
+    volume.target.bricks[0].synced.clear()
+    unlinks = []
+
+    def check(call):
+        if call == "unlink":
+            assert {Lock("v-set-00", gfid), Lock("v-set-00", *NAME)} <= volume.bricks[0].held
+            unlinks.append(ROOT_GFID in volume.target.bricks[0].synced)
+
+    volume.on_call = check
+    recreate(volume, gfid)
+    assert unlinks == [False, True] and not volume.journal.exists()
+
+
+@pytest.mark.parametrize("mode", [FILE_MODE, LINK_MODE])
+def test_a_special_file_does_not_remove_another_file_with_its_name(volume, mode):
+    gfid = volume.add_file(FIFO, NAME)
+    for brick in volume.target.bricks:
+        brick.remove(NAME)
+    volume.target.put("00000000-0000-0000-0000-000000000777", Inode(mode), NAME)
+    fail_calls(volume, "set_attribute")  # No brick creates a name that it already has.
+    with pytest.raises(OSError, match="Input/output"):
+        recreate(volume, gfid)
+    volume.recover()
+    assert (volume.source.get(NAME), volume.target.get(NAME)) == (FIFO, Inode(mode))
+
+
+def test_the_recovery_keeps_no_incomplete_special_file_after_a_client_has_deleted_a_name(volume):
+    gfid = volume.add_file(FIFO, NAME, SECOND_NAME)
+    once_at(volume, "link", lambda: volume.kill_worker_at(0))
+    with pytest.raises(Killed):
+        recreate(volume, gfid)
+    for brick in volume.source.bricks:
+        brick.remove(SECOND_NAME)
+    volume.recover()
+    assert volume.real_files(NAME) == [FIFO]
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,159 @@
+"""A round of the evacuation acts on the state as it is when each brick's turn comes."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+import pytest
+from devices_kit import device, spaces
+from evacuation_kit import Fleet
+from msgspec.structs import replace
+from pool_kit import peer_id
+from shapes_kit import report
+
+from gd2raft.core import model
+from gd2raft.core.kv import Event
+from gd2raft.core.plan import Refused
+from gd2raft.core.records import Drain
+from gd2raft.core.storage import devices
+from gd2raft.daemon.controllers import device_evacuation
+from gd2raft.daemon.controllers.device_evacuation import EVERY_S, Evacuation
+
+pytestmark = pytest.mark.fast
+
+
+@pytest.fixture
+def fleet() -> Fleet:
+    made = Fleet(4)
+    made.create("v", (1, 2, 3), replica=3)
+    return made
+
+
+def holds(fleet: Fleet) -> list[str]:
+    return [space.hold.reason for space in spaces(fleet.pool) if space.hold]
+
+
+def test_only_a_failure_a_drain_or_a_refill_wakes_the_evacuation_until_it_polls(fleet):
+    controller = Evacuation().controller()
+
+    def wakes(key: str, record: model.Record | None) -> bool:
+        return controller.is_relevant(fleet, Event(1, key, record and model.dump(record)))
+
+    peer = fleet.view().peer(peer_id(1))
+    space = spaces(fleet.pool)[0]
+    drained = replace(peer, drain=Drain(since=1, ordered=1))
+    for key, idle, busy in (
+        (model.peer_key(peer.id), peer, drained),
+        (devices.device_key("d"), device(1), device(1, state=devices.State.FAILED)),
+        (
+            devices.space_key("d", "b"),
+            replace(space, volume="filling"),
+            replace(space, filling=True),
+        ),
+        (devices.space_key("d", "b"), None, replace(space, kept_for=0)),
+    ):
+        assert wakes(key, busy) and not wakes(key, idle)
+    assert asyncio.run(controller.reconcile(fleet)) is None
+    fleet.fail(4)
+    assert asyncio.run(controller.reconcile(fleet)) == EVERY_S
+    assert not wakes(model.peer_key(peer.id), drained)
+
+
+def polls(fleet: Fleet) -> bool:
+    return asyncio.run(Evacuation().controller().reconcile(fleet)) == EVERY_S
+
+
+def test_the_evacuation_polls_until_the_successor_is_full(fleet):
+    fleet.drain(3)
+    fleet.rounds(2)
+    assert fleet.moved and polls(fleet)
+    fleet.stale.clear()
+    fleet.rounds(2)
+    assert not polls(fleet)
+
+
+def test_the_evacuation_polls_while_a_drained_peer_has_a_brick_in_a_directory(fleet):
+    fleet.pool.volume("plain", "node1:/p", "node4:/p", replica=2)
+    fleet.drain(4)
+    assert polls(fleet)
+    fleet.pool.do("volume-delete", None, volume="plain")
+    assert not polls(fleet)
+
+
+def test_no_brick_moves_if_the_drain_is_cancelled_while_the_bricks_are_asked(fleet, monkeypatch):
+    query_peers = fleet.query_peers
+
+    async def cancel_first(volume: Any, name: str, *arguments: Any, **more: Any) -> Any:
+        if name == "open-files":
+            fleet.pool.do("peer-drain-cancel", None, peers=["node3"])
+        return await query_peers(volume, name, *arguments, **more)
+
+    monkeypatch.setattr(fleet, "query_peers", cancel_first)
+    fleet.drain(3)
+    fleet.rounds(2)
+    assert fleet.queries["open-files"] and not fleet.moved
+
+
+def test_a_brick_that_waits_for_open_files_is_examined_again_after_a_pause(fleet, monkeypatch):
+    now = 100.0
+    monkeypatch.setattr(device_evacuation, "loop_time", lambda: now)
+    fleet.in_use.add("v")
+    fleet.drain(3)
+    fleet.rounds(2)
+    assert holds(fleet) == ["open-files"]
+    fleet.in_use.clear()
+    fleet.rounds(1)
+    assert not fleet.moved
+    now += device_evacuation.OPEN_FILES_EVERY_S
+    fleet.rounds(1)
+    assert fleet.moved == ["v"]
+
+
+def test_a_brick_that_was_dead_at_the_order_and_works_again_waits_for_open_files(fleet):
+    fleet.in_use.add("v")
+    fleet.switch_off(3)
+    fleet.drain(3)
+    fleet.pool.online.add(peer_id(3))
+    fleet.rounds(2)
+    assert not fleet.moved
+    fleet.listening.add(peer_id(3))
+    report(fleet.pool, peer_id(3), "DISK_FAILED", brick=fleet.brick(3).id)
+    fleet.drain(3)
+    fleet.rounds(1)
+    assert fleet.moved == ["v"]
+
+
+def test_a_failed_device_does_not_wait_for_open_files(fleet):
+    fleet.in_use.add("v")
+    fleet.fail(3)
+    fleet.rounds(2)
+    assert fleet.moved == ["v"]
+
+
+def test_a_hold_says_what_needs_an_administrator_and_ends_with_its_cause(fleet, monkeypatch):
+    async def refuse(*_: Any) -> None:
+        raise Refused("it is locked")
+
+    monkeypatch.setattr(fleet, "run_command", refuse)
+    fleet.drain(3)
+    fleet.rounds(2)
+    assert holds(fleet) == ["refused"] and fleet.note(3) == ""
+    revision = fleet.pool.state.revision
+    fleet.rounds(1)
+    assert fleet.pool.state.revision == revision
+    fleet.stale.add(fleet.brick(2).id)
+    fleet.rounds(1)
+    assert holds(fleet) == []
+    fleet.stopped.add(fleet.brick(2).id)
+    fleet.rounds(1)
+    assert holds(fleet) == ["refused"]
+
+
+def test_a_stopped_volumes_successor_is_not_taken_for_full(fleet):
+    fleet.fail(3)
+    fleet.rounds(2)
+    fleet.pool.do("volume-stop", None, volume="v")
+    fleet.stale.clear()
+    fleet.rounds(2)
+    assert fleet.kept()
