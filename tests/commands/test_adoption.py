@@ -18,6 +18,7 @@ from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.volumes import generations, suspect_copies
 from gd2raft.core.volumes.generations import Generation, Rollback
 from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
+from gd2raft.features.check.records import former_bricks
 
 pytestmark = pytest.mark.fast
 ADOPT_BRICK, ADOPT_DEVICE = "volume-adopt-brick", "device-adopt"
@@ -170,6 +171,17 @@ def test_an_adopted_device_takes_its_bricks_along_after_they_were_released():
     moved = replace(device(1), peer_id=peer_id(4), path="/found", mounts="/elsewhere")
     assert devices.find(pool.view(), old.device) == moved
     assert brick_on(pool, 4) == replace(old, peer_id=peer_id(4))
+
+
+@pytest.mark.parametrize("is_offline", [True, False])
+def test_the_bricks_of_a_device_that_is_adopted_from_an_offline_peer_are_watched(is_offline):
+    pool = on_devices(replica=3)
+    old = brick_on(pool, 1)
+    if is_offline:
+        pool.online.remove(peer_id(1))
+    assert pool.do(ADOPT_DEVICE, None, **device_to("node4")).outcome == "done"
+    watched = [(each.index, each.peer_id) for each in former_bricks(pool.view(), "v")]
+    assert watched == ([(old.index, peer_id(1))] if is_offline else [])
 
 
 def peers_after(pool: Pool, successor: int) -> list[str]:

@@ -170,6 +170,22 @@ def test_only_the_disk_of_a_known_device_at_another_place_of_an_online_peer_is_a
         assert command in misplaced.advice_for_device(pool.view(), own, peer_id(7), path).run
 
 
+@pytest.mark.parametrize("path", ["/disk", "/found"])
+def test_the_disk_of_a_device_is_never_called_complete_because_it_may_be_a_backup(path):
+    own = device(1)
+    pool = pool_with(with_brick(VOLUME, "b1", device=own.id))
+    space = devices.Space(brick="b1", volume="v", path="/b1", size=1, pool=1)
+    pool.store(devices.space_key(own.id, "b1"), space)
+    report_offline(pool, 1)
+    advice = misplaced.advice_for_device(pool.view(), own, peer_id(7), path)
+    assert "No data is lost" not in advice.do and "health reports that" in advice.do
+    for witness in (2, 3):
+        report_offline(pool, witness)
+    doubtful = misplaced.advice_for_device(pool.view(), own, peer_id(7), path)
+    assert "No data is lost" not in doubtful.do and "or a backup" in doubtful.do
+    assert doubtful.run == advice.run != ""
+
+
 def test_a_device_is_in_use_only_while_a_started_volume_serves_a_brick_on_it():
     own = device(1)
     volume = with_brick(VOLUME, "b1", device=own.id)

@@ -73,7 +73,7 @@ def leaves_copies(view: model.View, moved: Sequence[Device]) -> bool:
 def way_back(view: model.View, device: Device, peer_id: str, path: str) -> Advice:
     """Say how a device gets its disk again, which is at that path of that peer."""
     name = f"{view.host(device.peer_id)}:{device.path}"
-    put_back = f"No data is lost. Mount that disk at {name} again"
+    put_back = f"Mount that disk at {name} again"
     if is_rolled_back(view, device):
         put_back = (
             "The disk at the device's own path is outdated, and this one may be current. Mount "

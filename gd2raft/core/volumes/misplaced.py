@@ -22,7 +22,6 @@ from gd2raft.core.storage import devices, disk_copies, moved_devices
 from gd2raft.core.volumes import generations, suspect_copies
 
 STRAYS = "health/strays/"
-TAKE_OVER = "No data is lost. Let that peer take over"
 
 
 class Stray(model.Record, frozen=True, kw_only=True):
@@ -123,13 +122,28 @@ def describe_device(view: model.View, device: devices.Device, peer_id: str, path
 
 def advice_for_device(view: model.View, device: devices.Device, peer_id: str, path: str) -> Advice:
     """Say how a device gets the disk that was found at that path of that peer."""
-    replacement = succession(view, device.peer_id, peer_id)
+    caveat = _caveat_about_disk(view, device)
+    replacement = succession(view, device.peer_id, peer_id, f"{caveat} Let that peer take over")
     if replacement.do and path == device.path:
         return replacement
-    return moved_devices.way_back(view, device, peer_id, path)
+    advice = moved_devices.way_back(view, device, peer_id, path)
+    return advice._replace(do=f"{caveat} {advice.do}")
 
 
-def succession(view: model.View, lost_peer: str, finder: str, purpose: str = TAKE_OVER) -> Advice:
+def _caveat_about_disk(view: model.View, device: devices.Device) -> str:
+    """Say what is known of a disk's age. It was found by its marker, which a backup has too."""
+    for volume in moved_devices.volumes_on(view, [device]):
+        for brick in volume.bricks():
+            if brick.device == device.id and not can_be_confirmed(view, volume, brick):
+                return (
+                    "No peer that is online can tell whether this is the device's current disk or "
+                    f"a backup. If peer {view.host(device.peer_id)} still has its disk and can "
+                    "return, wait for it instead."
+                )
+    return "If this disk is only an older copy, health reports that when its bricks start."
+
+
+def succession(view: model.View, lost_peer: str, finder: str, purpose: str) -> Advice:
     """Return the advice if an unused peer has the disk of an offline one at its former path.
 
     `peer replace` also hands over the lost peer's other bricks, its devices and its snapshots.
@@ -198,13 +212,15 @@ def way_back(view: model.View, volume: model.Volume, seen: Sighting) -> Advice:
         "for it. Otherwise"
     )
     if seen.path == seen.brick.path:
-        purpose = TAKE_OVER if is_confirmed else f"{doubt} let that peer take over"
+        purpose = "No data is lost. Let that peer take over"
+        if not is_confirmed:
+            purpose = f"{doubt} let that peer take over"
         replacement = succession(view, seen.brick.peer_id, seen.peer_id, purpose)
         if replacement.do:
             return replacement
     is_taken = claim is not None and claim.volume != volume.name
     if is_taken or disk_copies.is_mounted_by_daemon(view, seen.brick):
-        return Advice(f"{put_back}. No data is lost.")
+        return Advice(f"{put_back}. No data is lost." if is_confirmed else f"{put_back}.")
     arguments = ["volume", "adopt-brick", volume.name, name, seen.place(view)]
     purpose = f"No data is lost. {put_back}, or use the directory where it is"
     if not is_confirmed:
