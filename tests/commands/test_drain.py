@@ -176,10 +176,48 @@ def test_a_reboot_during_a_drain_is_no_consent_to_endanger_open_files() -> None:
     (stay,) = status(fleet, 3).stays
     text = recovery_advice.advise_on_lost_peer(fleet.view(), peer_id(3), fleet.online())
     assert commands_in(stay.do) == ["peer drain node3"] and "peer drain node3" in commands_in(text)
+    assert "even if files are open" in stay.do
 
     fleet.drain(3)
     fleet.rounds()
     assert fleet.peers_of() == {1, 2, 4}
+
+
+def test_accepting_one_volume_during_a_reboot_does_not_endanger_another() -> None:
+    fleet = one_volume()
+    fleet.create("w", (1, 2, 3), replica=3)
+    fleet.in_use |= {"v", "w"}
+    fleet.drain(3)
+    fleet.switch_off(3)
+    predicted = forecast(fleet.view(), {peer_id(3)}, fleet.online(), ["w"])
+    assert [move.dead for move in predicted.moves] == [False, False]
+    fleet.drain(3, accept=["w"])
+    fleet.rounds()
+    assert fleet.moved == ["w"] and status(fleet, 3).staying == {"open-files": 1}
+
+
+@pytest.mark.parametrize(
+    ("shape", "offline", "moves"),
+    [
+        ({"replica": 3}, (2, 3), True),
+        ({"replica": 3}, (1, 2, 3), False),
+        ({"disperse": 3, "disperse_redundancy": 1, "size": 2 * GIB}, (3,), True),
+        ({"disperse": 3, "disperse_redundancy": 1, "size": 2 * GIB}, (2, 3), False),
+    ],
+)
+def test_the_preview_moves_a_dead_brick_only_if_its_successor_can_be_filled(
+    shape: dict[str, Any], offline: tuple[int, ...], moves: bool
+) -> None:
+    fleet = Fleet(4)
+    fleet.create("v", (1, 2, 3), **shape)
+    fleet.switch_off(*offline)
+    planned = preview(fleet, 3)
+    move = {"volume": "v", "src_peerid": "node3", "src_brickpath": fleet.brick(3).path}
+    if moves:
+        assert planned.moving == 1 and fleet.pool.plan("volume-replace-brick", **move)
+    else:
+        assert planned.moving == 0 and "filling a new brick requires" in planned.stays[0].what
+        assert "healing requires" in refused(fleet.pool, "volume-replace-brick", **move).message
 
 
 def test_a_peer_that_dies_during_its_drain_is_emptied_if_no_file_is_open() -> None:

@@ -138,6 +138,22 @@ def test_a_zone_without_power_is_one_cause_and_nobody_is_advised_to_move_its_bri
     assert causes_of(fleet, quorum=False) == [("NO_QUORUM", "")]
 
 
+def test_nobody_is_advised_to_leave_the_bricks_of_an_offline_zone_that_is_drained() -> None:
+    def of_zone() -> Finding:
+        return next(each for each in findings_of(fleet) if each.code == "ZONE_OFFLINE")
+
+    fleet = Fleet(6, "abcabc")
+    fleet.create("v", (1, 2, 3), replica=3)
+    fleet.drain(3, 6)
+    fleet.switch_off(3, 6)
+    assert "`gd2 peer drain zone c` again" in of_zone().advice
+    fleet.drain(3, 6)
+    assert "`gd2 peer detach zone c force`" in of_zone().advice
+    assert of_zone().command == "gd2 peer drain zone c status"
+    assert fleet.pool.do("peer-drain-cancel", None, zone="c").outcome == "done"
+    assert "Leave the bricks" in of_zone().advice
+
+
 def test_a_zone_of_one_peer_or_in_maintenance_is_not_reported_as_offline() -> None:
     fleet = Fleet(5, "aabbc")
     for number in (3, 4):

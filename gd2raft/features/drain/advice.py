@@ -35,7 +35,7 @@ def describe(view: model.View, stay: Stay) -> str:
         Reason.NO_SPACE: "fits on no device outside its set",
         Reason.ZONE: f"fits only in zone {stay.detail}, which its set could then not lose",
         Reason.OPEN_FILES: f"would give mounts a new graph while files are open: {stay.detail}",
-        Reason.REFUSED: f"could not be moved: {stay.detail}",
+        Reason.REFUSED: f"cannot be moved at present: {stay.detail}",
     }
     return (
         f"brick {brick_name(view, stay.brick)} of volume {stay.volume.name} {because[stay.reason]}"
@@ -71,7 +71,8 @@ class Adviser:
             again = quoted("peer", "drain", self._view.host(stay.brick.peer_id))
             return (
                 "The brick has stopped since the drain was ordered. If it will not return, run "
-                f"{again} again, which moves it regardless."
+                f"{again} again. The brick then moves even if files are open, which can lose "
+                "changes, and even if that makes its set depend on one zone."
             )
         match stay.reason:
             case Reason.DIRECTORY:

@@ -23,7 +23,8 @@ NAMED_MAX = 5
 class PeerDrain(PeerSelection, frozen=True, kw_only=True):
     """`accept` names volumes whose working bricks may move although files are open, or is ["all"].
 
-    Repeating the request adds to the accepted volumes.
+    Repeating the request adds to the accepted volumes. Repeating it without `accept` gives up the
+    bricks that have stopped since, which then move although files are open.
     """
 
     accept: list[str] = []
@@ -46,6 +47,14 @@ def accepted_volumes(
     return names
 
 
+def gives_up_dead_bricks(peer: model.Peer, accept: Sequence[str]) -> bool:
+    """Return whether an order lets the peer's stopped bricks move although files are open.
+
+    Accepting some volumes during a drain is no consent for the others, if the peer only reboots.
+    """
+    return peer.drain is None or not accept
+
+
 def plan_drain(view: View, request: PeerDrain, ids: Ids) -> Plan:
     """Mark all peers at once, so that no brick moves to a peer that is drained next."""
     peers = selected_peers(view, request)
@@ -62,10 +71,11 @@ def plan_drain(view: View, request: PeerDrain, ids: Ids) -> Plan:
             drain,
             ordered=ids.now,
             accept=accept,
-            was_offline=peer.id not in view.online,
-            dead=tuple(sorted(evacuation.reported_dead(view.glance, peer.id))),
             directories=tuple(sorted(_directories(view.glance, peer.id).union(drain.directories))),
         )
+        if gives_up_dead_bricks(peer, request.accept):
+            dead = tuple(sorted(evacuation.reported_dead(view.glance, peer.id)))
+            drain = replace(drain, was_offline=peer.id not in view.online, dead=dead)
         changed.append(replace(peer, state="failed", drain=drain))
     return _stored(view, request, changed)
 

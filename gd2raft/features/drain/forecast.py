@@ -5,7 +5,7 @@ The evacuation decides each move again when its turn comes, so a target can diff
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
@@ -15,7 +15,9 @@ from gd2raft.core import model
 from gd2raft.core.storage import device_choice, drains, evacuation, zones
 from gd2raft.core.storage.drains import Reason
 from gd2raft.core.storage.placement import Candidate, Spot
+from gd2raft.core.wording import counted
 from gd2raft.features.drain import stays
+from gd2raft.features.drain.commands import gives_up_dead_bricks
 from gd2raft.features.drain.stays import Stay
 
 
@@ -34,10 +36,15 @@ class Forecast(NamedTuple):
     stays: list[Stay]
 
 
-def forecast(view: model.View, peer_ids: AbstractSet[str], online: AbstractSet[str]) -> Forecast:
-    """Predict the drain of these peers, assuming that no file is open."""
+def forecast(
+    view: model.View,
+    peer_ids: AbstractSet[str],
+    online: AbstractSet[str],
+    accept: Sequence[str] = (),
+) -> Forecast:
+    """Predict the drain of these peers with this `accept`, assuming that no file is open."""
     earlier = {peer.id for peer in drains.drained_peers(view)} - peer_ids
-    simulation = _Simulation(view, peer_ids, online)
+    simulation = _Simulation(view, peer_ids, online, accept)
     simulation.drain(earlier)  # Drains that are under way need their share of the space too.
     moves, staying = simulation.drain(peer_ids)
     return Forecast(moves, [*staying, *stays.snapshot_copies(view, peer_ids)])
@@ -58,9 +65,14 @@ def with_open_files(predicted: Forecast, open_files: Mapping[str, str]) -> Forec
 
 class _Simulation:
     def __init__(
-        self, view: model.View, leaving: AbstractSet[str], online: AbstractSet[str]
+        self,
+        view: model.View,
+        leaving: AbstractSet[str],
+        online: AbstractSet[str],
+        accept: Sequence[str],
     ) -> None:
         self._view = view
+        self._accept = accept
         self._online = online
         self._zones = zones.named_zones(view)
         self._successors = device_choice.Successors(view, self._candidates(leaving))
@@ -79,12 +91,37 @@ class _Simulation:
             dead_first.append((volume, brick, is_dead))
         dead_first.sort(key=lambda each: not each[2])
         for volume, brick, is_dead in dead_first:
-            outcome = stays.immovable(volume, brick) or self._place(volume, brick, is_dead)
+            stay = stays.immovable(volume, brick)
+            if stay is None and is_dead:
+                stay = self._without_sources(volume, brick)
+            outcome = stay or self._place(volume, brick, is_dead and self._is_given_up(brick))
             if isinstance(outcome, Stay):
                 result.stays.append(outcome)
             else:
                 result.moves.append(outcome)
         return result
+
+    def _without_sources(self, volume: model.Volume, brick: model.Brick) -> Stay | None:
+        """Hold back a dead brick whose successor nothing could fill, as replace-brick does."""
+        subvol = volume.subvol_of(brick)
+        sources = 0
+        for each in subvol.bricks:
+            has_data = each.type is model.BrickType.BRICK
+            if has_data and not evacuation.is_dead(self._view, each, self._online):
+                sources += 1
+        if sources >= subvol.data_count:
+            return None
+        why = (
+            f"it is offline, and its set has {counted(sources, 'working data brick')}, but filling "
+            f"a new brick requires {subvol.data_count}"
+        )
+        return Stay(Reason.REFUSED, volume, brick, why)
+
+    def _is_given_up(self, brick: model.Brick) -> bool:
+        peer = self._view.peer(brick.peer_id)
+        if peer is None or peer.drain is None or gives_up_dead_bricks(peer, self._accept):
+            return True
+        return drains.is_given_up(peer.drain, brick)
 
     def _place(self, volume: model.Volume, brick: model.Brick, is_dead: bool) -> Move | Stay:
         current = self._moved.get(volume.name, volume)

@@ -54,8 +54,9 @@ async def preview(call: Call) -> Reply:
     """Show which bricks a drain of some peers or a zone would move, and what would stay."""
     peers, named = await _selection(call)
     view, online = call.frozen_view(), frozenset(call.api.online())
-    accepted = await beside_loop(accepted_volumes, view, peers, _listed(call, ACCEPT))
-    predicted = await beside_loop(forecast, view, {peer.id for peer in peers}, online)
+    accept = _listed(call, ACCEPT)
+    accepted = await beside_loop(accepted_volumes, view, peers, accept)
+    predicted = await beside_loop(forecast, view, {peer.id for peer in peers}, online, accept)
     volumes = await beside_loop(_needing_consent, view, predicted, accepted)
     open_files = await _open_files(call, volumes[:EXAMINED_MAX])
     unexamined = len(volumes) - len(open_files)

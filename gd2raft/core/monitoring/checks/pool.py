@@ -5,11 +5,13 @@ The codes without a check here arrive as notices from gd2raft/peers.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+import shlex
+from collections.abc import Container, Iterator, Sequence
 
 from gd2raft.core import model
 from gd2raft.core.findings import (
     About,
+    Advice,
     Code,
     Events,
     Expected,
@@ -219,7 +221,31 @@ def _of_zones(view: model.View, facts: Facts, excused: Container[str]) -> Iterat
             what = f"zone {name} is offline: none of its {len(peers)} peers answers"
             stored = (facts.conditions.get((PEER_OFFLINE.name, POOL, each)) for each in lost)
             since = max((condition.since for condition in stored if condition), default=0.0)
-            yield Finding(ZONE_OFFLINE.name, what, About.ZONE, name, since=since, peers=tuple(lost))
+            do, run = _advice_on_drained_zone(name, peers)
+            place = (About.ZONE, name)
+            yield Finding(
+                ZONE_OFFLINE.name, what, *place, since=since, do=do, run=run, peers=tuple(lost)
+            )
+
+
+def _advice_on_drained_zone(name: str, peers: Sequence[model.Peer]) -> Advice:
+    """Return the advice for an offline zone whose bricks are to leave it, or else none."""
+    drains = [peer.drain for peer in peers if peer.drain is not None]
+    if len(drains) < len(peers):
+        return Advice()
+    zone = shlex.quote(name)
+    if all(drain.was_offline for drain in drains):
+        purpose = (
+            "The zone is being drained, so do not stop peers in other zones. When the drain is "
+            f"done, run `gd2 peer detach zone {zone} force`. Follow its progress"
+        )
+    else:
+        purpose = (
+            "The zone went offline during its drain, so check its power and its network. The drain "
+            "continues, but bricks with open files wait. If the zone will not return, run "
+            f"`gd2 peer drain zone {zone}` again. Follow the drain's progress"
+        )
+    return Advice.to_run(purpose, "peer", "drain", "zone", name, "status")
 
 
 def _of_peers(view: model.View, facts: Facts) -> Iterator[Finding]:
