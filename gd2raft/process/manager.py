@@ -228,6 +228,11 @@ class ProcessManager:
             if supervisor := self._supervisors.get(key):
                 supervisor.retry()
 
+    def dismiss(self, key: str) -> None:
+        """Stop a service and do not restart it, until a later call of `follow` lists it."""
+        if supervisor := self._supervisors.get(key):
+            supervisor.want(None)
+
     def withdraw(self, key: str) -> None:
         """Stop a brick. It starts again only if the check of `admit_with` passes."""
         if supervisor := self._supervisors.get(key):

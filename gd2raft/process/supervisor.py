@@ -53,6 +53,7 @@ class Supervisor:
         self.handle: Running | None = None
         self.finished = False
         self.stopped = False
+        self._once = False  # Of the current or the last launch.
         self._signed_out = False  # By the current or the last process, after it was online.
         self._restart_anyway = False  # The current process is exiting, and must be replaced.
         self._unexplained: Running | None = None  # An adopted brick whose SIGNOUT may still arrive.
@@ -86,6 +87,8 @@ class Supervisor:
             # A service with a new command line has new work. A brick's disk may be under repair.
             if launch is None or not launch.sign_in_name:
                 self._end_manual_stop()
+        if launch is not None:
+            self._once = launch.once
         self.wanted = launch
         self.instructed = True
         self._fit = self.handle is not None and self._is_as_wanted(self.handle)
@@ -456,17 +459,17 @@ class Supervisor:
         self.handle = None
         self._online_since = 0.0
         self._early = None
-        if (
-            handle.exit_code == 0
-            and self.wanted is not None
-            and self.wanted.once
-            and not self._stopping
-        ):
+        if handle.exit_code == 0 and self._once and not self._stopping:
             self.finished = True
         elif self._isolated:
             self._restarts += 1
         elif isinstance(handle, Member) and handle.displaced:
             pass  # It starts again at once.
+        elif self._has_ended_its_run(handle):
+            # It starts again only if its owner has got no result, as after `killall glusterfs`.
+            now = loop_time()
+            self._backoff.failed(now, now - (self._online_at or now))
+            self._resources.log.info("process ended its run", key=self.key, pid=handle.pid)
         elif self._was_stopped(handle):
             self._stay_down(handle)
         elif not self._stopping:
@@ -481,10 +484,17 @@ class Supervisor:
                 forget_files(handle.line)
         self._touch()
 
+    def _has_ended_its_run(self, handle: Running) -> bool:
+        """Return whether a `once` service has exited on SIGTERM, which it sends itself when done."""
+        if not self._once or self._stopping or self._online_at is None:
+            return False
+        return stop_cause.was_stopped(
+            handle, self._log_offset, self._resources.exits, signed_out=False
+        )
+
     def _was_stopped(self, handle: Running) -> bool:
         """A `once` service is always restarted, because it also ends its own runs with SIGTERM."""
-        once = self.wanted is not None and self.wanted.once
-        if self._stopping or self._restart_anyway or once:
+        if self._stopping or self._restart_anyway or self._once:
             return False
         # A process that fails to start can exit with 2 (ENOENT), which is also SIGINT's number.
         if self._online_at is None and handle.exit_code == signal.SIGINT:

@@ -50,6 +50,10 @@ class Processes:
     def __init__(self) -> None:
         self.pid = 0
         self.log = ""
+        self.dismissed: list[str] = []
+
+    def dismiss(self, key: str) -> None:
+        self.dismissed.append(key)
 
     def log_of(self, key: str) -> str:
         return self.log
@@ -221,6 +225,7 @@ def test_a_result_is_reported_until_the_store_has_it(peer: Peer) -> None:
         made.process_changed(KEY)
         made.event(0, DONE)
         assert made.spec(peer.volume) is None, "nothing is to run any more"
+        assert peer.processes.dismissed == [KEY], "the reconciler may not get to it in time"
         await until(lambda: peer.reported)
 
     during(peer, work)

@@ -337,6 +337,23 @@ def test_many_bricks_start_a_few_at_a_time_and_all_come_online(tmp_path: Path) -
     play(tmp_path, test, Timing(starts_at_once=2))
 
 
+def test_a_service_that_ends_its_run_with_sigterm_has_not_failed(tmp_path: Path) -> None:
+    async def test(r: Rig) -> None:
+        key = "rebalance/v"
+        service = msgspec.structs.replace(r.shd("v", [r.brick("v")]), name=key, once=True)
+        r.volfiles[key] = r.volfiles["shd/v"]
+        await r.want(services=(service,))
+        first = r.manager.status(key).pid
+        os.kill(first, signal.SIGTERM)
+        await until(lambda: r.manager.status(key).pid not in (0, first), "it has to run again")
+        assert (r.manager.status(key).restarts, r.manager.status(key).last_error) == (0, "")
+        r.manager.dismiss(key)
+        await r.manager.follow([], [], stop_others=False)  # As without a quorum.
+        await until(lambda: not r.manager.keys() and not r.processes(), "it is gone for good")
+
+    play(tmp_path, test)
+
+
 def test_a_finished_service_stays_down_until_it_is_requested_again(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")

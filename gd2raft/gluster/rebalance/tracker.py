@@ -292,6 +292,9 @@ class Rebalances:
             remarks = filter(None, (note.warning, result.note))
         result = msgspec.structs.replace(result, note="; ".join(remarks))
         self._notes.keep(job, msgspec.structs.replace(note, result=result))
+        # The reconciler may be busy, and stops nothing while the pool has no quorum. The supervisor
+        # would meanwhile start the finished process again.
+        self._processes.dismiss(key_of(job.volume))
         self._look_after(job)
         self._wakes[job.id].set()
         self._changed(job.volume)
