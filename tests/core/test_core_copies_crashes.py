@@ -236,6 +236,15 @@ def test_a_link_file_is_missing_only_if_clients_look_nowhere_else(
     assert is_automatic(judgement) == missing
 
 
+@pytest.mark.parametrize("other_processor", [True, False])
+def test_a_missing_link_file_is_blamed_on_the_processor_only_if_the_other_hash_fits(
+    other_processor: bool,
+) -> None:
+    holder = in_set(PAIR, [OLD] * 2, sought=False, other_processor=other_processor)
+    (action,) = judge(evidence(in_set(PAIR, [None] * 2, sought=True), holder)).actions
+    assert action.remedy == "spread" and ("ARM" in action.detail) == other_processor
+
+
 @pytest.mark.parametrize("crashed_copy", [ARRIVED, ARRIVED.but(mode=LINK_FILE)])
 def test_the_source_of_a_move_that_was_cut_off_at_its_end_is_set_aside(crashed_copy: Copy) -> None:
     actions = moved([FLAGGED] * 3, [crashed_copy, ARRIVED, ARRIVED], visible="same").actions

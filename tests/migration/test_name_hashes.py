@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import ctypes
 import random
+import struct
 
 import pytest
 
 from gd2raft.brick.name_hash import hash_of, plain_hash
+from gd2raft.features.check.scan.placement import Placement
 from gd2raft.migration.name_patterns import NameHasher
 
 pytestmark = pytest.mark.fast
@@ -44,3 +46,15 @@ def test_the_worker_and_the_check_agree_on_the_default_pattern(name):
 )
 def test_the_worker_applies_the_patterns_of_the_volume(options, name, hashed_as):
     assert NameHasher(options).hash(name) == plain_hash(hashed_as)
+
+
+@pytest.mark.parametrize(
+    ("name", "differs"), [("abé", False), ("é-end", False), ("é", True), (".é.rsync", True)]
+)
+def test_only_a_name_with_two_hashes_can_suit_another_processor(name, differs):
+    name = name.encode()
+    own, other = hash_of(name), hash_of(name, other_char=True)
+    assert (own != other) == differs
+    assert Placement(struct.pack(">8xII", other, other)).suits_other_processor(name) == differs
+    assert not Placement(struct.pack(">8xII", own, own)).suits_other_processor(name)
+    assert not Placement().suits_other_processor(name)

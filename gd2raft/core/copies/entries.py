@@ -109,6 +109,8 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     bypassed: Whether this is a link file in a set in which clients do not look for its name.
     sought: Whether clients look for the name in this set. It is None if they search all sets for a
         name that they do not find, or if that is unknown.
+    other_processor: Whether only clients that hash the name in the other way look for it in this
+        set (see brick/name_hash.py).
     twin: Whether the brick has the same directory under another name too, and if this one has files.
     name_is_newer: Whether a name that is separate from its link was written after the link.
     name_is_restored: Whether such a name has no gfid, and is not known to hold the link's data.
@@ -138,6 +140,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     visible: str = ""
     bypassed: bool = False
     sought: bool | None = None
+    other_processor: bool = False
     twin: Twin = ""
     name_is_newer: bool = False
     name_is_restored: bool = False

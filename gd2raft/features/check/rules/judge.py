@@ -23,6 +23,11 @@ from gd2raft.features.check.rules.verdicts import CHOSEN, Choice, Loss, Verdict,
 from gd2raft.features.check.rules.within_set import INDEPENDENT, Outcome
 
 UNLINKED = "clients cannot open it by name, because its link file in another subvolume is missing"
+OTHER_PROCESSOR = (
+    "clients with this server's processor and GlusterFS version cannot open it by name, but its "
+    "place fits the other hash of that name: GlusterFS before 10.4, and 11.0, hash it differently on "
+    "ARM than on x86. If you mix such machines, set cluster.lookup-optimize off"
+)
 LOST_MODE = "it has the mode 1000 of a link file, so clients read it as empty or as zeros"
 FULL = "A brick that is too full to keep it deletes it."
 FULL_BYTES = 1 << 20
@@ -211,7 +216,13 @@ def _add_lookups(evidence: Evidence, files: Mapping[int, File], verdicts: BySet)
                 own.append(verdict(own[0].kind, own[0].detail, everyone, "spread"))
     elif _all_have_remedies(verdicts) and "import" not in remedies:
         for set_index in _lacking_link(evidence, files):
-            verdicts[set_index].append(verdict("link-file", UNLINKED, everyone, "spread"))
+            detail = OTHER_PROCESSOR if _suits_other_processor(files.values()) else UNLINKED
+            verdicts[set_index].append(verdict("link-file", detail, everyone, "spread"))
+
+
+def _suits_other_processor(files: Iterable[File]) -> bool:
+    """Return whether the file or its link file is where another kind of processor looks for it."""
+    return any(look.other_processor for file in files for look in file.copies.values())
 
 
 def _lacking_link(evidence: Evidence, files: Mapping[int, File]) -> list[int]:

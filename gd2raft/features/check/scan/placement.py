@@ -24,6 +24,12 @@ class Placement(NamedTuple):
     def seeks(self, name: bytes) -> bool | None:
         return not self.bypasses(name) if self.is_trusted else None
 
+    def suits_other_processor(self, name: bytes) -> bool:
+        """Return whether the name belongs here only by the hash of another kind of processor."""
+        if name.isascii() or not self.bypasses(name):
+            return False
+        return not name_hash.is_elsewhere(name, self.layout, other_char=True)
+
 
 def read_placement(tree: Tree, setup: Setup, directory: int) -> Placement:
     """Read a directory's layout. Clients trust one that carries the volume's commit hash."""

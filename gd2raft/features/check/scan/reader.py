@@ -297,6 +297,7 @@ class Reader:
             found,
             bypassed=bool(entry and entry.is_link_file) and placed.bypasses(name),
             sought=placed.seeks(name),
+            other_processor=placed.suits_other_processor(name),
             immutable=bool(flags.protecting(name if found.entry else b".")),
         )
 
