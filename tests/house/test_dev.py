@@ -246,6 +246,12 @@ def test_without_root_one_line_says_which_packages_to_install(module, monkeypatc
         module.cmd_package([])
 
 
+def test_a_32_bit_system_is_refused_before_anything_is_installed(module, monkeypatch):
+    monkeypatch.setattr(module.sys, "maxsize", (1 << 31) - 1)
+    with pytest.raises(module.Stop, match="needs a 64-bit system"):
+        module.cmd_package([])
+
+
 def test_only_the_services_of_new_packages_are_disabled(module, monkeypatch, tmp_path):
     etc, units = tmp_path / "etc", tmp_path / "units"
     monkeypatch.setattr(module, "ETC", etc)
