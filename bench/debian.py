@@ -132,6 +132,12 @@ def mirror() -> str:
     return found[0]
 
 
+def network_variables() -> dict[str, str]:
+    """Return the variables that pip needs in another root to reach PyPI as this machine does."""
+    names = ("PIP_INDEX_URL", "HTTPS_PROXY", "https_proxy", "http_proxy", "no_proxy")
+    return {name: os.environ[name] for name in names if name in os.environ}
+
+
 def minimal_root(release: int) -> Path:
     """Return a system with only python3 and git, as on a newcomer's machine. It is shared too."""
     directory = CACHE / f"debian{release}-minimal"

@@ -7,7 +7,6 @@ clone the last commit, and need the Debian mirror and PyPI. Run them with -rP to
 from __future__ import annotations
 
 import contextlib
-import os
 import re
 import shutil
 import ssl
@@ -25,7 +24,6 @@ COMMAND_S = 1800
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(3 * COMMAND_S)]
 
 DEMO_MB_MAX = 400
-NETWORK_VARIABLES = ("PIP_INDEX_URL", "HTTPS_PROXY", "https_proxy", "http_proxy", "no_proxy")
 # The arguments are the root directory and a command. The mounts disappear with the namespace.
 ENTER = """
 set -e
@@ -46,7 +44,7 @@ class System:
 
     def run(self, command: str) -> str:
         """Run a shell command that must succeed and leave no process, and return its output."""
-        variables = {name: os.environ[name] for name in NETWORK_VARIABLES if name in os.environ}
+        variables = debian.network_variables()
         variables |= {"PATH": "/usr/sbin:/usr/bin", "HOME": "/root", "PIP_CERT": "/etc/host.crt"}
         private = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
         done = subprocess.run(
