@@ -49,6 +49,8 @@ WORDS = (
     (r"_\d{8}_\d{6}\b|_\d{9,10}\b", "_TIME"),
     (r"(\.(port|spacefree|Client\d+\.(hostname|bytes\w+))): [1-9].*", r"\1: N"),  # get-state
 )
+HINT = re.compile(r"\nHint: [^\n<]*")
+"""gd2raft adds its advice to a refusal as a line of its own, also inside the XML element."""
 PROCESS = re.compile(r"^(Brick|\S+ Daemon|Self-heal Daemon) .*\s[YN]\s")
 
 
@@ -56,6 +58,15 @@ class Output(NamedTuple):
     code: int
     out: str
     err: str
+
+
+def without_hints(output: Output) -> Output:
+    """Remove gd2raft's advice from a refusal, and leave the rest as it is.
+
+    >>> without_hints(Output(1, "<opErrstr>no\\nHint: wait</opErrstr>", "no\\nHint: wait\\n"))
+    Output(code=1, out='<opErrstr>no</opErrstr>', err='no\\n')
+    """
+    return Output(output.code, HINT.sub("", output.out), HINT.sub("", output.err))
 
 
 def differences(command: str, theirs: Output, ours: Output) -> Iterator[str]:

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from bench.gluster.output import differences
+from bench.gluster.output import differences, without_hints
 from bench.gluster.pools import machines
 from bench.gluster.scene import SCENES, Played, Step, play, steps
 from bench.rig import ours, theirs
@@ -45,14 +45,16 @@ def main(arguments: list[str]) -> int:
                 continue
             pairs.append((old, new))
             found = compared(old, new)
-            counts["equal" if not found else "known" if step.known else "different"] += 1
-            if found and (options.known or not step.known):
+            kind = verdict(step, old, new)
+            counts[kind] += 1
+            if kind == "different" or (found and options.known):
                 print(f"gluster {old.words}", *shortened(found), sep="\n    ", flush=True)
     if options.times:
         print(*times(pairs), sep="\n")
     print(
-        f"{counts.total()} commands: {counts['equal']} equal, {counts['known']} differ for a "
-        f"reason that the scene gives, {counts['different']} differ without one"
+        f"{counts.total()} commands: {counts['equal']} equal, {counts['hinted']} equal but for a "
+        f"hint, {counts['known']} differ for a reason that the scene gives, "
+        f"{counts['different']} differ without one"
     )
     return int(bool(counts["different"]))
 
@@ -99,6 +101,16 @@ def compared(old: Played, new: Played) -> list[str]:
     if old.xml and new.xml:
         found += differences(f"{old.words} --xml", old.xml, new.xml)
     return found
+
+
+def verdict(step: Step, old: Played, new: Played) -> str:
+    """Classify a step. A hint is intended, but it excuses no other difference of that command."""
+    if not compared(old, new):
+        return "equal"
+    xml = without_hints(new.xml) if new.xml else None
+    if not compared(old, Played(new.words, new.seconds, without_hints(new.output), xml)):
+        return "hinted"
+    return "known" if step.known else "different"
 
 
 def shortened(found: list[str]) -> list[str]:
