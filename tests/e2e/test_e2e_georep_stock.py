@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 import xml.etree.ElementTree as ET
 from pathlib import Path
 
@@ -18,6 +19,10 @@ long = pytest.mark.long
 
 USER = "geo"
 MARKER = "vols/v/marker.tstamp"
+WORKERS = "/var/lib/misc/gluster/gsyncd"
+SILENT_S = 45.0
+"""Three times the period at which glusterd's bricks close a changelog."""
+STARTS_MAX = 3
 
 
 def volumes(primary: Pool, secondary: Pool) -> tuple[Path, Path]:
@@ -45,6 +50,36 @@ def until_follows_changelogs(session: StockSession) -> None:
     """Wait for the end of the first crawl, which does not replicate renames and deletes."""
     crawls = lambda: {row["crawl_status"] for row in rows(session)}  # noqa: E731
     until(lambda: "Changelog Crawl" in crawls(), "a worker follows the changelogs", 120, every=1)
+
+
+def has_announcement(session: StockSession, since: float) -> bool:
+    """Return whether glusterd's active worker has received a changelog after this time."""
+    active = {row["primary_node"] for row in rows(session) if row["status"] == "Active"}
+    (host,) = (each for each in session.primary.hosts if each.name in active)
+    work = host.path(WORKERS).glob(f"{session.source}_*_{session.copy}/*/.process*")
+    return any(path.stat().st_mtime > since for each in work for path in (each, *each.iterdir()))
+
+
+def restart_while_silent(session: StockSession, source: Path, copy: Path) -> None:
+    """Apply the manual's remedy if glusterd's worker has met GlusterFS's changelog-subscription fault.
+
+    Such a worker is never told of a changelog. One that has been told must deliver the file.
+    """
+    for attempt in range(STARTS_MAX):
+        until_follows_changelogs(session)
+        written = time.time()
+        (source / f"probe{attempt}").write_text("probe")
+        has_arrived = not trees.remaining_differences(source, copy, SILENT_S)
+        if has_announcement(session, written):
+            trees.until_equal(source, copy)
+            return
+        if has_arrived:
+            continue  # The crawl of the history has sent the file, which proves nothing.
+        print("glusterd's worker has received no changelog, so its session is restarted")
+        session.gluster("stop")
+        session.gluster("start")
+        trees.until_equal(source, copy)
+    pytest.fail(f"glusterd's worker has received no changelog in {STARTS_MAX} attempts")
 
 
 def unprivileged_session(primary: Pool, secondary: Pool) -> StockSession:
@@ -139,6 +174,8 @@ def test_either_side_may_be_glusterd(daemons: tuple[str, str], user: str) -> Non
         session.gluster("start")
         trees.until_equal(source, copy)
         until_follows_changelogs(session)
+        if primary.daemon == GLUSTERD:
+            restart_while_silent(session, source, copy)
         assert_replicates(source, copy, "new")
 
 
@@ -213,6 +250,7 @@ def test_a_takeover_and_its_undo_keep_a_session_without_a_resync() -> None:
         secondary.go_back()  # glusterd's monitor exits if the secondary does not answer at its start.
         primary.go_back()
         until(lambda: monitors(primary) == ["gsyncd.py"] * 2, "glusterd runs the monitors again")
+        restart_while_silent(session, source, copy)
         assert_replicates(source, copy, "handed-back")
         assert session.gluster("config", "sync-jobs", at=1) == "4\n"
         assert {int(marker.stat().st_mtime) for marker in markers} <= times
@@ -247,5 +285,5 @@ def test_an_undo_gives_glusterd_the_sessions_that_were_created_and_deleted() -> 
 
         primary.go_back()
         assert "does not exist" in deleted.refusal("config")
-        until_follows_changelogs(created)
+        restart_while_silent(created, source, copy)
         assert_replicates(source, copy, "handed-back")
