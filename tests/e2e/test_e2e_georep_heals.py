@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import time
 from pathlib import Path
 
 import pytest
@@ -13,8 +14,16 @@ from bench.georep.sessions import catch_up, with_token
 from bench.rig import machine
 from bench.rig.pool import GD2RAFT, pools
 from gd2raft.core.volumes.brick_layout import HEAL_DIRECTORY
+from gd2raft.features.georep.programs.changelog_files import read_mark
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
+
+ROLLOVERS_S = 6
+
+
+def mark(brick: Path) -> int:
+    (name,) = (each for each in os.listxattr(brick) if each.endswith(".stime"))
+    return read_mark(str(brick), name.removesuffix(".stime"))
 
 
 def files(root: Path) -> dict[str, str]:
@@ -59,3 +68,33 @@ def test_directories_are_renamed_and_deleted_without_the_active_brick() -> None:
             "a/again/file": "b/two",
             "b/saved/file": "a/gone 100%/saved",
         }
+
+
+@pytest.mark.long
+def test_a_deletion_that_the_active_brick_has_missed_is_sent_after_that_brick_is_lost() -> None:
+    with pools(GD2RAFT, GD2RAFT, peers=[3, 1]) as (primary, secondary):
+        primary.volume("v")
+        secondary.volume("w")
+        primary.gluster("volume", "set", "v", "network.ping-timeout", "5")
+        mount = primary.mount("v")
+        for name in ("a/gone 100%/below", "a/kept"):
+            (mount / name).mkdir(parents=True)
+            (mount / name / "file").write_text(name)
+        with_token(primary, secondary, "v", "w")
+        catch_up(primary, "v", WAIT_S)
+        statuses = [worker["worker_status"] for worker in session(primary)["workers"]]
+        active = primary.hosts[statuses.index("Active")]
+
+        primary.gluster("volume", "heal", "v", "disable")
+        primary.client.run(["ip", "route", "add", "unreachable", active.address])
+        primary.client.run(["ss", "--kill", "--tcp", "dst", active.address])
+        shutil.rmtree(mount / "a/gone 100%")
+        skipped_at = time.time() + ROLLOVERS_S
+        bricks = [host.path(f"{machine.BRICKS}/v") for host in primary.hosts]
+        until("all bricks have passed the deletion", lambda: min(map(mark, bricks)) > skipped_at)
+        copy = secondary.mount("w")
+        assert sorted(os.listdir(copy / "a")) == ["gone 100%", "kept"]
+
+        primary.power_off(primary.hosts.index(active))
+        until("the deleted directory is gone", lambda: os.listdir(copy / "a") == ["kept"])
+        assert files(copy) == {"a/kept/file": "a/kept"}

@@ -16,7 +16,7 @@ from georep_workers_kit import History, Sites, two_sites
 from searches import LONG, draws
 
 from gd2raft.features.georep import tools
-from gd2raft.features.georep.programs import expunged, hints
+from gd2raft.features.georep.programs import batch, expunged, hints
 from gd2raft.features.georep.programs.brick_files import BY_GFID, ROOT
 from gd2raft.features.georep.programs.session_files import session_file
 
@@ -282,6 +282,39 @@ def test_a_directory_that_self_heal_has_deleted_stays_while_it_may_be_needed(
         worker.crawl()
         assert left() == {False}
         assert_equal(sites)
+
+
+@pytest.mark.parametrize("case", ["left", "healed", "sent", "undone", "ignored", "active"])
+def test_a_passive_brick_keeps_the_deletion_of_a_directory_that_was_not_sent(
+    sites: Sites, monkeypatch: pytest.MonkeyPatch, case: str
+) -> None:
+    gfid = sites.directory()
+    hidden = sites.directory()
+    worker = sites.workers[0]
+    monkeypatch.setattr(hints, "heal_directories", lambda _: {hidden})
+    if case != "sent":
+        sites.make(sites.secondary, gfid, A, stat.S_IFDIR)
+    if case != "undone":
+        os.rmdir(BY_GFID + gfid)
+    lines = [f"E {gfid} RMDIR {A}"]
+    if case == "healed":
+        lines = [f"E {gfid} {record} {hidden}/{gfid}" for record in (f"RENAME {A}", "RMDIR")]
+    monkeypatch.setattr(batch, "read_mark", lambda *_: 1000)
+    monkeypatch.setattr(batch, "lines_between", lambda *_: map(str.encode, lines))
+    if case != "active":
+        session_file("passive", worker.brick.path).touch()
+    sites.settings["ignore-deletes"] = case == "ignored"
+
+    worker.crawler.sendmark(".", (1003, 0))
+    is_kept = session_file("expunged", worker.brick.path, ".json").exists()
+    assert is_kept == (case in ("left", "healed"))
+    copy = Path(sites.secondary, BY_GFID + A)
+    assert copy.exists() == (case != "sent"), "a passive worker deletes nothing"
+
+    sites.settings["ignore-deletes"] = False
+    worker.start()
+    worker.crawl()
+    assert copy.exists() == (case in ("undone", "ignored", "active"))
 
 
 def test_a_large_directory_that_self_heal_has_deleted_is_removed_in_parts(sites, monkeypatch):

@@ -12,7 +12,12 @@ from unittest.mock import Mock, patch
 import pytest
 
 from gd2raft.features.georep import turns
-from gd2raft.features.georep.programs.changelog_files import CHANGELOGS, Index, decode
+from gd2raft.features.georep.programs.changelog_files import (
+    CHANGELOGS,
+    Index,
+    decode,
+    lines_between,
+)
 from gd2raft.features.georep.programs.changelog_reader import Reader
 from gd2raft.features.georep.status import Outage, Report
 from gd2raft.features.georep.turns import Choice
@@ -77,6 +82,13 @@ def brick(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Brick]:
         made = Brick(tmp_path, listener)
         with made.connection, made.reader._socket:
             yield made
+
+
+def test_the_records_between_two_marks_are_read_once(brick: Brick, tmp_path: Path) -> None:
+    for moment, gfid in ((1000, "a"), (1003, "b"), (1006, ""), (1009, "c"), (1012, "d")):
+        brick.roll_over(moment, gfid)
+    assert list(lines_between(str(tmp_path), 1003, 1012)) == [b"D b\n", b"D c\n"]
+    assert list(lines_between(str(tmp_path), 1012, 1012)) == []
 
 
 def test_each_changelog_is_read_once_and_none_beyond_the_limit(brick: Brick) -> None:

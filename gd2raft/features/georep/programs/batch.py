@@ -15,12 +15,13 @@ from typing import Any
 
 from . import hints, names, patches
 from .brick_files import gfid_of
+from .changelog_files import lines_between, read_mark
 from .contested import Contested
 from .corrections import CACHE_S, Suspect, corrections
 from .delivery import Delivery, Entry, subject
 from .expunged import Expunged
 from .resend import Resend
-from .session_files import Notes
+from .session_files import Notes, launch, session_file
 from .unwritable import Unwritable, send_unfinished
 
 ATTEMPTS = 3
@@ -50,9 +51,22 @@ class Batch:
         hints.install(self._brick, self.delivery.transfers.written)
 
     def _connect(self, init: Callable[..., None], crawler: Any, primary: Any, remote: Any) -> None:
+        if self.delivery.server is None:  # gsyncd creates three crawlers.
+            remote.server.set_stime = partial(self._move_mark, remote.server.set_stime)
         self.delivery.connect(remote.server)
         remote.server.entry_ops = self._change_names
         init(crawler, primary, remote)
+
+    def _move_mark(
+        self, set_mark: Callable[..., None], path: str, volume_id: str, mark: tuple[int, int]
+    ) -> None:
+        """Read the changelogs that a passive worker skips when it copies the mark of its set."""
+        brick = self._brick.path
+        if session_file("passive", brick).exists():
+            old_mark = read_mark(brick, launch()["xattr_prefix"])
+            if old_mark:  # A new brick has skipped nothing.
+                self._expunged.note_skipped(lines_between(brick, old_mark, mark[0]))
+        set_mark(path, volume_id, mark)
 
     def _crawl(self, crawl: Callable[[Any], None], crawler: Any) -> None:
         """Carry out repairs between two looks for new changelogs."""

@@ -102,9 +102,12 @@ class Index:
     def latest_before(self, moment: int) -> int:
         return self._time(self.count_before(moment) - 1)
 
+    def names_between(self, start: int, end: int) -> Iterator[str]:
+        """Yield the names of the rollovers from `start` until just before `end`."""
+        return map(self._name, range(self.count_before(start), self.count_before(end)))
+
     def names_at(self, moment: int) -> list[str]:
-        numbers = range(self.count_before(moment), self.count_before(moment + 1))
-        return list(map(self._name, numbers))
+        return list(self.names_between(moment, moment + 1))
 
 
 def index_paths(brick: str) -> list[Path]:
@@ -115,6 +118,16 @@ def index_paths(brick: str) -> list[Path]:
 def day_of(brick: str, moment: int) -> Path:
     """Return the directory of the changelogs that were closed on the day of this moment."""
     return Path(brick, CHANGELOGS, time.strftime("%Y/%m/%d", time.gmtime(moment)))
+
+
+def lines_between(brick: str, start: int, end: int) -> Iterator[bytes]:
+    """Yield the readable records of the changelogs that were closed from `start` to before `end`."""
+    for path in index_paths(brick)[-1:]:
+        for name in Index(path).names_between(start, end):
+            if name.startswith("CHANGELOG."):
+                with contextlib.suppress(FileNotFoundError, ValueError):
+                    day = day_of(brick, int(name.rpartition(".")[2]))
+                    yield from decode((day / name).read_bytes())
 
 
 def overwritten(brick: str, index: Index, moment: int, last: os.stat_result) -> list[Path]:

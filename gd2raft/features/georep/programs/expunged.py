@@ -1,8 +1,11 @@
-"""Deletes on the secondary the directories that the brick has deleted only through self-heal.
+"""Deletes on the secondary the directories whose deletion the active brick has missed.
 
 Self-heal moves such a directory into a hidden one, and later deletes it there with a single record
 for the whole tree. Clients may have moved parts of that tree elsewhere first. Those moves can reach
 the secondary later, or from another set's worker, so the deletion waits for them.
+
+That brick can fail or become passive first. A passive brick therefore keeps those of its own
+deletions that the secondary lacks, and makes them when it becomes active.
 
 The pending deletions are stored in expunged_BRICK.json, so that they outlast the worker.
 """
@@ -23,6 +26,7 @@ from .delivery import Delivery, Found
 from .session_files import read_json, session_file, write_json
 from .transfers import GONE
 
+REMOVALS = ("RENAME", "RMDIR", "UNLINK")
 PAUSE_S, PAUSE_MAX_S = 1.0, 3600.0
 NAMES_MAX = 200
 """The size of one round. A worker that leaves other changes waiting counts as stalled."""
@@ -36,18 +40,48 @@ class Expunged:
         self._hidden: dict[str, str] = stored.get("hidden", {})
         """The former name of each gfid that is in the hidden directory."""
         self._deleted: dict[str, str] = stored.get("deleted", {})
-        """The former name of each directory that was deleted there."""
+        """The former name of each directory that was deleted there, or while passive."""
         self._pause_s, self._not_before = PAUSE_S, 0.0
 
     def note(self, changelogs: list[str]) -> None:
+        """Note the deletions of self-heal in a batch that the worker is about to send."""
+        if hidden := hints.heal_directories(self._brick):
+            self._add(self._deleted_by_heal(_removals(changelogs), hidden))
+
+    def note_skipped(self, lines: Iterable[bytes]) -> None:
+        """Note the deletions that another brick should have sent, unless the secondary has them."""
+        if _ignores_deletions():
+            return
+        records = list(hints.entries_among(lines, *REMOVALS))
+        if not records:
+            return
         hidden = hints.heal_directories(self._brick)
-        for _, gfid, operation, entry, *target in _removals(changelogs) if hidden else ():
+        deleted = self._deleted_by_heal(records, hidden)
+        by_clients = {words[1]: words[3] for words in records if words[2] == "RMDIR"}
+        for gfid, entry in by_clients.items():
+            is_top = entry[:36] not in by_clients and entry[:36] not in hidden
+            # An rmdir that fails on another set is undone, so the directory may be here again.
+            if is_top and self._brick.status(gfid) is None:
+                deleted[gfid] = BY_GFID + unquote(entry)
+        left = self._delivery.look_up(list(deleted.values()))
+        self._add({each.gfid: each.name for each in left if deleted.get(each.gfid) == each.name})
+
+    def _deleted_by_heal(self, records: Iterable[list[str]], hidden: set[str]) -> dict[str, str]:
+        """Follow the moves into the hidden directories, and return what was deleted there."""
+        deleted = {}
+        for _, gfid, operation, entry, *target in records:
             if entry[:36] not in hidden:
                 if operation == "RENAME" and target[0][:36] in hidden:
                     self._hidden[gfid] = BY_GFID + unquote(entry)
             elif (name := self._hidden.pop(gfid, "")) and operation == "RMDIR":
-                self._deleted[gfid] = name
-                self._pause_s, self._not_before = PAUSE_S, 0.0
+                deleted[gfid] = name
+        return deleted
+
+    def _add(self, deleted: dict[str, str]) -> None:
+        if deleted:
+            self._deleted.update(deleted)
+            self._pause_s = PAUSE_S
+            self._not_before = 0.0
         self._store()
 
     def _store(self) -> None:
@@ -62,7 +96,7 @@ class Expunged:
         They are not replayed as records, because gsyncd would look each file up on the primary and
         exit on ENOTCONN. That error occurs until the brick has emptied its trash.
         """
-        if patches.find("primary.gconf.get")("ignore-deletes"):
+        if _ignores_deletions():
             self._deleted.clear()
         if not self._deleted or time.monotonic() < self._not_before:
             return
@@ -125,6 +159,10 @@ class Expunged:
         return ""
 
 
+def _ignores_deletions() -> bool:
+    return bool(patches.find("primary.gconf.get")("ignore-deletes"))
+
+
 def _is_gone(gfid: str) -> bool:
     try:
         os.lstat(BY_GFID + gfid)
@@ -137,4 +175,4 @@ def _is_gone(gfid: str) -> bool:
 
 def _removals(changelogs: list[str]) -> Iterator[list[str]]:
     for changelog in changelogs:
-        yield from hints.entry_records(changelog, "RENAME", "RMDIR", "UNLINK")
+        yield from hints.entry_records(changelog, *REMOVALS)

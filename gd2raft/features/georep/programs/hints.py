@@ -51,9 +51,13 @@ def complete(brick: Brick, lines: Iterable[str], written: set[str]) -> list[str]
 def entry_records(changelog: str, *operations: str) -> Iterator[list[str]]:
     """Yield the fields of each record of these operations, as the brick has written it."""
     with open(changelog, "rb") as file:
-        for words in (os.fsdecode(line).removesuffix("\n").split(" ") for line in file):
-            if words[0] == "E" and len(words) > 3 and words[2] in operations:
-                yield words
+        yield from entries_among(file, *operations)
+
+
+def entries_among(lines: Iterable[bytes], *operations: str) -> Iterator[list[str]]:
+    for words in (os.fsdecode(line).removesuffix("\n").split(" ") for line in lines):
+        if words[0] == "E" and len(words) > 3 and words[2] in operations:
+            yield words
 
 
 def heal_directories(brick: Brick) -> set[str]:
