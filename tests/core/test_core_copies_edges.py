@@ -160,6 +160,12 @@ def test_marks_of_a_directory_do_not_speak_for_a_name_that_most_replicas_lack():
 def test_choosing_a_copy_that_has_only_lost_its_name_keeps_the_file():
     remedies = outcome(judged(REPLICA, [GOOD, GOOD.but(named=False), None], 1))
     assert ("name", (1,)) in remedies and "remove" not in str(remedies)
+    found = in_set(REPLICA, [GOOD, GOOD.but(named=False), None])
+    assert names.decide_by_choice(found, names.Around(), 1).file == found.files[0]
+
+
+def test_a_mark_about_data_does_not_make_a_symbolic_link_stale():
+    assert not data.stale(PAIR, file_of(PAIR, [SYMLINK.but(accuses=(1,)), SYMLINK]))
 
 
 @pytest.mark.parametrize(("signed", "good"), [(None, {1}), (b"old", set())])

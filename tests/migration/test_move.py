@@ -219,22 +219,23 @@ def test_the_source_stays_if_the_target_has_not_taken_its_mode(volume):
 
 
 @pytest.mark.parametrize(
-    ("previous", "step", "side", "kind"),
+    ("previous", "step", "side", "fragments"),
     [
-        ("write_journal", "copy", "target", ""),
-        ("copy", "flag", "source", ":metadata"),
-        ("copy", "flag", "target", ":metadata"),
-        ("verify", "publish", "target", ":metadata"),
+        ("write_journal", "copy", "target", 1),
+        ("copy", "flag", "source", 2),
+        ("copy", "flag", "target", 2),
+        ("verify", "publish", "target", 2),
     ],
 )
 def test_a_step_does_not_end_before_our_graph_has_updated_its_marks(
-    volume, previous, step, side, kind
+    tmp_path, monkeypatch, previous, step, side, fragments
 ):
+    volume = MemoryVolume(tmp_path, monkeypatch, width=3, fragments=fragments)
     gfid = volume.add_file(FILE, NAME, SECOND_NAME)
     busy = getattr(volume, side)
 
     def keep_own_lock():
-        busy.bricks[1].held_by_clients.add(Lock(busy.name + OWN + kind, gfid))
+        busy.bricks[1].held_by_clients.add(Lock(busy.name + OWN, gfid))
 
     with pytest.raises(TimeoutError):
         run(volume, gfid, **{previous: keep_own_lock, step: pytest.fail})
