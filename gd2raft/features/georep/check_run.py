@@ -85,7 +85,9 @@ class Run:
 
         def report(item: Item) -> None:
             if suspects is None:
-                size = self.progress.size + item.size * self.progress.deep
+                size = self.progress.size
+                if self.progress.deep:
+                    size += item.size
                 self.progress = replace(self.progress, files=self.progress.files + 1, size=size)
             elif item.path not in suspects:
                 return
