@@ -6,7 +6,7 @@ import asyncio
 from typing import Any
 
 import pytest
-from devices_kit import device, spaces
+from devices_kit import GIB, device, spaces
 from evacuation_kit import Fleet
 from msgspec.structs import replace
 from pool_kit import peer_id
@@ -157,3 +157,12 @@ def test_a_stopped_volumes_successor_is_not_taken_for_full(fleet):
     fleet.stale.clear()
     fleet.rounds(2)
     assert fleet.kept()
+
+
+def test_a_working_brick_waits_for_an_unrecorded_fault_even_if_its_set_could_spare_it():
+    fleet = Fleet(7)
+    fleet.create("v", range(1, 7), disperse=6, disperse_redundancy=2, size=4 * GIB)
+    fleet.stopped.add(fleet.brick(3).id)
+    fleet.fail(2)
+    fleet.rounds(2)
+    assert not fleet.moved and "is offline" in fleet.note(2)

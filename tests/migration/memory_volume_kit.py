@@ -30,7 +30,15 @@ from gd2raft.migration.move import Move
 from gd2raft.migration.mover import Mover
 from gd2raft.migration.volfiles import OWN
 from gd2raft.sunrpc.brick_access import Lock, Login
-from gd2raft.sunrpc.brick_files import DESCRIPTORS, POSIX_LOCKS, SEEK_HOLE, Entry, Space, Status
+from gd2raft.sunrpc.brick_files import (
+    ACL,
+    DESCRIPTORS,
+    POSIX_LOCKS,
+    SEEK_HOLE,
+    Entry,
+    Space,
+    Status,
+)
 from gd2raft.sunrpc.xdr import Writer
 
 CHUNK_BYTES = 4
@@ -100,7 +108,10 @@ class Brick:
         if values.keys() & {move.META_LOCK, move.META_UNLOCK}:
             self.lock_orders.append(set(values))
         else:
-            self.inodes[gfid].values.update(values)
+            inode = self.inodes[gfid]
+            inode.values.update(values)
+            if inode.mode == LINK_MODE:
+                inode.values.pop(ACL, None)  # A brick ignores it for a link file.
 
     async def seek(self, gfid: str, offset: int, what: int) -> int | None:
         ahead = range(offset, len(self.inodes[gfid].data) // self._volume.fragments)
