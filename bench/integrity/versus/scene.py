@@ -193,11 +193,20 @@ class Scene:
         clients.delete_ballast(root := self._fresh_mount(volume))
         harm = clients.harm(root)
         if harm.keys() & {NAMES, BYTES, OTHER}:
-            # The lookup that heals a name prefers the larger copy. Later mounts can get an empty one.
-            for kind, faults in clients.harm(self._fresh_mount(volume)).items():
+            for kind, faults in self._harm_after_next_pass(volume).items():
                 harm[kind] = max(harm.get(kind, []), faults, key=len)
         harm |= {MOUNTS: self._ended_mounts(volume), SPACE: self._used(volume)}
         return {kind: faults for kind, faults in harm.items() if faults}
+
+    def _harm_after_next_pass(self, volume: str) -> dict[str, list[str]]:
+        """Read again when self-heal has done the work that the first reading's lookups have found.
+
+        Until then, a directory's marks can steer all reads away from a wrong copy.
+        """
+        if self.pool.daemon != GD2RAFT:  # This pass would come by itself within ten minutes.
+            self.pool.gluster("volume", "heal", volume, check=False)
+        self._settle(volume)
+        return self.clients[volume].harm(self._fresh_mount(volume))
 
     def _ended_mounts(self, volume: str) -> list[str]:
         return [
