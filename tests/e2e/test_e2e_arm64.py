@@ -84,12 +84,13 @@ def test_the_daemon_serves_checks_and_moves_files(make_pool: MakePool) -> None:
     serves_a_replica(pool)
     pool.made("v", bricks=[arm.brick("v-1"), arm.brick("v-2")], options=NO_SPINNING)
     pool.online("v")
-    root = pool.mount("v", 1).path
+    directory = pool.mount("v", 1).path / "d"  # For the root, clients search all sets anyway.
+    directory.mkdir()
     for name in NAMES:
-        (root / name).write_text(name)
-        os.chown(root / name, 12, 34)
-        os.chmod(root / name, 0o640)
-        os.utime(root / name, (1e9, 1e9))
+        (directory / name).write_text(name)
+        os.chown(directory / name, 12, 34)
+        os.chmod(directory / name, 0o640)
+        os.utime(directory / name, (1e9, 1e9))
     pool.mounts[-1].detach()
     names_the_processor_as_the_cause(pool)
     moves_files_as_its_own_glusterfs_would(pool)
@@ -110,15 +111,15 @@ def misplaced_for_arm(pool: Pool) -> set[str]:
     """Return the files of volume v that are outside the range of ARM's GlusterFS 10.3."""
     hashes = dict(zip(NAMES, hashes_on_arm(12)["theirs"], strict=True))
     found = set()
-    for brick in pool[0].bricks.glob("v*"):
-        own = layouts.decode(os.getxattr(brick, layouts.ATTRIBUTE))
-        found |= {name for name in data_files(brick) if hashes[name] not in own}
+    for directory in pool[0].bricks.glob("v-*/d"):
+        own = layouts.decode(os.getxattr(directory, layouts.ATTRIBUTE))
+        found |= {name for name in data_files(directory) if hashes[name] not in own}
     return found
 
 
 def names_the_processor_as_the_cause(pool: Pool) -> None:
     problems = checks.run(pool, "check", "v")["problems"]
-    assert {problem["path"][1:] for problem in problems} == misplaced_for_arm(pool) != set()
+    assert {Path(problem["path"]).name for problem in problems} == misplaced_for_arm(pool) != set()
     assert all("on ARM than on x86" in problem["detail"] for problem in problems)
     pool[1].gd2_done("volume", "set", "v", "cluster.lookup-optimize", "off")
     assert checks.run(pool, "check", "v")["result"] == "consistent"
@@ -132,9 +133,9 @@ def moves_files_as_its_own_glusterfs_would(pool: Pool) -> None:
     until(lambda: job_of(x86, "v")["status"] != "in progress", "the job ends", START_S, every=2)
     over(x86, "v")
     assert data_files(arm.brick_directory("v-new")) and not misplaced_for_arm(pool)
-    root = pool.mount("v", 1).path
+    directory = pool.mount("v", 1).path / "d"
     for name in NAMES:
-        status = (root / name).stat()
-        assert (root / name).read_text() == name
+        status = (directory / name).stat()
+        assert (directory / name).read_text() == name
         assert (status.st_uid, status.st_gid, status.st_mode) == (12, 34, 0o100640)
         assert status.st_mtime == 1e9
