@@ -249,8 +249,9 @@ class Mover:
         if target_space.free_bytes - size < reserved(target_space.total_bytes, min_free):
             raise Skipped(f"its new set would have less free space than {MIN_FREE[0]}")
         target_free_after = (target_space.free_bytes - size) / target_space.total_bytes
-        source_free_after = (source_space.free_bytes + size) / source_space.total_bytes
-        is_fuller = target_free_after + 0.01 < source_free_after
+        # The source counts with the file, or a large file would stay on a full set for ever.
+        source_free_now = source_space.free_bytes / source_space.total_bytes
+        is_fuller = target_free_after + 0.01 < source_free_now
         if is_fuller and self._volume.config.how is How.PLAIN:
             raise Skipped("its new set would be fuller than its present one")
 

@@ -360,7 +360,12 @@ class MemoryVolume:
         return next((each for each in self.sets if each.name + OWN in volfile), self.source)
 
     def connect(
-        self, options: dict[str, str] | None = None, *, leaving: int = -1, how: How = How.FORCE
+        self,
+        options: dict[str, str] | None = None,
+        *,
+        leaving: int = -1,
+        how: How = How.FORCE,
+        careful: bool = False,
     ) -> VolumeConnection:
         """Connect as a new worker does. `leaving` is the index of a set that is being removed."""
         volfile = ""
@@ -373,7 +378,7 @@ class MemoryVolume:
         config = WorkerConfig(
             task="move",
             how=how,
-            careful=False,
+            careful=careful,
             volfile=volfile,
             options=options or {},
             sets=infos,
