@@ -29,6 +29,7 @@ class MoveLocks:
         self._target = target
         self._scope = scope
         self._clients = WaitingClients(volume)
+        self._directory_locks: list[Lock] = []
         self.insists = False
         self.source_is_retired = False
 
@@ -68,6 +69,7 @@ class MoveLocks:
             # they would otherwise take each other for waiting clients.
             turn = self._name_locks(names, f"{OWN}:turn")
             self._scope.enter_context(self._volume.locked(turn, QUEUE_S))
+            self._directory_locks += [lock for _, lock in self._name_locks(names)]
         self._scope.enter_context(self._volume.locked(self._name_locks(names), LOCK_S))
         self._scope.callback(self._finish_changes, self._name_locks(names, OWN))
 
@@ -80,7 +82,12 @@ class MoveLocks:
     def yield_to_clients(self) -> None:
         """Raise Postponed if a client waits for the file or its names, and should wait no longer."""
         waited_s = self._clients.waited_s()
-        if waited_s is not None and (not self.insists or waited_s > CLIENTS_WAIT_S):
+        if waited_s is None:
+            return
+        # Clients of a dispersed set lock a directory whenever they use it. If we gave way to them,
+        # no file would leave a busy directory.
+        may_wait = self.insists or self._clients.want_only(*self._directory_locks)
+        if not may_wait or waited_s > CLIENTS_WAIT_S:
             raise Postponed("a client is changing it")
 
     def let_readers_pass(self) -> bool:

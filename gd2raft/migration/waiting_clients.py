@@ -67,10 +67,13 @@ class WaitingClients:
         self._since = since
         return now - since
 
-    def want_only(self, lock: Lock) -> bool:
-        """Return whether clients wait for this lock, and for no other."""
+    def want_only(self, *locks: Lock) -> bool:
+        """Return whether clients wait for some of these locks, and for no other."""
         notices = self._notices()
-        return bool(notices) and all(_is_about(notice, lock) for notice in notices)
+        for notice in notices:
+            if not any(_is_about(notice, lock) for lock in locks):
+                return False
+        return bool(notices)
 
     def _notices(self) -> list[bytes]:
         found = []

@@ -288,6 +288,28 @@ def test_a_move_that_insists_lets_a_writer_wait_for_a_limited_time(
     assert (volume.target if moves else volume.source).get(NAME) == FILE
 
 
+@pytest.mark.parametrize(
+    ("wants_file_too", "wait_s", "moves"),
+    [(False, 600, True), (False, -1, False), (True, 600, False)],
+)
+def test_clients_of_a_dispersed_directory_wait_for_the_switch_of_another_file(
+    tmp_path, monkeypatch, wants_file_too, wait_s, moves
+):
+    monkeypatch.setattr(move_locks, "CLIENTS_WAIT_S", wait_s)
+    volume = MemoryVolume(tmp_path, monkeypatch, width=3, fragments=2)
+    gfid = volume.add_file(FILE, NAME)
+
+    def request_locks():
+        volume.source.request_lock(NAME.parent)
+        volume.target.request_lock(NAME.parent)
+        if wants_file_too:
+            volume.source.request_lock(gfid)
+
+    with contextlib.suppress(Postponed):
+        run(volume, gfid, flag=request_locks)
+    assert (volume.target if moves else volume.source).get(NAME) == FILE
+
+
 def test_a_hard_link_that_is_made_after_the_last_check_moves_too(volume):
     gfid = volume.add_file(FILE, NAME)
     run(volume, gfid, publish=lambda: CHANGES["a new name"](volume, gfid))
