@@ -13,6 +13,7 @@ from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, KEPT
 from gd2raft.features.check import explanations
 from gd2raft.features.check.scan import requests
+from gd2raft.features.check.scan.reader import Reader
 
 pytestmark = pytest.mark.root
 GOOD, BAD = b"data", b"dat?"
@@ -116,3 +117,12 @@ def test_a_file_that_a_client_has_deleted_is_not_taken_for_spread_data(volume):
         if file.is_file() and file.read_bytes() in (GOOD, BAD):
             file.unlink()
     assert volume.check_earlier_problems() == []
+
+
+@pytest.mark.parametrize(("free_ranges", "kept"), [(10, {GOOD}), (9, set())])
+def test_a_check_leaves_most_of_the_free_space_to_the_clients(
+    volume, monkeypatch, free_ranges, kept
+):
+    monkeypatch.setattr(Reader, "_free", lambda _: free_ranges * RANGE_BYTES)
+    outvote(volume, "f", dirty=True)
+    assert volume.kept("0") | volume.kept("1") == kept

@@ -16,12 +16,16 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
+from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.features.check import explanations
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.rules.sites import Majority, Site
 from gd2raft.features.check.scan import requests
 from gd2raft.features.check.scan.requests import Busy, Impossible
+
+FREE_SPACE_FACTOR = 10
+"""A file's ranges are kept only on a brick that has this many times their size free."""
 
 
 async def keep(bricks: Bricks, case: Case, site: Site) -> Site:
@@ -39,6 +43,10 @@ async def keep(bricks: Bricks, case: Case, site: Site) -> Site:
         owner=site.owner,
     )
     with contextlib.suppress(Busy, Impossible):  # A full disk must not stop the check.
+        # Nobody has asked for this copy, so it must not take the space that clients write to.
+        needed_bytes = FREE_SPACE_FACTOR * len(offsets) * RANGE_BYTES
+        if not await bricks.have_room([majority.brick], needed_bytes):
+            return site
         for offset in sorted(offsets):
             await bricks.ask(bricks.all[majority.brick], replace(change, offset=offset), list[str])
         if await _digest_now(bricks, site, majority) == majority.digest:
