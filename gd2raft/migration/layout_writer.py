@@ -11,7 +11,7 @@ import contextlib
 import errno
 import itertools
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -36,6 +36,9 @@ GROUP_LOCKS = 1000
 """This many locks are taken at once. A directory needs one on each brick."""
 WRITE_ANSWER_S = 20.0
 """Clients wait for our locks while a brick hangs, so this is less than their own ping timeout."""
+OPEN_LOOKS = 20
+"""A directory counts as held open if it was open at this many looks. A listing opens it too."""
+LOOK_PAUSE_S = 0.15
 
 
 class Directory(NamedTuple):
@@ -83,6 +86,8 @@ class LayoutWriter:
         self._volume = volume
         self._reporter = reporter
         self._attribute = attribute
+        self._found_open = Layouts()
+        self._open_looks = Counter[Directory]()
 
     def change(self, waiting: Layouts, patience_s: float) -> Layouts:
         """Change the layouts that can be locked, and take them off `waiting`.
@@ -107,7 +112,22 @@ class LayoutWriter:
                 time.sleep(max(0.0, group.release_at - time.monotonic()))
                 self._unlock(group)
         self._volume.release_all()
+        self._retry_or_spare_open(waiting)
         return changed
+
+    def _retry_or_spare_open(self, waiting: Layouts) -> None:
+        """Put the open directories back on `waiting`, except those that have stayed open."""
+        if not self._found_open:
+            return
+        for directory, layout in self._found_open.items():
+            self._open_looks[directory] += 1
+            if self._open_looks[directory] < OPEN_LOOKS:
+                waiting[directory] = layout
+            else:
+                self._reporter.counts["skipped"] += 1
+                log(directory.path, "keeps its layout and its files: a program has it open")
+        self._found_open.clear()
+        time.sleep(LOOK_PAUSE_S)
 
     def _unlock(self, group: _Group) -> None:
         """Do not wait for a hung brick once for each group. Closing the connections is faster."""
@@ -124,7 +144,8 @@ class LayoutWriter:
                 return
             with skipped_on_error(self._volume, self._reporter, directory):
                 layout = waiting.pop(directory)
-                if self._is_spared(directory):
+                if self._must_wait_for_close(directory):
+                    self._found_open[directory] = layout
                     continue
                 changed[directory] = layout
                 try:
@@ -132,8 +153,8 @@ class LayoutWriter:
                 finally:
                     group.release_at = time.monotonic() + HOLD_S
 
-    def _is_spared(self, directory: Directory) -> bool:
-        """Return whether a program holds the directory open, and so would never learn its new layout.
+    def _must_wait_for_close(self, directory: Directory) -> bool:
+        """Return whether a program has the directory open, and so might never learn its new layout.
 
         A shrink must change that layout anyway, and GlusterFS's process would change it after us.
         """
@@ -141,11 +162,7 @@ class LayoutWriter:
         if shrinks or not self._volume.config.careful:
             return False
         statuses = self._volume.gather(b.status(directory.gfid) for b in self._volume.bricks)
-        is_open = any(status and status.number(DESCRIPTORS) for status in statuses)
-        if is_open:
-            self._reporter.counts["skipped"] += 1
-            log(directory.path, "keeps its layout and its files: a program has it open")
-        return is_open
+        return any(status and status.number(DESCRIPTORS) for status in statuses)
 
     def _lock(
         self, directories: list[Directory], waiting: Layouts, held: LocksByBrick, patience_s: float

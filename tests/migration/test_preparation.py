@@ -145,6 +145,20 @@ def test_slow_writes_neither_shorten_nor_add_up_the_time_under_lock(volume, cloc
     assert held_s == [layout_writer.HOLD_S] * (len(directories) + 1)
 
 
+@pytest.mark.parametrize(("open_s", "is_spared"), [(4, False), (600, True)])
+def test_only_a_directory_that_stays_open_keeps_its_layout(volume, clock, open_s, is_spared):
+    directory = volume.add_directory(b"d", ALL_ON_FIRST)
+    descriptors = volume.bricks[1].descriptors
+
+    def keep_open(call):
+        descriptors[directory] = int(clock.now < open_s)
+
+    volume.on_call = keep_open
+    reporter = prepare(volume, careful=True)
+    assert (volume.layout(directory) == ALL_ON_FIRST) == is_spared
+    assert reporter.counts["skipped"] == int(is_spared)
+
+
 def test_a_directory_that_a_client_has_locked_is_changed_later(volume):
     busy = volume.add_directory(b"busy", ALL_ON_FIRST)
     brick = volume.bricks[1]
