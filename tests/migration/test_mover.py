@@ -204,9 +204,9 @@ def test_only_a_shrink_moves_hard_links_and_special_files(job, inode, names):
         (0, 70, How.FORCE, "10%", True),
         (0, 71, How.FORCE, "10%", False),
         (0, 71, How.FORCE, "5%", True),
-        (50, 10, How.PLAIN, "10%", True),
-        (50, 10.5, How.PLAIN, "10%", True),
-        (50, 12, How.PLAIN, "10%", False),
+        (50, 30, How.PLAIN, "10%", True),
+        (50, 30.5, How.PLAIN, "10%", True),
+        (50, 32, How.PLAIN, "10%", False),
     ],
 )
 def test_a_file_moves_only_to_a_set_with_enough_free_space(
