@@ -201,7 +201,7 @@ class Scene:
     def _harm_after_next_pass(self, volume: str) -> dict[str, list[str]]:
         """Read again when self-heal has done the work that the first reading's lookups have found.
 
-        Until then, a directory's marks can steer all reads away from a wrong copy.
+        A wrong copy can stay hidden until then, which would favour the slower self-heal.
         """
         if self.pool.daemon != GD2RAFT:  # This pass would come by itself within ten minutes.
             self.pool.gluster("volume", "heal", volume, check=False)
