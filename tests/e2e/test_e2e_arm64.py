@@ -82,7 +82,8 @@ def test_the_daemon_serves_checks_and_moves_files(make_pool: MakePool) -> None:
     pool.whole()
 
     serves_a_replica(pool)
-    pool.made("v", bricks=[arm.brick("v-1"), arm.brick("v-2")], options=NO_SPINNING)
+    bricks = [arm.brick(f"v-{number}") for number in range(4)]
+    pool.made("v", bricks=bricks, replica=2, options=NO_SPINNING)
     pool.online("v")
     directory = pool.mount("v", 1).path / "d"  # For the root, clients search all sets anyway.
     directory.mkdir()
@@ -128,11 +129,11 @@ def names_the_processor_as_the_cause(pool: Pool) -> None:
 def moves_files_as_its_own_glusterfs_would(pool: Pool) -> None:
     arm, x86 = pool.peers
     x86.gd2_done("volume", "set", "v", "user.careful-migration", "on")
-    x86.gd2_done("volume", "add-brick", "v", arm.brick("v-new"), "force")
+    x86.gd2_done("volume", "add-brick", "v", arm.brick("v-4"), arm.brick("v-5"), "force")
     x86.gd2_done("volume", "rebalance", "v", "start", "force")
     until(lambda: job_of(x86, "v")["status"] != "in progress", "the job ends", START_S, every=2)
     over(x86, "v")
-    assert data_files(arm.brick_directory("v-new")) and not misplaced_for_arm(pool)
+    assert data_files(arm.brick_directory("v-4")) and not misplaced_for_arm(pool)
     directory = pool.mount("v", 1).path / "d"
     for name in NAMES:
         status = (directory / name).stat()
