@@ -384,7 +384,10 @@ def test_a_repeated_order_adds_to_its_consent_and_records_which_bricks_are_dead_
     dead = fleet.brick(2).id
     report(fleet.pool, peer_id(2), "BRICK_OFFLINE", brick=dead)
     fleet.drain(2, accept=["plain"])
-    repeated = replace(first, ordered=fleet.pool.now, accept=("plain", "v"), dead=(dead,))
+    repeated = replace(first, ordered=fleet.pool.now, accept=("plain", "v"))
+    assert drains.of_peer(fleet.view(), peer_id(2)) == repeated, "it gives up no other volume"
+    fleet.drain(2)
+    repeated = replace(repeated, ordered=fleet.pool.now, dead=(dead,))
     assert drains.of_peer(fleet.view(), peer_id(2)) == repeated
     assert fleet.view().peer(peer_id(2)).state == "failed"
     assert fleet.pool.do("peer-drain-cancel", None, peers=["node1", "node2"]).outcome == "done"
