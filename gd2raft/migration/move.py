@@ -97,6 +97,7 @@ class Move(contextlib.ExitStack):
         self._is_idle = is_idle
         self.locks.insists = insists
         _ = self.source.file, self.target.file  # A new graph must not start while clients wait.
+        # The locks come first, or a client could change the file after we have examined it.
         self.locks.lock_file(self.source, self.target)
         status, link = self._examine(name)
         if is_flagged(status) and status.values[LINK_TO] == self.target.address:
@@ -152,8 +153,9 @@ class Move(contextlib.ExitStack):
             # Our locks end with our connections. If no brick of the target answers, clients may
             # have written to it, so an undo could lose their data. The recovery decides then.
             errors = self.volume.attempt(b.look_up(ROOT_GFID) for b in self.target.set.bricks)
-            is_still_locked = None in errors
+            is_still_locked = None in errors  # A client needs the lock on every brick it reaches.
             if is_still_locked:
+                # While the target has its real mode, the source must keep its flags.
                 self.target.set_mode(LINK_MODE)
                 undo_later.close()
             raise
@@ -170,6 +172,7 @@ class Move(contextlib.ExitStack):
             else:
                 self.locks.yield_to_clients()
 
+        # The reader stays open until `_admit_posix_locks`, so `verify` counts it as our descriptor.
         self.enter_context(self._reading)
         reader = self._reading.enter_context(self.source.file.opened(os.O_RDONLY))
         if link.size:  # The data of an interrupted copy would show through the file's holes.
@@ -258,7 +261,7 @@ class Move(contextlib.ExitStack):
 
         The journal is deleted last, so the next worker finishes whatever a crash leaves undone.
         """
-        self.retire()
+        self.retire()  # This comes first, or an open descriptor would write to a deleted file.
         self.unlink(names)
         self.target.file.remove_attribute(LINK_TO)
         self.journal.unlink()
@@ -273,6 +276,7 @@ class Move(contextlib.ExitStack):
     def remove_link_files(self, names: Sequence[Name]) -> None:
         """Remove the names that `flag` has added. A later rename to such a name would fail."""
         for name in names:
+            # A target with a real mode may hold a client's data, so it keeps its names.
             if self.target.has(name) and all(map(is_link, self.target.existing())):
                 self.target.unlink(name)
 

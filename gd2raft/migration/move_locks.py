@@ -118,7 +118,7 @@ class MoveLocks:
 
     def _finish_changes(self, own_locks: list[SetLock]) -> None:
         """Wait for our graphs before clients get the locks, or both would update the same marks."""
-        if self.source_is_retired:  # Otherwise a change may have missed a brick.
+        if self.source_is_retired:  # A move that was given up may have lost a brick, so it waits.
             own_locks = with_late_marks(own_locks)
         with contextlib.suppress(OSError):
             self._volume.wait_until_free(own_locks)
@@ -127,7 +127,13 @@ class MoveLocks:
 def with_late_marks(own_locks: Sequence[SetLock]) -> list[SetLock]:
     """Return those locks of metadata or names under which a graph updates marks after a call.
 
-    A replica set writes no mark for such a change if all its bricks take part. If one does not, the
-    others are marked as dirty before the change, which postpones the move.
+    That is always so on a dispersed set. On a replica set, AFR has three cases (afr-transaction.c):
+
+    * All bricks make the change. No mark is written, because volfiles.py sets optimistic-change-log.
+    * A brick fails the change. The call returns only after the marks have been written.
+    * The graph cannot lock a brick. The others are marked as dirty before the change, and a late
+      update replaces that mark with an accusation in one step. `verify` and `publish` see either
+      mark on the file, or a missing name, and postpone the move. No later step reads the marks, and
+      self-heal brings the remaining changes to that brick.
     """
     return [(brick_set, lock) for brick_set, lock in own_locks if brick_set.is_dispersed]

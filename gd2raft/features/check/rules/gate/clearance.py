@@ -38,7 +38,11 @@ def clear(evidence: Evidence, proposed: Sequence[Verdict]) -> tuple[Verdict, ...
 
 
 def clear_nameless(shape: SetShape, proposed: Verdict, *, is_file: bool) -> Verdict:
-    """Clear an action on a gfid that has no name. What a majority still holds was not deleted."""
+    """Clear an action on a gfid that has no name.
+
+    A client's deletion succeeds only on a quorum. If a quorum still holds the file, it has lost its
+    name in another way, so its removal needs a choice.
+    """
     lost = proposed.remedy == "remove" and is_file and len(proposed.bad) >= shape.quorum()
     if lost and not proposed.chosen:
         return replace(withheld(proposed), doubt=losses.ONLY_COPY)
@@ -78,6 +82,7 @@ def _objection(evidence: Evidence, left: dict[int, File], action: Verdict) -> st
     own = action.within_set(evidence.width)
     found = evidence.sets[set_index]
     if action.remedy != "remove":
+        # A set can have several files under one name. Judge the one that the action changes.
         for file in found.files:
             if file.gfid == own.gfid and file.is_directory == own.directory:
                 return losses.objection(found, file, own)

@@ -106,7 +106,8 @@ def _withdrawn(file: File | None, proposed: Verdict, why: str) -> Verdict:
 def _refusal(found: SetEvidence, file: File | None, action: Verdict) -> str:
     """Return why not even a choice permits an action, or why a doubt needs one."""
     if action.remedy == "remove" and action.directory:
-        # A check lists the contents of a directory one by one only if a minority has it.
+        # A check lists the contents of a directory one by one only if a minority has it. Otherwise
+        # the plan could not show an administrator what a choice gives up.
         if len(action.bad) >= found.shape.quorum():
             return ONLY_COPY
     elif action.remedy in ("adopt", "import") and file is not None:
