@@ -30,7 +30,9 @@ def read(volume: model.Volume, brick: model.Brick, pid: int) -> Reading:
     further = sum(1 for _ in listed)
     files = {}
     gfids += [gfid for gfid in opened if os.path.lexists(f"{brick.path}/{INDEX}/{gfid}")]
-    for gfid in gfids or interrupted_writes.find(brick.path, members, running=True):
+    if not gfids:
+        gfids = list(interrupted_writes.find(brick.path, members, running=True))
+    for gfid in gfids:
         with contextlib.suppress(FileNotFoundError):
             file = os.fsencode(heal_index.file_of(brick.path, gfid))
             status = os.lstat(file)

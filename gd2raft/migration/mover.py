@@ -55,7 +55,8 @@ class Mover:
     def run(self) -> None:
         """Walk the bricks until no file is left. A shrink's last passes also move open files."""
         self.settle(SETTLE_S)
-        for pass_index in range(SHRINK_PASSES if self._shrinks else POLITE_PASSES):
+        passes_max = SHRINK_PASSES if self._shrinks else POLITE_PASSES
+        for pass_index in range(passes_max):
             files_are_left = self._counts["failures"] or self._counts["skipped"]
             self._reporter.sleep(QUIET_S if files_are_left else 0)
             self._counts["skipped"] = 0

@@ -69,8 +69,10 @@ class _Sets:
         if not (damaged := self.damaged_by(listed)):
             return
         kind = listed.problem.kind
-        then = dict.fromkeys(each.members for each in earlier if {*damaged} <= {*each.damaged})
-        for members in then or filter(None, [self._of.get(damaged[0])]):
+        sets = [each.members for each in earlier if {*damaged} <= {*each.damaged}]
+        if not sets and (present_members := self._of.get(damaged[0])):
+            sets = [present_members]
+        for members in dict.fromkeys(sets):
             yield SetDamage(
                 members=members,
                 damaged=damaged,

@@ -246,7 +246,8 @@ async def purge(call: Call) -> Reply:
         raise Refused("a purge needs either `ids` or `all`, and not both", code="bad-parameter")
     found = await catalog.gather(call, volume)
     view = call.view()
-    wanted = [found.find(view, volume, each) for each in dict.fromkeys(request.ids or found.items)]
+    ids = dict.fromkeys(request.ids or found.items)
+    wanted = [found.find(view, volume, each) for each in ids]
     wanted = [item for item in wanted if not (item.last and request.keep_last)]
     gaps = found.gaps(view, volume)
     used = _in_use(view, volume.name, wanted)

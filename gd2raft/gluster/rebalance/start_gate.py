@@ -22,7 +22,9 @@ class StartGate:
     def __init__(
         self, membership: Membership, changed: Callable[[str], None], learn_s: float
     ) -> None:
-        self._membership, self._changed, self._learn_s = membership, changed, learn_s
+        self._membership = membership
+        self._changed = changed
+        self._learn_s = learn_s
         # By volume: the layout that clients must know, and when it last changed.
         self._announced: dict[str, tuple[tuple[str, ...], float]] = {}
         # By volume: a timer that fires once clients know that layout.

@@ -34,7 +34,9 @@ def suggest(evidence: Evidence, options: Sequence[Option]) -> Suggestion | None:
     files = [file for _, found in holders for file in found.files]
     if len(holders) > 1 and not all(file.is_directory for file in files):
         return None  # Nothing within a set says which of two sets has the right file.
-    for set_index, found in holders or enumerate(evidence.sets):
+    if not holders:
+        holders = list(enumerate(evidence.sets))
+    for set_index, found in holders:
         for position, reason, may_give_up in _candidates(found):
             brick = set_index * evidence.width + position
             option = by_choice.get(frozenset({brick}))

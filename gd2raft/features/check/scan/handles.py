@@ -145,7 +145,9 @@ def _listed(root: int, path: str, after: str) -> Iterator[str]:
 
 
 def _all_files(tree: Tree, after: str) -> Iterator[str]:
-    for first in (f"{number:02x}" for number in range(int(after[:2] or "0", 16), 256)):
+    start = int(after[:2], 16) if after else 0
+    for number in range(start, 256):
+        first = f"{number:02x}"
         with opened(tree.root, f".glusterfs/{first}".encode()) as directory:
             seconds = sorted(os.listdir(directory)) if directory is not None else []
         for second in seconds:
