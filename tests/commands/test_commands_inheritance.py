@@ -82,6 +82,16 @@ def test_a_member_without_bricks_succeeds_without_joining_again() -> None:
     assert "peer.admit" not in {kind for kind, _, _ in world.ran}
 
 
+@pytest.mark.parametrize(("number", "why"), [(3, "has bricks of its own"), (5, "not online")])
+def test_a_member_that_has_bricks_or_is_offline_cannot_be_the_successor(
+    number: int, why: str
+) -> None:
+    pool = started(replica=3)
+    pool.online -= {LOST, peer_id(5)}
+    request = add(pool, steps=STEPS, id=peer_id(number))
+    assert why in refused(pool, "peer-replace", peer="node2", **request).message
+
+
 @pytest.mark.parametrize("ended", [False, True])
 def test_the_successor_has_the_part_of_a_job(ended: bool) -> None:
     pool, result = started(), jobs.Progress(status=jobs.Status.COMPLETED, files=7)

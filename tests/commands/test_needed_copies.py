@@ -20,8 +20,10 @@ from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.records import Maintenance
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.availability import Copy
+from gd2raft.core.volumes.open_files import Conflict, Consent
 from gd2raft.core.volumes.rating import Damaged, Fault, Unconfirmed
 from gd2raft.daemon.admission import device_moves
+from gd2raft.daemon.admission.graph_switch import GraphCheck
 from gd2raft.gluster import spare_copies
 from gd2raft.gluster.survey import Surveyor
 from gd2raft.rest.heketi import operations
@@ -308,6 +310,18 @@ def test_failing_a_device_says_which_bricks_stay_and_which_mounts_switch() -> No
     fleet.pool.store(devices.device_key(second.id), second)
     fleet.pool.do("volume-stop", None, volume="single")
     assert not device_moves.volumes_to_switch(fleet.view(), plan), "the brick stays on its peer"
+
+
+def test_failing_a_device_asks_first_if_its_moves_would_endanger_open_files() -> None:
+    fleet = replicated(4)
+    plan = fleet.pool.plan("device-edit", peer=host(2), device="/disk", state="failed")
+    check = GraphCheck(fleet, None, None)  # type: ignore[arg-type]
+    assert asyncio.run(check.admit(plan, Consent.ASK, 10)) == []
+    fleet.in_use.add("v")
+    with pytest.raises(Conflict, match="/db"):
+        asyncio.run(check.admit(plan, Consent.ASK, 10))
+    (warning,) = asyncio.run(check.admit(plan, Consent.WARN, 10))
+    assert "/db" in warning
 
 
 def test_one_of_two_copies_can_be_replaced_while_only_its_daemon_is_down(

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
+from types import SimpleNamespace
+
 import pytest
 from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.extension.controller import Key
 from gd2raft.features.check import former_bricks, records
 from gd2raft.features.check.former_bricks import SETTLE_S, WATCH_S, Sighting, advance, sighting
+from gd2raft.queries.kind import Answered
 
 pytestmark = pytest.mark.fast
 
@@ -80,3 +85,33 @@ def test_a_client_that_misses_the_successor_has_the_old_graph(
 )
 def test_a_check_follows_the_last_write_that_can_have_missed(former, seen, now, expected):
     assert advance(former, seen, now, absent_at=190.0) == expected
+
+
+def test_the_check_covers_the_whole_absence_and_is_stored_before_the_watch_ends():
+    pool = replaced(offline=True)
+    former = replace(BACK, peer_id=peer_id(2), absent_at=1000.0, returned_at=5000.0)
+    pool.store(records.FORMER + "v", records.FormerBricks(volume="v", bricks=(former,)))
+    volume = pool.view().volume("v")
+    formers_at_commits = []
+
+    async def commit(commit, timeout_s):
+        formers_at_commits.append(records.former_bricks(pool.view(), "v"))
+        pool.commit(commit)
+        return SimpleNamespace(outcome="done")
+
+    async def query_peers(volume, name, arguments, *, peers, timeout_s):
+        return {b.peer_id: Answered(value={b.id: ["old"]}) for b in volume.bricks()}
+
+    context = SimpleNamespace(
+        peer_id=peer_id(3),
+        view=pool.view,
+        online=lambda: pool.online,
+        bricks=lambda _: [brick for brick in volume.bricks() if brick.peer_id == peer_id(3)],
+        store=SimpleNamespace(commit=commit),
+        query_peers=query_peers,
+    )
+    asyncio.run(former_bricks.Watch(context).reconcile(Key("v", former.name)))
+    due = records.due_of(pool.view(), "v")
+    assert (due.crashed, due.missed_since) == ((peer_id(3),), 1000.0 - former_bricks.CLOCK_MARGIN_S)
+    assert formers_at_commits == [(former,), (former,)]
+    assert records.former_bricks(pool.view(), "v") == ()

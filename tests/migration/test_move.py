@@ -317,6 +317,22 @@ def test_a_hard_link_that_is_made_after_the_last_check_moves_too(volume):
     assert not volume.source.inodes(gfid)
 
 
+def test_a_late_hard_link_is_synced_on_the_target_before_it_leaves_the_source(volume):
+    gfid = volume.add_file(FILE, NAME)
+    were_synced = []
+
+    def watch(call):
+        if call == "link":
+            for brick in volume.target.bricks:
+                brick.synced.pop(gfid, None)
+        elif call == "unlink" and volume.calls.count("unlink") == 2:
+            were_synced.extend(gfid in brick.synced for brick in volume.target.bricks)
+
+    volume.on_call = watch
+    run(volume, gfid, publish=lambda: CHANGES["a new name"](volume, gfid))
+    assert were_synced == [True, True]
+
+
 def test_a_client_gets_time_to_repeat_its_late_hard_link_on_the_target(volume, monkeypatch):
     gfid = volume.add_file(FILE, NAME)
 

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import errno
+import functools
 from types import SimpleNamespace
 
 import pytest
 from memory_volume_kit import FILE_MODE, Inode, MemoryVolume, SilentReporter
 
+from gd2raft.brick import marks
 from gd2raft.brick.name_hash import hash_of
 from gd2raft.migration import layout_writer, layouts
 from gd2raft.migration.copies import Name
@@ -199,3 +202,33 @@ def test_no_file_may_move_off_a_brick_that_still_compresses(volume):
     volume.source.bricks[1].compresses = True
     with pytest.raises(MustNotMove, match="stop and start the volume"):
         prepare(volume, leaving=0)
+
+
+@pytest.mark.parametrize(
+    ("fragments", "deltas"),
+    [
+        (1, {marks.against("v-client-2"): [0, 1, 0]}),
+        (2, {marks.EC_VERSION: [0, 1], marks.EC_DIRTY: [0, 1]}),
+    ],
+)
+def test_a_brick_that_fails_to_store_a_layout_is_marked_for_self_heal(
+    tmp_path, monkeypatch, clock, fragments, deltas
+):
+    volume = MemoryVolume(tmp_path, monkeypatch, width=3, fragments=fragments)
+    directory = volume.add_directory(b"d", ALL_ON_FIRST)
+    marked = {}
+
+    async def fail(gfid, values):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    async def record(brick_index, gfid, deltas, *, wide):
+        if gfid == directory:
+            marked[brick_index] = deltas, wide
+
+    for brick_index, brick in enumerate(volume.bricks):
+        brick.add_to_counters = functools.partial(record, brick_index)
+    volume.bricks[2].set_attributes = fail
+    reporter = SilentReporter()
+    Preparation(volume.connect(), reporter).run()
+    assert marked == dict.fromkeys((0, 1), (deltas, fragments > 1))
+    assert reporter.counts["failures"]

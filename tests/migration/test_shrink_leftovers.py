@@ -13,11 +13,13 @@ from msgspec.structs import replace
 
 from gd2raft.brick import marks, tree
 from gd2raft.brick.marks import LINK_TO
+from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.migration import mover
 from gd2raft.migration.brick_walk import BrickDirectory, BrickFile, walk
 from gd2raft.migration.copies import LINK_MODE, Name
 from gd2raft.migration.layouts import HASHES, NONE
+from gd2raft.migration.local_copy import LocalCopy
 
 TOP = BrickDirectory(b"/", ROOT_GFID)
 
@@ -51,6 +53,28 @@ def test_the_walk_tells_a_link_file_by_its_address_and_yields_a_directory_first(
     os.setxattr(tmp_path / "d/link", LINK_TO, b"v-replicate-1\0")
     paths = [found.path for found, _ in walk(str(tmp_path)) if found]
     assert paths == [b"/", b"/d", b"/d/mine"]
+
+
+@pytest.mark.root
+def test_the_walk_skips_the_names_of_glusterfs_only_in_the_root(tmp_path):
+    (tmp_path / "d").mkdir()
+    for name in (".trashcan", "d/.trashcan"):
+        (tmp_path / name).touch()
+    for path in (tmp_path, *tmp_path.rglob("*")):
+        os.setxattr(path, tree.GFID, uuid.uuid4().bytes)
+    paths = [found.path for found, _ in walk(str(tmp_path))]
+    assert paths == [b"/", b"/d", b"/d/.trashcan"]
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("name", ["grün".encode(), b"not \xff UTF-8"])
+def test_a_recorded_hard_link_keeps_the_bytes_of_its_name(tmp_path, name):
+    gfid = str(uuid.uuid4())
+    handle = tmp_path / handle_of(gfid)
+    handle.parent.mkdir(parents=True)
+    handle.touch()
+    os.setxattr(handle, tree.GFID2PATH + "0", ROOT_GFID.encode() + b"/" + name)
+    assert LocalCopy(str(tmp_path), gfid).recorded_names() == [Name(ROOT_GFID, name)]
 
 
 @pytest.mark.fast
