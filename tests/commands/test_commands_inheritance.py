@@ -92,6 +92,16 @@ def test_a_member_that_has_bricks_or_is_offline_cannot_be_the_successor(
     assert why in refused(pool, "peer-replace", peer="node2", **request).message
 
 
+@pytest.mark.parametrize("force", [False, True])
+def test_the_successors_disks_are_identified_before_any_brick_is_prepared(force: bool) -> None:
+    pool = started(replica=3)
+    world = World(pool.state)
+    new = succeed(pool, world, force=force)
+    kinds = [kind for kind, peer, _ in world.ran if peer == new]
+    assert kinds[0] == step_kinds.INHERIT_BRICK.name
+    assert (step_kinds.PREPARE_BRICK.name in kinds) == force
+
+
 @pytest.mark.parametrize("ended", [False, True])
 def test_the_successor_has_the_part_of_a_job(ended: bool) -> None:
     pool, result = started(), jobs.Progress(status=jobs.Status.COMPLETED, files=7)

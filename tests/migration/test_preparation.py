@@ -7,10 +7,11 @@ import functools
 from types import SimpleNamespace
 
 import pytest
-from memory_volume_kit import FILE_MODE, Inode, MemoryVolume, SilentReporter
+from memory_volume_kit import FILE_MODE, Inode, MemoryFile, MemoryVolume, SilentReporter
 
 from gd2raft.brick import marks
 from gd2raft.brick.name_hash import hash_of
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.migration import layout_writer, layouts
 from gd2raft.migration.copies import Name
 from gd2raft.migration.layouts import HASHES, NONE
@@ -160,6 +161,23 @@ def test_only_a_directory_that_stays_open_keeps_its_layout(volume, clock, open_s
     reporter = prepare(volume, careful=True)
     assert (volume.layout(directory) == ALL_ON_FIRST) == is_spared
     assert reporter.counts["skipped"] == int(is_spared)
+
+
+def test_a_directory_keeps_its_layout_if_a_subdirectory_may_be_missing_from_a_set(
+    volume, monkeypatch
+):
+    def fail(directory, name):
+        raise OSError(errno.EIO, "Input/output error")
+
+    volume.add_directory(b"d", HALVES)
+    before = layouts.encode(range(HASHES))
+    for inode in volume.source.inodes(ROOT_GFID):
+        inode.values[layouts.ATTRIBUTE] = before
+    monkeypatch.setattr(MemoryFile, "look_up", fail)
+    reporter = SilentReporter()
+    Preparation(volume.connect(), reporter).run()
+    assert volume.source.inodes(ROOT_GFID)[0].values[layouts.ATTRIBUTE] == before
+    assert reporter.counts["failures"] == 1
 
 
 def test_a_directory_that_a_client_has_locked_is_changed_later(volume):
