@@ -69,9 +69,10 @@ COMMAND = Command(
 
 
 def delete_label(view: View, request: VolumeDelete, planned: Plan) -> Plan:
-    if records.find(view, request.volume) is None:
+    name = lookup.volume(view, request.volume).name  # A request can also name a volume's id.
+    if records.find(view, name) is None:
         return planned
-    deletion = plan.delete(records.LABELS.prefix + request.volume)
+    deletion = plan.delete(records.LABELS.prefix + name)
     return replace(planned, changes=(*planned.changes, deletion))
 
 
