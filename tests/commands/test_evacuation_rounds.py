@@ -17,6 +17,7 @@ from gd2raft.core.kv import Event
 from gd2raft.core.plan import Refused
 from gd2raft.core.records import Drain
 from gd2raft.core.storage import devices
+from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.daemon.controllers import device_evacuation
 from gd2raft.daemon.controllers.device_evacuation import EVERY_S, Evacuation
 
@@ -71,6 +72,46 @@ def test_the_evacuation_polls_until_the_successor_is_full(fleet):
     fleet.stale.clear()
     fleet.rounds(2)
     assert not polls(fleet)
+
+
+def test_the_successor_of_a_stopped_volume_does_not_count_as_full(fleet):
+    stopped = replace(fleet.volume(), state=model.VolumeState.STOPPED)
+    assert asyncio.run(device_evacuation._is_filled(fleet, fleet.volume(), fleet.brick(1)))
+    assert not asyncio.run(device_evacuation._is_filled(fleet, stopped, fleet.brick(1)))
+
+
+@pytest.mark.parametrize(
+    ("is_lost", "copy_fields", "is_removed"),
+    [
+        (False, {"lost": True}, False),
+        (True, {}, False),
+        (True, {"lost": True}, True),
+        (True, {"leaving": True}, True),
+    ],
+)
+def test_a_device_is_removed_only_if_it_is_lost_and_no_snapshot_needs_it(
+    fleet, monkeypatch, is_lost, copy_fields, is_removed
+):
+    commands = []
+
+    async def note(command: str, *_: Any) -> None:
+        commands.append(command)
+
+    monkeypatch.setattr(fleet, "run_command", note)
+    failed = device(4, state=devices.State.FAILED, lost=is_lost)
+    fleet.pool.store(devices.device_key(failed.id), failed)
+    copy = DiskCopy(
+        id="0" * 32,
+        peer_id=failed.peer_id,
+        owner="snapshot s",
+        volume="v",
+        source="/brick",
+        space=devices.space_key(failed.id, "brick"),
+        **copy_fields,
+    )
+    fleet.pool.store(copy.key, copy)
+    asyncio.run(device_evacuation._remove_if_lost(fleet, failed.id))
+    assert commands == (["device-remove"] if is_removed else [])
 
 
 def test_the_evacuation_polls_while_a_drained_peer_has_a_brick_in_a_directory(fleet):

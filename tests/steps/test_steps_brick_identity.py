@@ -56,6 +56,30 @@ def test_only_the_directory_with_the_bricks_own_stamp_is_adopted(machine):
             adopt(machine, path, accept_loss=True)
 
 
+def test_a_start_accepts_another_bricks_directory_only_in_a_complete_exchange(machine):
+    def start(path: str) -> None:
+        asyncio.run(brick_identity.check_may_start(machine, machine.view().volume("v"), path))
+
+    machine.change("b1", peer_id=machine.peer_id, path=machine.put("own", "b1"))
+    start(str(machine.disk / "own"))
+    one = machine.put("b1", "b2")
+    with pytest.raises(StepFailed, match="directory of brick"):
+        start(one)
+    volume = machine.view().volume("v")
+    first, second, *_ = volume.bricks()
+    for name, volume_id in (("foreign", OTHER_VOLUME_ID), ("exchanged", VOLUME_ID)):
+        other = replace(second, peer_id=first.peer_id, path=machine.put(name, "b1", volume_id))
+        subvols = [
+            model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=(brick,))
+            for brick in (replace(first, path=one), other)
+        ]
+        machine.store_volume(replace(volume, subvols=tuple(subvols)))
+        if volume_id == OTHER_VOLUME_ID:
+            with pytest.raises(StepFailed, match="directory of brick"):
+                start(one)
+    start(one)
+
+
 def test_an_outdated_or_served_directory_is_not_adopted(machine):
     path = machine.put("own", "b1")
     machine.change("b1", epoch=1)
