@@ -16,6 +16,7 @@ from shapes_kit import report_brick, shaped
 from gd2raft.commands.step_kinds import BRICK_SPARE, BrickSpare
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import POOL, Condition, Conditions, key_of
+from gd2raft.core.plan import Change, Plan, put
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.records import Maintenance
 from gd2raft.core.storage import devices
@@ -322,6 +323,26 @@ def test_failing_a_device_asks_first_if_its_moves_would_endanger_open_files() ->
         asyncio.run(check.admit(plan, Consent.ASK, 10))
     (warning,) = asyncio.run(check.admit(plan, Consent.WARN, 10))
     assert "/db" in warning
+
+
+@pytest.mark.parametrize(("has_failed", "state"), [(False, "offline"), (True, "failed")])
+def test_no_consent_is_needed_for_a_device_state_that_starts_no_move(
+    has_failed: bool, state: str
+) -> None:
+    fleet = replicated(4)
+    if has_failed:
+        fleet.fail(2)
+    plan = fleet.pool.plan("device-edit", peer=host(2), device="/disk", state=state)
+    assert not device_moves.volumes_to_switch(fleet.view(), plan)
+
+
+def test_a_failed_device_is_noticed_after_other_changes_of_the_same_plan() -> None:
+    fleet = replicated(4)
+    failing = fleet.pool.plan("device-edit", peer=host(2), device="/disk", state="failed")
+    removed = Change(devices.device_key(device(7).id))
+    added = put(fleet.view(), devices.device_key(device(8).id), device(8))
+    plan = Plan(changes=(removed, added, *failing.changes))
+    assert device_moves.volumes_to_switch(fleet.view(), plan) == [fleet.volume()]
 
 
 def test_one_of_two_copies_can_be_replaced_while_only_its_daemon_is_down(
