@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import errno
 import functools
+import stat
+import uuid
 from types import SimpleNamespace
 
 import pytest
@@ -12,11 +14,12 @@ from memory_volume_kit import FILE_MODE, Inode, MemoryFile, MemoryVolume, Silent
 from gd2raft.brick import marks
 from gd2raft.brick.name_hash import hash_of
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.migration import layout_writer, layouts
-from gd2raft.migration.copies import Name
+from gd2raft.migration import layout_writer, layouts, link_files
+from gd2raft.migration.copies import LINK_MODE, Name
 from gd2raft.migration.layouts import HASHES, NONE
 from gd2raft.migration.preparation import MustNotMove, Preparation
 from gd2raft.sunrpc.brick_access import Lock
+from gd2raft.sunrpc.brick_locks import Rejected
 
 pytestmark = pytest.mark.fast
 
@@ -191,8 +194,15 @@ def test_a_directory_that_a_client_has_locked_is_changed_later(volume):
             raise timeouts.pop()
         await take_lock(lock)
 
+    async def note_close():
+        closed_after_timeout.append(not timeouts)
+        brick.held.clear()
+
+    closed_after_timeout = []
     brick.lock = time_out_once
+    brick.close = note_close
     prepare(volume)
+    assert any(closed_after_timeout)  # Nothing else withdraws the request.
     assert all(volume.layout(busy))
 
 
@@ -250,3 +260,99 @@ def test_a_brick_that_fails_to_store_a_layout_is_marked_for_self_heal(
     Preparation(volume.connect(), reporter).run()
     assert marked == dict.fromkeys((0, 1), (deltas, fragments > 1))
     assert reporter.counts["failures"]
+
+
+@pytest.mark.parametrize("job", [{"careful": True, "leaving": 0}, {"careful": False}])
+def test_an_open_directory_is_spared_only_by_a_careful_rebalance(volume, job):
+    directory = volume.add_directory(b"d", ALL_ON_FIRST)
+    volume.bricks[0].descriptors[directory] = 1
+    prepare(volume, **job)
+    assert volume.layout(directory)[1]
+
+
+def test_sets_get_equal_ranges_if_weighting_is_off(volume):
+    for brick in volume.target.bricks:
+        brick.total_bytes *= 3
+    directory = volume.add_directory(b"d", ALL_ON_FIRST)
+    prepare(volume, {"cluster.weighted-rebalance": "off"})
+    assert sorted(map(len, volume.layout(directory))) == sorted(map(len, HALVES))
+
+
+@pytest.mark.parametrize("by_gfid", ["on", "off"])
+def test_the_path_or_the_gfid_decides_which_set_gets_the_first_range(volume, by_gfid):
+    gfids = {b"/d%d" % n: volume.add_directory(b"d%d" % n, [NONE, NONE]) for n in range(8)}
+    prepare(volume, {"cluster.randomize-hash-range-by-gfid": by_gfid})
+    for path, gfid in gfids.items():
+        key = gfid.encode() if by_gfid == "on" else path
+        assert volume.layout(gfid)[hash_of(key) % 2].start == 0
+
+
+def test_every_misplaced_file_is_found_among_directories_and_old_link_files(volume):
+    directory = volume.add_directory(b"d", HALVES)
+    subdirectory = str(uuid.UUID(int=1000))
+    for each in volume.sets:
+        each.put(subdirectory, Inode(stat.S_IFDIR), Name(directory, b"below"))
+    old_link = Inode(LINK_MODE, values={marks.LINK_TO: volume.target.address})
+    volume.source.put(str(uuid.UUID(int=1001)), old_link, Name(directory, name_in(HALVES[1])))
+    names = [b".trashcan", *(b"file%d" % number for number in range(8))]
+    for name in names:
+        volume.add_file(Inode(FILE_MODE, b"data"), Name(directory, name))
+    volume.add_file(Inode(FILE_MODE, b"data"), Name(ROOT_GFID, b".glusterfs"))
+    prepare(volume, leaving=0)
+    assert sorted(volume.looked_up) == sorted([b"d", b"below", *names])
+
+
+def test_an_old_link_file_stays_while_a_rename_holds_its_name(volume, monkeypatch):
+    monkeypatch.setattr(link_files, "LOCK_S", 0)
+    name = Name(volume.add_directory(b"d", HALVES), name_in(HALVES[0]))
+    volume.add_file(Inode(FILE_MODE, b"data"), name)
+    volume.source.bricks[0].held_by_clients.add(Lock(link_files.RENAME_DOMAIN, *name))
+    prepare(volume)
+    assert volume.target.get(name)
+
+
+def test_a_file_too_small_to_be_compressed_does_not_clear_its_brick(volume):
+    directory = volume.add_directory(b"d", HALVES)
+    volume.add_file(Inode(FILE_MODE, b"x"), Name(directory, b"small"))
+    large = volume.add_file(Inode(FILE_MODE, b"data"), Name(directory, b"large"))
+
+    async def compresses_only_large(gfid, size):
+        return gfid == large
+
+    volume.source.bricks[0].compresses_reads = compresses_only_large
+    with pytest.raises(MustNotMove):
+        prepare(volume, {"network.compression.min-size": "4"}, leaving=0)
+
+
+def test_a_brick_that_did_not_answer_is_asked_again_whether_it_compresses(volume):
+    directory = volume.add_directory(b"d", HALVES)
+    first = volume.add_file(Inode(FILE_MODE, b"data"), Name(directory, b"first"))
+    volume.add_file(Inode(FILE_MODE, b"x"), Name(directory, b"second"))
+
+    async def fail_once(gfid, size):
+        if gfid == first:
+            raise OSError(errno.EIO, "Input/output error")
+        return True
+
+    volume.source.bricks[0].compresses_reads = fail_once
+    with pytest.raises(MustNotMove):
+        prepare(volume, leaving=0)
+
+
+def test_holes_do_not_stop_the_careful_mover(tmp_path, monkeypatch, clock):
+    volume = MemoryVolume(tmp_path, monkeypatch, width=3, fragments=2)
+    volume.source.bricks[0].holes = {1}
+    volume.add_file(Inode(FILE_MODE, b"012345"), Name(volume.add_directory(b"d", HALVES), b"file"))
+    assert prepare(volume, leaving=0, careful=True).endangered_files == 0
+
+
+@pytest.mark.parametrize(("number", "is_prepared"), [(errno.ENOENT, True), (errno.EIO, False)])
+def test_only_a_brick_that_lacks_a_directory_may_fail_to_list_it(volume, number, is_prepared):
+    directory = volume.add_directory(b"d", ALL_ON_FIRST)
+
+    async def fail(gfid, offset):
+        raise Rejected(number, "")
+
+    volume.bricks[1].entries = fail
+    Preparation(volume.connect(), SilentReporter()).run()
+    assert all(volume.layout(directory)) == is_prepared

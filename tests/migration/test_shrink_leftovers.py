@@ -58,12 +58,12 @@ def test_the_walk_tells_a_link_file_by_its_address_and_yields_a_directory_first(
 @pytest.mark.root
 def test_the_walk_skips_the_names_of_glusterfs_only_in_the_root(tmp_path):
     (tmp_path / "d").mkdir()
-    for name in (".trashcan", "d/.trashcan"):
+    for name in (".trashcan", "d/.trashcan", "later"):
         (tmp_path / name).touch()
     for path in (tmp_path, *tmp_path.rglob("*")):
         os.setxattr(path, tree.GFID, uuid.uuid4().bytes)
     paths = [found.path for found, _ in walk(str(tmp_path))]
-    assert paths == [b"/", b"/d", b"/d/.trashcan"]
+    assert paths == [b"/", b"/d", b"/d/.trashcan", b"/later"]
 
 
 @pytest.mark.root
