@@ -137,6 +137,13 @@ def test_a_purge_never_makes_the_index_longer_and_ends_with_its_directory(run: P
     assert not run.exists()
 
 
+def test_a_purge_leaves_a_file_that_the_index_does_not_list(run: Path, monkeypatch) -> None:
+    unlisted = keep_file(run, "file")
+    monkeypatch.setattr(brick_index, "scan", lambda shelf, runs: [])
+    removal.tidy(shelf_of(run), [RUN])
+    assert (unlisted / "file").exists()
+
+
 def test_a_walk_continues_after_any_node(run: Path) -> None:
     for name in ("t/a/b/c", "t/a.x", "t/a-/d", "t/\udcff"):
         (run / name).mkdir(parents=True)
