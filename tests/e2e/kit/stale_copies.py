@@ -48,7 +48,11 @@ def backup_of(brick: Path) -> Path:
     """Copy a brick with its attributes, once no write is in flight."""
     dirty = brick / ".glusterfs/indices/dirty"
     until(lambda: all(e.name.startswith("dirty-") for e in dirty.iterdir()), "writes are complete")
-    subprocess.run(["cp", "-a", brick, f"{brick}.backup"], check=True)
+    copied = subprocess.run(["cp", "-a", brick, f"{brick}.backup"], capture_output=True, text=True)
+    # The daemon can rename a draft of one of its own files meanwhile.
+    errors = copied.stderr.splitlines()
+    only_drafts = errors and all("/.gd2raft-" in line and ".new'" in line for line in errors)
+    assert copied.returncode == 0 or only_drafts, copied.stderr
     return Path(f"{brick}.backup")
 
 
