@@ -24,9 +24,9 @@ from gd2raft.features.check.rules.within_set import INDEPENDENT, Outcome
 
 UNLINKED = "clients cannot open it by name, because its link file in another subvolume is missing"
 OTHER_PROCESSOR = (
-    "clients with this server's processor and GlusterFS version cannot open it by name, but its "
-    "place fits the other hash of that name: GlusterFS before 10.4, and 11.0, hash it differently on "
-    "ARM than on x86. If you mix such machines, set cluster.lookup-optimize off"
+    "some clients may be unable to open it by name, because older versions of GlusterFS look for "
+    "this name on another set on ARM than on x86. If your machines mix these processors, set "
+    "cluster.lookup-optimize off"
 )
 LOST_MODE = "it has the mode 1000 of a link file, so clients read it as empty or as zeros"
 FULL = "A brick that is too full to keep it deletes it."

@@ -22,8 +22,8 @@ def permits(evidence: Evidence, left: Mapping[int, File], actions: Sequence[Verd
 
     `left` has the file that the name leads to after the actions, by set.
     """
-    # New hash ranges change where clients look for every name in the directory, so they are never
-    # an automatic repair by themselves. `_permits` judges a lookup that follows other actions.
+    # New hash ranges change where clients look for every name in the directory, so an automatic
+    # repair never consists only of them. `_permits` judges a lookup that follows other actions.
     if all(action.remedy == "spread" and action.directory for action in actions):
         return False
     if any(action.chosen or action.loss for action in actions):
