@@ -26,7 +26,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.pool.feature_levels import level_of
-from gd2raft.core.volumes import generations, jobs, known_damage, suspect_copies
+from gd2raft.core.volumes import brick_lists, generations, jobs, known_damage, suspect_copies
 from gd2raft.core.wording import counted
 
 
@@ -62,6 +62,21 @@ def find(view: model.View, volume: model.Volume, peer_text: str, path: str) -> P
         hint=f"list the volume's bricks with `gd2 volume info {volume.name}`",
         code="no-such-brick",
     )
+
+
+def check_not_outdated(view: model.View, volume: model.Volume) -> None:
+    """Refuse to change the bricks of a volume whose real bricks a restored pool does not know yet.
+
+    Every brick is held offline then, so the current copies look as stale as the former ones. After
+    a new brick was added, `restore-bricks` could no longer bring the real ones back.
+    """
+    if brick_lists.unsettled(view, volume) is not None:
+        raise Refused(
+            f"volume {volume.name} is kept offline, because its bricks changed after the pool's "
+            "export",
+            hint=f"first give it its real bricks with `gd2 volume restore-bricks {volume.name}`",
+            code="not-possible",
+        )
 
 
 def check_redundant(volume: model.Volume, what: str) -> None:

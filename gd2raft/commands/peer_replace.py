@@ -241,6 +241,7 @@ def check_volume(view: View, volume: model.Volume, old: model.Peer, force: bool)
         )
     for position in _directories(view, volume, old):
         if force and is_refillable(volume):
+            brick_change.check_not_outdated(view, volume)
             check_not_all_lost(volume, position, old)
             brick_change.check_sources(view, volume, position)
 

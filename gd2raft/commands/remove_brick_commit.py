@@ -43,6 +43,8 @@ class RemoveBrickCommit(Request, frozen=True, kw_only=True):
 
 def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
+    if not shrink.pending(volume):  # `restore-bricks` asks for a started removal to end first.
+        brick_change.check_not_outdated(view, volume)
     leaving = shrink.chosen(view, volume, request.bricks)
     left = shrink.without(volume, leaving, request.replica)
     job = jobs.of_volume(view, volume)

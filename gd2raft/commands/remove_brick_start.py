@@ -9,7 +9,7 @@ from typing import Annotated
 
 import msgspec
 
-from gd2raft.commands import lookup, shrink
+from gd2raft.commands import brick_change, lookup, shrink
 from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import new_job
 from gd2raft.commands.step_kinds import BRICK_ONLINE, BrickOnline
@@ -38,6 +38,7 @@ class RemoveBrickStart(Request, frozen=True, kw_only=True):
 
 def plan_start(view: View, request: RemoveBrickStart, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
+    brick_change.check_not_outdated(view, volume)
     shrink.check_nothing_pending(view, volume)
     leaving = shrink.chosen(view, volume, request.bricks)
     left = shrink.without(volume, leaving, request.replica)

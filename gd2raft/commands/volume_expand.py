@@ -74,6 +74,7 @@ class Shape(msgspec.Struct, frozen=True):
 
 def plan_expand(view: View, request: VolumeExpand, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
+    brick_change.check_not_outdated(view, volume)
     shrink.check_no_job(view, volume)
     spots = spots_of(view, volume, request, ids)
     named = [

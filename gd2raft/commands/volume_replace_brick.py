@@ -65,6 +65,7 @@ class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
 
 def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
+    brick_change.check_not_outdated(view, volume)
     brick_change.check_redundant(volume, "replace-brick")
     check_flags(request.flags)
     position = brick_change.find(view, volume, request.src_peerid, request.src_brickpath)

@@ -55,6 +55,7 @@ def new_host(view: View, brick: model.Brick, hostname: str) -> str:
 
 def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
+    brick_change.check_not_outdated(view, volume)
     position = brick_change.find(view, volume, request.peerid, request.path)
     brick = position.brick
     if not brick.reset:

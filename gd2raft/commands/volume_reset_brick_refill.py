@@ -50,6 +50,7 @@ def plan_refill(view: View, request: VolumeResetBrickRefill, ids: Ids) -> Plan:
         view, "brick-generations", "a brick cannot be refilled until all peers are upgraded"
     )
     volume = lookup.started_volume(view, request.volume)
+    brick_change.check_not_outdated(view, volume)
     brick_change.check_redundant(volume, "refilling a brick")
     position = brick_change.find(view, volume, request.peerid, request.path)
     brick = position.brick

@@ -32,6 +32,7 @@ class VolumeResetBrickStart(Request, frozen=True, kw_only=True):
 
 def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
+    brick_change.check_not_outdated(view, volume)
     redundant = volume.kind != "distribute"
     position = brick_change.find(view, volume, request.peerid, request.path)
     brick = position.brick

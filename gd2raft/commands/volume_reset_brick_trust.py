@@ -30,6 +30,7 @@ def plan_trust(view: View, request: VolumeResetBrickTrust, ids: Ids) -> Plan:
         view, "brick-generations", "a brick cannot be trusted until all peers are upgraded"
     )
     volume = lookup.volume(view, request.volume)
+    brick_change.check_not_outdated(view, volume)
     position = brick_change.find(view, volume, request.peerid, request.path)
     brick = position.brick
     suspect = _suspect(view, volume, brick)

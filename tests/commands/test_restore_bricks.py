@@ -122,6 +122,28 @@ def test_a_listed_brick_does_not_take_the_directory_of_another_volume():
     assert refused(pool, RESTORE, volume="v").code == "brick-in-use"
 
 
+FIRST_BRICK = {"peerid": "node1", "path": "/b"}
+BRICK_CHANGES = {
+    "remove-brick-start": {"bricks": ["node1:/b"]},
+    "remove-brick-commit": {"bricks": ["node1:/b"], "replica": 2, "force": True},
+    "volume-expand": {"bricks": ["node1:/c", "node2:/c", "node3:/c"]},
+    "volume-replace-brick": {"src_peerid": "node1", "src_brickpath": "/b"},
+    "volume-reset-brick-start": FIRST_BRICK,
+    "volume-reset-brick-commit": FIRST_BRICK,
+    "volume-reset-brick-refill": FIRST_BRICK | {"accept_loss": True},
+    "volume-reset-brick-trust": FIRST_BRICK,
+}
+
+
+@pytest.mark.parametrize("command", BRICK_CHANGES)
+def test_a_change_of_outdated_bricks_is_refused_with_the_advice_to_restore_them(command):
+    pool = exported()
+    assert pool.do("volume-start", None, volume="v").outcome == "done"
+    discover(pool, later_list(pool, id="new", path="/new"))
+    refusal = refused(pool, command, volume="v", **BRICK_CHANGES[command])
+    assert "`gd2 volume restore-bricks v`" in refusal.hint
+
+
 def test_bricks_that_the_restored_pool_has_added_are_never_dropped():
     pool = exported()
     found = later_list(pool, id="new")

@@ -75,6 +75,8 @@ def test_volumes_are_held_until_they_have_their_real_bricks(
         until(lambda n=name: not any(b["online"] for b in pool.brick_status(n)), f"{name} is held")
     pool.online("same")
     assert first.gd2("volume", "restore-bricks", "same").code
+    removal = first.gd2("volume", "remove-brick", "rep", "replica", "1", moved[0], "force")
+    assert removal.code and "restore-bricks rep" in removal.prose
 
     for name in ("rep", "dist"):
         first.gd2_done("volume", "restore-bricks", name)

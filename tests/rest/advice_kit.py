@@ -165,6 +165,15 @@ class Events:
         self.pool(restored_at=self.api.state.revision)
         self.api.put(brick_lists.key_of(volume), brick_lists.Discovery(name="v", found=found))
 
+    def later_bricks_unnoticed(self) -> None:
+        """Withhold that finding, as while the peer with the later list is still offline."""
+        volume = self.api.view().volume("v")
+        self._discovery = brick_lists.stored(self.api.view(), volume)
+        self.delete(brick_lists.key_of(volume))
+
+    def later_bricks_noticed(self) -> None:
+        self.api.put(brick_lists.key_of(self.api.view().volume("v")), self._discovery)
+
     def copies_deleted(self) -> None:
         """Drop the records of all disk copies, as their peers do when they have deleted them."""
         for key, _ in self.api.state.list(model.COPIES):
