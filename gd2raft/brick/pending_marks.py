@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from gd2raft.brick import heal_index
-from gd2raft.brick.marks import AFR_DIRTY, against
+from gd2raft.brick.marks import AFR_DIRTY, EC_DIRTY, against
 from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.durable_files import sync_directory
@@ -23,6 +23,16 @@ def mark(brick: str, clients: Iterable[str]) -> None:
     """Make the brick the heal source for everything on the named clients. Raises OSError."""
     for client in clients:
         os.setxattr(brick, against(client), PENDING)
+    _index_durably(brick)
+
+
+def mark_dispersed(brick: str, counts: tuple[int, int]) -> None:
+    """Set the dirty counters of a dispersed brick that is not running. Raises OSError."""
+    os.setxattr(brick, EC_DIRTY, struct.pack(">QQ", *counts))
+    _index_durably(brick)
+
+
+def _index_durably(brick: str) -> None:
     index_root(brick)
     # Without the marks, the empty copies would look complete after a power cut.
     for directory in (brick, f"{brick}/{INDEX}"):

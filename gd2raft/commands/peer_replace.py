@@ -35,6 +35,7 @@ from gd2raft.commands.step_kinds import (
     CHECK_BRICK,
     FILL_REPLICA,
     INHERIT_BRICK,
+    MARK_PENDING_HEAL,
     MARK_REPLACED,
     MARK_REPLICA,
     PREPARE_BRICK,
@@ -42,6 +43,7 @@ from gd2raft.commands.step_kinds import (
     CheckBrick,
     InheritBrick,
     InvitePeer,
+    MarkPendingHeal,
     MarkReplaced,
     MarkReplica,
     PrepareBrick,
@@ -141,6 +143,7 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
             *invitations.used(view, request.invitation, found.hostname, ids.now),
         ),
         after=(
+            *(_dispersed_marks(view, volumes, old, new) if request.force else ()),
             *(_follow(volume, new, ready) for volume in handed if is_started(volume)),
             *after,
             peer_remove.dismissal(view, old),
@@ -328,6 +331,33 @@ def brick_steps(
     return before, (tuple(fills),) if fills else ()
 
 
+def _dispersed_marks(
+    view: View, volumes: list[model.Volume], old: model.Peer, new: model.Peer
+) -> tuple[plan.Barrier, ...]:
+    """Return steps that put the root of each disperse set of the lost peer into the heal index.
+
+    A self-heal daemon looks at an unmarked root only when a brick connects, and only at its version.
+    A client that unmounts right after its changes never stores that version. The recreated brick
+    would then look complete, and stay empty.
+    """
+    steps = []
+    for volume in volumes:
+        if volume.kind != "disperse":
+            continue
+        for position in _directories(view, volume, old):
+            mark = MarkPendingHeal(
+                volume=volume.name,
+                path=position.brick.path,
+                index=position.brick.index,
+                subvolume=f"{volume.name}-disperse-{position.number}",
+                others=[b.index for b in brick_change.sources(position) if b.peer_id != old.id],
+                others_min=0,
+                replicate=False,
+            )
+            steps.append(MARK_PENDING_HEAL.at(new.id, mark, must=False))
+    return (tuple(steps),) if steps else ()
+
+
 def made_anew(volume: model.Volume, brick: model.Brick) -> PrepareBrick:
     return PrepareBrick(
         volume=volume.name,
@@ -346,7 +376,7 @@ def good_copies(
 ) -> Iterator[tuple[model.Brick, MarkReplica]]:
     """Yield each online replica with the arguments that mark it as a source for the new brick.
 
-    Disperse sets need no marks, because their version counters reveal what is missing.
+    For disperse sets, see `_dispersed_marks`.
     """
     if position.subvol.type is not model.SubvolumeType.REPLICATE:
         return

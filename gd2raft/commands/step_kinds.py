@@ -420,6 +420,8 @@ MARK_PENDING_HEAL = StepKind(
     MarkPendingHeal,
     undoable=True,
     timeout_s=60,
+    missed="self-heal may overlook its new brick of volume {volume}; run `gd2 volume heal {volume} "
+    "full`",
     left="a brick of volume {volume} may still be marked as needing a full heal",
 )
 KEEP_HEALING = StepKind(

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Iterable
 
 import msgspec
 
 from gd2raft.brick import heal_index, marks, pending_marks
 from gd2raft.core import model
+from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.options import GRANULAR_HEAL
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
@@ -37,15 +39,29 @@ class Sources(msgspec.Struct, frozen=True):
 
 
 async def _mark_dirty(context: FeatureContext, volume: model.Volume, wanted: Sources) -> Sources:
-    """Mark this peer's dispersed bricks through their processes, and return those that were marked."""
+    """Mark this peer's dispersed bricks, and return those that were marked."""
     marked = []
     for brick in volume.bricks():
         if brick.peer_id == context.peer_id and brick.index in wanted.indices:
             with contextlib.suppress(OSError):
-                async with brick_connection.connected(context, volume, brick, CONNECTION_S) as link:
-                    await link.add_to_counters(ROOT_GFID, DIRTY, wide=True)
+                await _mark_root(context, volume, brick)
                 marked.append(brick.index)
     return Sources(marked)
+
+
+async def _mark_root(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> None:
+    """Mark a running brick through its process, because clients change the same counters."""
+    if volume.state is model.VolumeState.STARTED:
+        async with brick_connection.connected(context, volume, brick, CONNECTION_S) as link:
+            await link.add_to_counters(ROOT_GFID, DIRTY, wide=True)
+    else:
+        await DISKS.run(brick.path, _mark_stopped_root, brick.path)
+
+
+def _mark_stopped_root(path: str) -> None:
+    # An empty root has nothing to copy, and may be the mount point of a missing disk.
+    if not all(map(is_internal, os.listdir(path))):
+        pending_marks.mark_dispersed(path, DIRTY[marks.EC_DIRTY])
 
 
 class Marking(msgspec.Struct, frozen=True, kw_only=True):

@@ -40,6 +40,9 @@ POLL_S = 0.1
 
 
 async def do(context: StepContext, arguments: MarkPendingHeal) -> Facts:
+    if not arguments.replicate and not arguments.others_min:  # Only the wait needs a mount.
+        await _mark_dispersed(context, arguments)
+        return {}
     async with context.mounted(arguments.volume, CLIENT_PID, CONNECT_S) as root:
         await _others_serve(root, arguments)
         if arguments.replicate:
