@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from kit.georep import WAIT_S, session, until
 
+from bench.georep import trees
 from bench.georep.sessions import catch_up, with_token
 from bench.rig import machine
 from bench.rig.pool import GD2RAFT, pools
@@ -71,7 +72,7 @@ def test_directories_are_renamed_and_deleted_without_the_active_brick() -> None:
 
 
 @pytest.mark.long
-def test_a_deletion_that_the_active_brick_has_missed_is_sent_after_that_brick_is_lost() -> None:
+def test_changes_that_the_active_brick_has_missed_are_sent_after_that_brick_is_lost() -> None:
     with pools(GD2RAFT, GD2RAFT, peers=[3, 1]) as (primary, secondary):
         primary.volume("v")
         secondary.volume("w")
@@ -80,6 +81,7 @@ def test_a_deletion_that_the_active_brick_has_missed_is_sent_after_that_brick_is
         for name in ("a/gone 100%/below", "a/kept"):
             (mount / name).mkdir(parents=True)
             (mount / name / "file").write_text(name)
+        trees.populate(mount / "changed")
         with_token(primary, secondary, "v", "w")
         catch_up(primary, "v", WAIT_S)
         statuses = [worker["worker_status"] for worker in session(primary)["workers"]]
@@ -89,6 +91,8 @@ def test_a_deletion_that_the_active_brick_has_missed_is_sent_after_that_brick_is
         primary.client.run(["ip", "route", "add", "unreachable", active.address])
         primary.client.run(["ss", "--kill", "--tcp", "dst", active.address])
         shutil.rmtree(mount / "a/gone 100%")
+        trees.change(mount / "changed")
+        trees.populate(mount / "new")
         skipped_at = time.time() + ROLLOVERS_S
         bricks = [host.path(f"{machine.BRICKS}/v") for host in primary.hosts]
         until("all bricks have passed the deletion", lambda: min(map(mark, bricks)) > skipped_at)
@@ -97,4 +101,4 @@ def test_a_deletion_that_the_active_brick_has_missed_is_sent_after_that_brick_is
 
         primary.power_off(primary.hosts.index(active))
         until("the deleted directory is gone", lambda: os.listdir(copy / "a") == ["kept"])
-        assert files(copy) == {"a/kept/file": "a/kept"}
+        trees.until_equal(mount, copy)

@@ -16,7 +16,7 @@ from georep_workers_kit import History, Sites, two_sites
 from searches import LONG, draws
 
 from gd2raft.features.georep import tools
-from gd2raft.features.georep.programs import batch, expunged, hints
+from gd2raft.features.georep.programs import batch, expunged, hints, unhealed
 from gd2raft.features.georep.programs.brick_files import BY_GFID, ROOT
 from gd2raft.features.georep.programs.session_files import session_file
 
@@ -315,6 +315,39 @@ def test_a_passive_brick_keeps_the_deletion_of_a_directory_that_was_not_sent(
     worker.start()
     worker.crawl()
     assert copy.exists() == (case in ("undone", "ignored", "active"))
+
+
+@pytest.mark.parametrize("case", ["missed", "healed", "sent"])
+def test_a_brick_that_becomes_active_sends_the_skipped_changes_that_await_self_heal(
+    sites: Sites, monkeypatch: pytest.MonkeyPatch, case: str
+) -> None:
+    worker = sites.workers[0]
+    sites.create(A, 0)
+    sites.rename(A, B)
+    changelog = (1001, [line.encode() for line in worker.open])
+    if case == "sent":  # The old rename must not replace this newer file.
+        sites.create(A, 0)
+        sites.rename(A, B)
+        worker.crawl()
+    worker.open.clear()
+    monkeypatch.setattr(batch, "read_mark", lambda *_: 1000)
+    monkeypatch.setattr(unhealed, "changelogs_between", lambda *_: [changelog])
+    pending = Path(worker.brick.path, unhealed.HEAL_INDEX, ROOT)
+    pending.parent.mkdir(parents=True)
+    pending.touch()
+    session_file("passive", worker.brick.path).touch()
+    worker.crawler.sendmark(".", (1003, 0))
+    if case == "healed":
+        pending.unlink()
+    worker.crawler.sendmark(".", (1006, 0))
+    note = session_file("unhealed", worker.brick.path, ".json")
+    assert note.exists() == (case != "healed")
+
+    session_file("passive", worker.brick.path).unlink()
+    worker.start()
+    worker.crawl()
+    assert sites.tree(sites.secondary) == ({} if case == "healed" else sites.tree(sites.primary))
+    assert not note.exists()
 
 
 def test_a_large_directory_that_self_heal_has_deleted_is_removed_in_parts(sites, monkeypatch):

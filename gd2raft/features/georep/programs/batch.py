@@ -22,6 +22,7 @@ from .delivery import Delivery, Entry, subject
 from .expunged import Expunged
 from .resend import Resend
 from .session_files import Notes, launch, session_file
+from .unhealed import Unhealed
 from .unwritable import Unwritable, send_unfinished
 
 ATTEMPTS = 3
@@ -33,6 +34,7 @@ class Batch:
         self.delivery = delivery = Delivery(notes.brick, notes, invited)
         self._contested = Contested(notes.brick, delivery)
         self._expunged = Expunged(notes.brick, delivery)
+        self._unhealed = Unhealed(notes.brick, delivery)
         self._unwritable, self._resend = Unwritable(notes, delivery), Resend(notes.brick, delivery)
         self._gsyncd_process = patches.find("primary.GPrimaryChangelogMixin.process")
         self._is_sent, self._attempt = False, 0
@@ -66,18 +68,21 @@ class Batch:
             old_mark = read_mark(brick, launch()["xattr_prefix"])
             if old_mark:  # A new brick has skipped nothing.
                 self._expunged.note_skipped(lines_between(brick, old_mark, mark[0]))
+                self._unhealed.note_skipped(old_mark, mark[0])
         set_mark(path, volume_id, mark)
 
     def _crawl(self, crawl: Callable[[Any], None], crawler: Any) -> None:
         """Carry out repairs between two looks for new changelogs."""
         self._resend.run(partial(self._send, crawler))
         send_unfinished(self._notes, partial(self._send, crawler))
+        self._unhealed.run(partial(self._send, crawler))
         crawl(crawler)
         self._expunged.delete()
         self._notes.progressed()
 
     def _process(self, _: object, crawler: Any, files: list[str], moves_mark: int = 1) -> None:
         """Send a batch of changelogs, or of the lists of a full crawl."""
+        self._unhealed.run(partial(self._send, crawler))  # These changes are older.
         self._expunged.note(files)
         self._send(crawler, [f"D {gfid}" for gfid in self._contested.replaced(files)])
         self._start(crawler)

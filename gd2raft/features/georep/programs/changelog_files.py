@@ -122,12 +122,21 @@ def day_of(brick: str, moment: int) -> Path:
 
 def lines_between(brick: str, start: int, end: int) -> Iterator[bytes]:
     """Yield the readable records of the changelogs that were closed from `start` to before `end`."""
+    for _, lines in changelogs_between(brick, start, end):
+        yield from lines
+
+
+def changelogs_between(brick: str, start: int, end: int) -> Iterator[tuple[int, list[bytes]]]:
+    """Yield the time and the readable records of each changelog from `start` to before `end`."""
     for path in index_paths(brick)[-1:]:
         for name in Index(path).names_between(start, end):
             if name.startswith("CHANGELOG."):
+                lines: list[bytes] = []
                 with contextlib.suppress(FileNotFoundError, ValueError):
-                    day = day_of(brick, int(name.rpartition(".")[2]))
-                    yield from decode((day / name).read_bytes())
+                    moment = int(name.rpartition(".")[2])
+                    lines.extend(decode((day_of(brick, moment) / name).read_bytes()))
+                if lines:
+                    yield moment, lines
 
 
 def overwritten(brick: str, index: Index, moment: int, last: os.stat_result) -> list[Path]:
