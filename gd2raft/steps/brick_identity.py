@@ -80,6 +80,9 @@ async def inherit(context: StepContext, arguments: InheritBrick) -> Facts:
     directory = await in_thread(search.marked, brick.path)
     if directory is None:
         directory = await _on_other_path(context, volume, brick)
+    elif directory.volume_id != volume.id:
+        # The disks of two volumes may be swapped. Later steps would advise emptying the directory.
+        volume = next((each for each in view.volumes() if each.id == directory.volume_id), volume)
     owner = _owner(volume, directory)
     if directory is None or owner is None or (owner.id, directory.path) == (brick.id, brick.path):
         return {}

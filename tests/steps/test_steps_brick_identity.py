@@ -214,6 +214,16 @@ def test_the_directory_of_another_volume_is_no_other_brick_of_this_one(machine):
     inherit(machine)
 
 
+def test_a_successor_with_the_disks_of_two_volumes_swapped_is_told_where_they_belong(machine):
+    other = replace(shaped("distribute", 1, id=str(OTHER_VOLUME_ID)), name="w")
+    other = other.with_bricks(lambda brick: replace(brick, id="w1", path="/w1"))
+    machine.pool.store(model.volume_key("w"), other)
+    machine.put("b1", "w1", OTHER_VOLUME_ID)
+    with pytest.raises(StepFailed, match="node1:/w1 of volume w") as refusal:
+        inherit(machine)
+    assert "mount that disk so that the directory is at /w1" in refusal.value.hint
+
+
 def test_a_peer_does_not_take_its_own_port_for_a_brick_without_a_daemon(machine):
     machine.peer_id = peer_id(1)
     machine.pool.store(model.peer_key(peer_id(1)), peer_record(1, hostname="127.0.0.1"))
