@@ -19,7 +19,7 @@ def test_a_brick_is_filled_although_the_root_of_its_set_has_no_version(make_pool
     pool = make_pool(2).start().form()
     peer, lost = pool.peers
     for name in VOLUMES:
-        copies.filled(pool, name, NO_SPINNING, peers=(1, 0, 0), disperse=3, redundancy=1)
+        copies.filled(pool, name, NO_SPINNING, peers=(1, 0, 0), disperse=3)
         pool.mounts[-1].detach()
         peer.gd2_done("volume", "heal", name, "--wait")
         peer.gd2_done("volume", "stop", name)
