@@ -102,3 +102,26 @@ def test_changes_that_the_active_brick_has_missed_are_sent_after_that_brick_is_l
         primary.power_off(primary.hosts.index(active))
         until("the deleted directory is gone", lambda: os.listdir(copy / "a") == ["kept"])
         trees.until_equal(mount, copy)
+
+
+@pytest.mark.long
+def test_two_directories_that_self_heal_swaps_on_the_active_brick_are_swapped_too() -> None:
+    with pools(GD2RAFT, GD2RAFT, peers=[3, 1]) as (primary, secondary):
+        primary.volume("v")
+        secondary.volume("w")
+        mount = primary.mount("v")
+        for name in ("a/x", "a/y"):
+            (mount / name).mkdir(parents=True)
+            (mount / name / "file").write_text(name)
+        with_token(primary, secondary, "v", "w")
+        catch_up(primary, "v", WAIT_S)
+        statuses = [worker["worker_status"] for worker in session(primary)["workers"]]
+        active = primary.hosts[statuses.index("Active")]
+
+        primary.gluster("volume", "heal", "v", "disable")
+        primary.client.run(["ip", "route", "add", "unreachable", active.address])
+        primary.client.run(["ss", "--kill", "--tcp", "dst", active.address])
+        for old, new in (("a/x", "a/t"), ("a/y", "a/x"), ("a/t", "a/y")):
+            (mount / old).rename(mount / new)
+        primary.gluster("volume", "heal", "v", "enable")
+        trees.until_equal(mount, secondary.mount("w"))

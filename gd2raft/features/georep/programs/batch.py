@@ -128,6 +128,9 @@ class Batch:
             self._give_up(crawler, [f for f, file in left if any(corrections([file], self._brick))])
             return
         self._give_up(crawler, [each for each in failures if names.has_lost_source(each[0])])
+        for operation, _number, facts in failures:
+            if old := facts.get("secondary_entry"):
+                names.swap_directories(self.delivery, operation["gfid"], old, operation["entry"])
         time.sleep(CACHE_S if failures else 0)
         failed = [names.failed(self._brick, each[0]) for each in failures]
         self._attempt += 1

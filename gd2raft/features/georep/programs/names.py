@@ -8,11 +8,12 @@ worker's operation can then fail, or bring back a name that the other has alread
 from __future__ import annotations
 
 import errno
+import os
 from collections.abc import Iterable, Iterator
 
 from .brick_files import BY_GFID, NO_PARENT, Brick
 from .corrections import Suspect, owner_of
-from .delivery import Entry
+from .delivery import Delivery, Entry, Found
 
 REMOVING = ("UNLINK", "RMDIR")
 
@@ -29,6 +30,24 @@ def failed(brick: Brick, operation: Entry) -> Suspect:
     if kind in REMOVING:
         return Suspect(gfid, stale=named, removal=kind)
     return Suspect(gfid, [*named, *brick.names(gfid)], named if kind == "RENAME" else ())
+
+
+def swap_directories(delivery: Delivery, gfid: str, old: str, new: str) -> None:
+    """Exchange two directories on the secondary if each has the other's name on the primary.
+
+    Self-heal's records give only their final names, so each rename would wait for the other.
+    """
+    other = owner_of(old.removeprefix(BY_GFID))
+    if not other or owner_of(new.removeprefix(BY_GFID)) != gfid:
+        return
+    if list(delivery.look_up([old, new])) != [Found(old, gfid, True), Found(new, other, True)]:
+        return
+    temporary = f"{os.path.dirname(old)}/.gd2-georep-moving-{gfid}"
+    moves = [(gfid, old, temporary), (other, new, old), (gfid, temporary, new)]
+    rename: Entry = {"op": "RENAME", "stat": {}, "skip_entry": False}
+    delivery.change_names(
+        [rename | {"gfid": moved, "entry": name, "entry1": target} for moved, name, target in moves]
+    )
 
 
 def outdated(brick: Brick, applied: Iterable[Entry]) -> Iterator[Suspect]:
