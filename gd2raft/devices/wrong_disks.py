@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from gd2raft.core import model
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.storage import devices
 from gd2raft.devices.run_command import ProvisionFailed, ProvisionRefused, WrongDisk
 
@@ -34,6 +35,8 @@ def check_successor(view: model.View, here: str, missing: str, found: Iterable[s
     if (lost := devices.find(view, missing)) is None:
         return
     for other in filter(None, (devices.find(view, identity) for identity in found)):
+        if _is_shared(view, other):
+            continue
         host = view.host(other.peer_id)
         problem = (
             f"the new machine does not have the disk of {view.host(lost.peer_id)}:{lost.path}, but "
@@ -50,3 +53,14 @@ def check_successor(view: model.View, here: str, missing: str, found: Iterable[s
             raise ProvisionRefused(
                 problem, hint=f"mount that disk at {other.path}, and repeat the command"
             )
+
+
+def _is_shared(view: model.View, device: devices.Device) -> bool:
+    """Return whether a disk that this machine sees is also still with its own peer.
+
+    On a SAN, LVM lists the disks of all servers. Such a disk shows neither a swap nor a wrong name.
+    """
+    if device.provisioner != "lvm" or device.peer_id not in conditions.recorded_online(view):
+        return False
+    reported = conditions.stored(view, device.peer_id).found
+    return not any(condition.code == "DEVICE_MISSING" for condition in reported)

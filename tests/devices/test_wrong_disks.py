@@ -15,6 +15,7 @@ from devices_kit import device
 from memberships import KnownPool
 from msgspec.structs import replace
 from pool_kit import Pool, peer_id
+from shapes_kit import report, report_offline
 
 from gd2raft.commands.step_kinds import DropDevice, FindDevice, MakeStorage, SetUpDevice
 from gd2raft.core.storage import devices
@@ -27,11 +28,12 @@ FIRST, SECOND = device(1).id, device(2).id
 
 
 def successor(path: object, provisioner: str = "loop") -> Storage:
-    """Return the storage of node3, in a pool whose other peers have a device at `path`."""
+    """Return the storage of node3, in a pool whose other peers are offline and have a device at `path`."""
     pool = Pool(3)
     for number in (1, 2):
         record = replace(device(number, provisioner=provisioner), path=str(path))
         pool.store(devices.device_key(record.id), record)
+        report_offline(pool, number)
     known = KnownPool(peer_id(3), pool)  # type: ignore[arg-type]
     return Storage(membership=known, mounts_directory=Path("/m"), forbidden=(), on_mounted=print)
 
@@ -68,6 +70,7 @@ def test_a_successor_may_have_its_own_disks_and_the_lost_peers_under_lvm(
     other = replace(device(owner, provisioner=provisioner), id="f" * 32)
     for record in (lost, other):
         pool.store(devices.device_key(record.id), record)
+    report_offline(pool, 2)
     found = ["of another pool", other.id]
     wrong_disks.check_successor(pool.view(), peer_id(3), "removed meanwhile", found)
     if not hint:
@@ -76,6 +79,18 @@ def test_a_successor_may_have_its_own_disks_and_the_lost_peers_under_lvm(
     with pytest.raises(ProvisionRefused) as caught:
         wrong_disks.check_successor(pool.view(), peer_id(3), lost.id, found)
     assert hint in caught.value.hint
+
+
+@pytest.mark.fast
+def test_a_successor_may_see_a_shared_disk_that_its_own_peer_still_has() -> None:
+    pool = Pool(3)
+    for number in (1, 2):
+        record = device(number, provisioner="lvm")
+        pool.store(devices.device_key(record.id), record)
+    wrong_disks.check_successor(pool.view(), peer_id(3), FIRST, [SECOND])
+    report(pool, peer_id(2), "DEVICE_MISSING", "machine")
+    with pytest.raises(ProvisionRefused, match="but that of node2"):
+        wrong_disks.check_successor(pool.view(), peer_id(3), FIRST, [SECOND])
 
 
 @pytest.mark.fast
