@@ -14,6 +14,7 @@ from bench.integrity.versus.scene import MOUNTING_PEERS, Scene
 from bench.integrity.volume_types import VolumeType
 from bench.rig.namespaces import Host
 from bench.rig.pool import GLUSTERD
+from bench.rig.sides import NotDone
 
 BREAKS_S = ((5, 11), (12, 25))
 TURNS_BEFORE_CUT = 12
@@ -146,8 +147,13 @@ def _replace(pool: Pool, kind: VolumeType, new: Sequence[str]) -> None:
 def _complete(pool: Pool, kind: VolumeType, new: Sequence[str]) -> None:
     if kind.data_bricks or kind.sharded:
         _replace(pool, kind, new)
-    else:
+        return
+    try:
         pool.gluster("volume", "add-brick", kind.name, *kind.arguments.split(), *new, "force")
+    except NotDone as error:
+        # gd2raft adds the bricks, and then reports that the locked-out self-heal has not begun.
+        if "self-heal of the new copies" not in str(error):
+            raise
 
 
 class Fault(NamedTuple):
