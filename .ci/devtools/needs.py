@@ -70,6 +70,8 @@ class Needs(NamedTuple):
 DEMO = Needs(GLUSTERFS | {"curl": "curl"})  # The demo ends by suggesting a curl command.
 FIRST_TIER = Needs(FOR_FIRST_TIER, "test")
 EVERYTHING = Needs(FOR_SYSTEM_TIER, "dev", FOR_SERVERS)
+LONG_TOOLS = Needs(FOR_RPM | {name: name for name in ("podman", "runc", "rpmlint", "dnf")})
+"""A long run installs these first, because a test's machine would inherit a half-done installation."""
 
 
 def of_benchmark(words: list[str]) -> Needs:

@@ -22,10 +22,10 @@ def run(*words: str | Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def install_tools(*names: str) -> None:
-    """Let ./dev install programs that only a long test needs. Their packages have the same names."""
+def install_tools() -> None:
+    """Install what `./dev test --long` does, for a long test that was named without that option."""
     dev = runpy.run_path(str(ROOT / "dev"))
-    dev["set_up"](dev["Needs"]({name: name for name in names}), required=True)
+    dev["set_up"](dev["LONG_TOOLS"], required=True)
 
 
 def main_job(machine: SystemdMachine, install: str) -> None:

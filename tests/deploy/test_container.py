@@ -72,7 +72,7 @@ class Podman:
 
 @pytest.fixture(scope="module")
 def podman() -> Iterator[Podman]:
-    install_tools("podman", "runc")
+    install_tools()
     # pytest's directories may be in memory, where the daemon refuses to keep its state.
     with tempfile.TemporaryDirectory(prefix="gd2-", dir="/var/tmp") as name:
         made, base, context = Podman(Path(name)), f"{name}/base.tar", f"{name}/dist"

@@ -35,7 +35,7 @@ DAEMON = "systemctl show --property MainPID --value gd2raft"
 
 @pytest.fixture(scope="module")
 def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    install_tools("rpmlint", "dnf")
+    install_tools()
     file = tmp_path_factory.mktemp("rpm") / "now.rpm"
     run(ROOT / "dev", "package", file)
     run(ROOT / "dev", "ansible", "ansible-playbook", "--version")  # This installs Ansible.
