@@ -117,7 +117,7 @@ def test_each_brick_of_this_peer_is_counted_once_and_cleaned_up_once(peer: Peer)
                 await peer.follow(wanted)
                 assert peer.visited == visited
         assert peer.mounts.mounted_ids == [f"client_per_brick/v.client.{ME}.bricks-v.vol"] * 2
-        assert list(peer.directory.iterdir()) == []
+        await until(lambda: not any(peer.directory.iterdir()), "a thread has removed the note")
 
     run(test)
 
