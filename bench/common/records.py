@@ -39,7 +39,7 @@ def now() -> str:
 
 
 def published(name: str) -> Path:
-    """Return the file from which the section `name` of bench/RESULTS.md is generated."""
+    """Return the file from which the section `name` of the result pages is generated."""
     return report.RESULTS / f"{name}.jsonl"
 
 
@@ -65,7 +65,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     add(
         "--write-docs",
         action="store_true",
-        help="store attempts in bench/results, resume from them, and write bench/RESULTS.md",
+        help="store attempts in bench/results, resume from them, and write their page",
     )
     add("--render", nargs="+", type=Path, metavar="FILE", help="only report stored attempts")
 

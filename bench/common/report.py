@@ -26,8 +26,8 @@ DOCS = ROOT / "docs"
 RESULTS = ROOT / "bench" / "results"
 PAGE = ROOT / "bench" / "RESULTS.md"
 HEADING = "# Benchmark results\n\nWritten by `./dev bench NAME --write-docs`; every section says how to repeat it.\n"
-FILE_ACCESS = ("share", "check", "wsync", "size-", "diagnose-", "files", "caches-")
-"""Sections whose names begin like this measure access to files, and have a page of their own."""
+FILE_WORK = ("share", "check", "repair", "moves", "wsync", "size-", "diagnose-", "files", "caches-")
+"""Sections whose names begin like this measure work on files, and have a page of their own."""
 ONLY_STORED = ("commands-basic",)
 """These sections would repeat another table, so they stay in the records."""
 _MEASURED = (".", ":(exclude)*.md", ":(exclude)docs/plots", ":(exclude)bench/results")
@@ -240,7 +240,7 @@ def pages() -> tuple[Path, Path]:
 
 def page_of(section_name: str) -> Path:
     main, files = pages()
-    return files if section_name.startswith(FILE_ACCESS) else main
+    return files if section_name.startswith(FILE_WORK) else main
 
 
 def read_sections(page: Path) -> dict[str, str]:
