@@ -111,5 +111,9 @@ def test_the_tests_pass_without_root_and_without_glusterfs() -> None:
         output = system.run("su newcomer -c './dev test'")
         (skipped,) = (line for line in output.splitlines() if line.startswith("Skipped tests:"))
         reasons = set(re.findall(r"because ([^;.]+)", skipped))
-        assert reasons == {"they need root", "GlusterFS's gsyncd is not installed"}
+        assert reasons == {
+            "they need root",
+            "GlusterFS's gsyncd is not installed",
+            "libglusterfs is not installed",
+        }
         assert_is_quiet(output)

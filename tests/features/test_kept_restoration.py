@@ -258,7 +258,8 @@ def set_current(site: Site, data: bytes, block: int = 0) -> None:
         (b"0123456789", None, b"0bc34f6789"),
         (b"0123456789", 8, b"0bc34f67"),
         (b"0123", None, b"0bc3\0f"),
-        (None, None, b"\0bc\0\0f"),
+        # Without a current file, the restored one belongs to root.
+        pytest.param(None, None, b"\0bc\0\0f", marks=pytest.mark.root),
     ],
 )
 def test_kept_ranges_are_laid_over_the_current_file(site, current, length, expected):
