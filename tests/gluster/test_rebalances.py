@@ -620,3 +620,33 @@ def test_a_directory_that_was_not_prepared_is_left_to_glusterfs(
     assert job is not None
     parts = dict.fromkeys(job.peers, Progress(status=Status.COMPLETED))
     assert jobs.must_hand_over(job, parts) is is_handed_over
+
+
+def test_an_open_directory_counts_as_skipped_in_the_result(
+    peer: Peer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tracker, "CLIENTS_LEARN_S", 0)
+    no_bricks = model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=())
+    peer.has((no_bricks,), preparing=True, careful=True, hands_over=True)
+
+    class Workers:
+        async def run(self, _job: object, _volume: object, task: str, *_: object) -> Report:
+            skipped = {"prepare": 2, "move": 3}[task]
+            return Report(Progress(status=Status.COMPLETED, skipped=skipped))
+
+        async def settle(self, _: object) -> None:
+            pass
+
+    async def commit(commit: Commit, *, timeout_s: float) -> None:
+        peer.state.apply(Operation(commit=commit))
+
+    peer.commit = commit  # type: ignore[method-assign]
+
+    async def work(made: Rebalances) -> None:
+        made.workers = Workers()  # type: ignore[assignment]
+        made.tend(peer.volume)
+        await until(lambda: peer.get(jobs.result_key("job-1", ME)))
+
+    during(peer, work)
+    result = jobs.results(KnownPool(ME, peer, peers={ME}).view(), peer.job)[ME]
+    assert (result.status, result.skipped) == (Status.COMPLETED, 5)

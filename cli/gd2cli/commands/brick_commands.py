@@ -272,7 +272,8 @@ def _next_step(job: dict[str, Any]) -> str:
     if job["status"] != "completed":
         return ""
     if left := job["failures"] + job["skipped"]:
-        return f"\nfiles that have not moved: {left}; to move them, {retry_advice(job)}"
+        advice = retry_advice(job)
+        return f"\nfiles or directories that have not moved: {left}; to move them, {advice}"
     commit = ["gd2", "volume", "remove-brick", job["volume"], *job["bricks"], "commit"]
     return f"\nfinish the removal with: {shlex.join(commit)}" if job["bricks"] else ""
 

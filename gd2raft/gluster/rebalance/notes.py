@@ -26,6 +26,7 @@ class Note(msgspec.Struct, frozen=True):
     stopped, or not started, because a brick is offline. `replica` is the one to read after a
     process has looped. `flagged` lists the files whose move may have been cut off. `warning` goes
     into the result. So does `left_to_glusterfs`, which describes the files of a `handed_over` job.
+    `open_directories` counts the directories that the preparation has skipped.
     """
 
     job: str
@@ -41,6 +42,7 @@ class Note(msgspec.Struct, frozen=True):
     warning: str = ""
     handed_over: bool = False
     left_to_glusterfs: str = ""
+    open_directories: int = 0
 
 
 def _after_hand_over(note: Note) -> Note:

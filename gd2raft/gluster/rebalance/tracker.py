@@ -290,7 +290,9 @@ class Rebalances:
         remarks = filter(None, (result.note or note.warning, note.left_to_glusterfs))
         if job.careful:  # The mover's note names files, and does not replace the preparation's.
             remarks = filter(None, (note.warning, result.note))
-        result = msgspec.structs.replace(result, note="; ".join(remarks))
+        # `gluster` cannot show a note, so only this counter tells its users that work is left.
+        skipped = result.skipped + note.open_directories
+        result = msgspec.structs.replace(result, note="; ".join(remarks), skipped=skipped)
         self._notes.keep(job, msgspec.structs.replace(note, result=result))
         # The reconciler may be busy, and stops nothing while the pool has no quorum. The supervisor
         # would meanwhile start the finished process again.
@@ -404,9 +406,10 @@ class Rebalances:
             warning = (
                 f"open directories were skipped: {last.skipped}; see {job.volume}-migration.log"
             )
-        self._notes.keep(
-            job, msgspec.structs.replace(self._notes.of(job), failed_runs=0, warning=warning)
+        note = msgspec.structs.replace(
+            self._notes.of(job), failed_runs=0, warning=warning, open_directories=last.skipped
         )
+        self._notes.keep(job, note)
         key, store = jobs.job_key(job.id), self._membership.store
         while (item := store.get(key)) and (job := model.load(key, item.value, Job)).preparing:
             if job.phase is not Phase.WANTED:  # A command has ended the job meanwhile.
