@@ -56,13 +56,18 @@ async def set_options(call: GlusterCall) -> Values:
     try:
         return await change(call, wanted)
     except CommandError as error:
-        if error.code == "job-under-way":
+        # A running job also forbids other options, for which glusterd has no message.
+        if error.code == "job-under-way" and _names_parallel_readdir(wanted):
             raise Refusal(option_words.AFTER_REBALANCE) from error
         if error.code == BAD_OPTION:
             for name in wanted:
                 if words := wrong_option(call, name, wanted):
                     raise Refusal(words) from error
         raise
+
+
+def _names_parallel_readdir(wanted: Mapping[str, str]) -> bool:
+    return any(name.rpartition(".")[2] == "parallel-readdir" for name in wanted)
 
 
 async def check_as_glusterd(call: GlusterCall, wanted: Mapping[str, str]) -> None:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from gd2raft.core.plan import Conflict, Failed
-from gd2raft.gluster_cli import brick_words, words
+from gd2raft.core.plan import Conflict, Failed, Refused
+from gd2raft.gluster_cli import brick_words, options, words
+from gd2raft.gluster_cli.call import Refusal
 
 pytestmark = pytest.mark.fast
 
@@ -50,3 +52,29 @@ def test_a_rejected_brick_path_is_explained_whatever_the_wording(kind: str, text
 def test_only_a_peer_in_use_gets_glusterds_refusal(text: str, kind: str, in_use: bool) -> None:
     message = words.not_joining(CALL, Conflict(text, fields={"kind": kind} if kind else {}))
     assert message.startswith("n2 is either already part of another cluster") == in_use
+
+
+@pytest.mark.parametrize(
+    ("option", "raised", "says"),
+    [
+        ("performance.parallel-readdir", Refusal, "should be set after rebalance"),
+        ("parallel-readdir", Refusal, "should be set after rebalance"),
+        ("features.read-only", Refused, "the real cause"),
+        ("network.compression", Refused, "the real cause"),
+    ],
+)
+def test_a_refusal_during_a_migration_does_not_name_another_option(
+    option: str, raised: type[Exception], says: str
+) -> None:
+    async def change(*_: object, **__: object) -> None:
+        raise Refused("the real cause", code="job-under-way")
+
+    values = {"volname": "v", "key1": option, "value1": "on"}
+    call: Any = SimpleNamespace(
+        values=values,
+        text=values.get,
+        view=lambda: SimpleNamespace(volume=lambda name: None),
+        change=change,
+    )
+    with pytest.raises(raised, match=says):
+        asyncio.run(options.set_options(call))
