@@ -205,7 +205,8 @@ def _locked_packages(release: int) -> Path:
 def environment(release: int) -> Path:
     """Build the replacement for .venv, with the release's Python and packages."""
     locked = _locked_packages(release)
-    made_of = _digest(str(locked), str(CHECKOUT), (CHECKOUT / "pyproject.toml").read_text())
+    project = (CHECKOUT / "pyproject.toml").read_text()
+    made_of = _digest(str(locked), str(CHECKOUT), sys.prefix, project)
     directory = CHECKOUT / ".dev" / f"debian{release}-{made_of}"
 
     def make() -> None:
