@@ -272,6 +272,8 @@ class Move(contextlib.ExitStack):
         """Restore the mode before removing the address, which clients need while they see flags."""
         self.source.set_mode(before.mode)
         self.source.file.remove_attribute(LINK_TO)
+        # A power cut would bring the flags back on one brick, and leave no mark for self-heal.
+        self.source.set.sync(self.gfid)
 
     def remove_link_files(self, names: Sequence[Name]) -> None:
         """Remove the names that `flag` has added. A later rename to such a name would fail."""
@@ -288,6 +290,7 @@ class Move(contextlib.ExitStack):
         with contextlib.suppress(OSError, Postponed):
             self.target.file.truncate(0)
             contents.remove_attributes(self.target, keep=set())
+            self.target.set.sync(self.gfid)  # A power cut must not bring the copy back.
             source_is_flagged = any(map(is_flagged, self.source.existing()))
             if not source_is_flagged and all(map(is_link, self.target.existing())):
                 self.journal.unlink()

@@ -440,6 +440,11 @@ class MemoryVolume:
 
         self.on_call = fail
 
+    def write_back(self) -> None:
+        """Store all changes, as the kernel does after a while without a sync."""
+        for brick in self.bricks:
+            brick.synced = copy.deepcopy(brick.inodes)
+
     def cut_power(self, victim: MemorySet) -> None:
         """Undo the changes of files that were not synced. Names stay."""
         for brick in victim.bricks:

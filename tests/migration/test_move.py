@@ -111,6 +111,26 @@ def test_a_fault_at_any_call_leaves_exactly_one_whole_file(tmp_path, monkeypatch
     assert call_count > 30
 
 
+def test_a_second_power_cut_does_not_bring_back_a_move_that_was_undone(tmp_path, monkeypatch):
+    undone = 0
+    for call_count in itertools.count():
+        volume = MemoryVolume(tmp_path, monkeypatch, width=1)
+        gfid = volume.add_file(FILE, NAME)
+        volume.kill_worker_at(call_count)
+        with contextlib.suppress(Killed):
+            run(volume, gfid)
+            break
+        volume.write_back()
+        assert volume.recover() == 0
+        if volume.source.get(NAME):
+            undone += 1
+            volume.cut_power(volume.source)
+            volume.cut_power(volume.target)
+            assert volume.source.get(NAME) == FILE, volume.calls[: call_count + 1]
+            assert_nothing_is_left_on_the_target(volume)
+    assert undone > 10
+
+
 @pytest.mark.parametrize("insists", [False, True])
 def test_every_change_happens_under_the_locks_that_clients_take(volume, insists):
     gfid = volume.add_file(FILE, NAME)
@@ -390,18 +410,25 @@ def fail_calls(volume, *names) -> None:
 @pytest.mark.parametrize("is_reachable", [True, False])
 def test_a_failed_publication_is_undone_only_while_the_target_is_locked(volume, is_reachable):
     gfid = volume.add_file(FILE, NAME)
-    failing = ["sync"] if is_reachable else ["sync", "look_up"]
+    failing = ["sync"] if is_reachable else ["sync", "look_up", "look_up"]
+
+    def fail_once(call):
+        if call in failing:
+            failing.remove(call)
+            raise OSError(errno.EIO, "Input/output error")
+
     with pytest.raises(OSError, match="Input/output"):
-        run(volume, gfid, verify=lambda: fail_calls(volume, *failing))
+        run(volume, gfid, verify=lambda: setattr(volume, "on_call", fail_once))
     assert volume.journal.exists() != is_reachable
     assert volume.bricks[0].lock_orders == [{META_LOCK}, {META_UNLOCK}]
     assert volume.target.get(NAME).data == (b"" if is_reachable else FILE.data)
 
 
-def test_the_journal_stays_if_the_flags_cannot_be_removed(volume):
+@pytest.mark.parametrize("calls", [("set_attributes", "set_status"), ("sync",)])
+def test_the_journal_stays_if_the_flags_cannot_be_removed_for_good(volume, calls):
     gfid = volume.add_file(FILE, NAME)
     with pytest.raises(OSError, match="Input/output"):
-        run(volume, gfid, flag=lambda: fail_calls(volume, "set_attributes", "set_status"))
+        run(volume, gfid, flag=lambda: fail_calls(volume, *calls))
     assert volume.journal.exists()
 
 
