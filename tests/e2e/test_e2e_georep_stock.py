@@ -56,8 +56,9 @@ def has_announcement(session: StockSession, since: float) -> bool:
     """Return whether glusterd's active worker has received a changelog after this time."""
     active = {row["primary_node"] for row in rows(session) if row["status"] == "Active"}
     (host,) = (each for each in session.primary.hosts if each.name in active)
-    work = host.path(WORKERS).glob(f"{session.source}_*_{session.copy}/*/.process*")
-    return any(path.stat().st_mtime > since for each in work for path in (each, *each.iterdir()))
+    # The directories' own times prove nothing, because a worker changes them when it starts.
+    received = host.path(WORKERS).glob(f"{session.source}_*_{session.copy}/*/.process*/*")
+    return any(path.stat().st_mtime > since for path in received)
 
 
 def restart_while_silent(session: StockSession, source: Path, copy: Path) -> None:
