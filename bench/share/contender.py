@@ -42,10 +42,13 @@ def main(address: str, user: str, password: str, name: str, share_access: str) -
                 CreateDisposition=OPEN_OR_CREATE,
             )
             granted = time.time()
-            (entry,) = connection.list("", mask=name)
-            for offset in range(
-                entry["size"], entry["size"] + LINES_PER_OPEN * LINE_BYTES, LINE_BYTES
-            ):
+            if not (entries := connection.list("", mask=name)):
+                # A server that has just lost its bricks lists nothing, and reports no error.
+                print(time.time(), address, "the file is not listed", file=sys.stderr, flush=True)
+                connection = None
+                continue
+            size = entries[0]["size"]
+            for offset in range(size, size + LINES_PER_OPEN * LINE_BYTES, LINE_BYTES):
                 time.sleep(PAUSE_S)
                 line, sent = f"{address}-{next(numbers)}", time.time()
                 connection.write(file, f"{line:{LINE_BYTES - 1}}\n".encode(), offset)
