@@ -178,6 +178,10 @@ def test_two_checkouts_build_the_same_debian_package(tmp_path: Path) -> None:
     for name in filter(None, listing.split("\0")):
         (copy / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(ROOT / name, copy / name)
+    # The package contains the record of the long tests, which has grown since the first build.
+    assert run("dpkg-deb", "--extract", "first.deb", "first", cwd=tmp_path).returncode == 0
+    record = "bench/results/long-tests.jsonl"
+    shutil.copyfile(tmp_path / "first/usr/share/doc/gd2raft" / record, copy / record)
     shutil.copytree(bundle.DOWNLOADS, copy / ".dev/downloads")
     build = 'umask 077 && exec "$0" docs/deploy/package/debian.py ../second.deb'
     repository = run("git", "rev-parse", "--absolute-git-dir").stdout.strip()
