@@ -197,6 +197,10 @@ class Upgrade:
         by.gd2_done("peer", "detach", self.guest)
         self.pool.whole(self.members)
         self.guest.kill()
+        # A mount never forgets a server, and stays with its last one. The manual says to remount.
+        if f" {self.guest.address}:" in self.plain.log.read_text():
+            self.plain.detach()
+            self.plain = self.pool.mount("plain", peer=1)
 
 
 def is_first_with_mix(roles: str, count: int) -> bool:
