@@ -13,6 +13,9 @@ WAIT_MAX_S = 10
 TREES = ("small-tree", "tree", "idle")
 TREE_SLOWDOWN_MAX = 1.5
 """With default options, `tree` may take this many times as long as under glusterd."""
+FULL_SET_ISSUE = (
+    "../docs/operate/known-issues.md#writes-to-a-sharded-volume-fail-while-one-set-is-full"
+)
 
 
 class Attempt(records.Record, frozen=True, kw_only=True):
@@ -139,9 +142,11 @@ def section(attempts: Sequence[Attempt]) -> str:
         "[The method](../docs/design/migration.md#the-judge) explains the rows.",
         "The table shows passes and attempts at all commits. An attempt has passed if it had none "
         "of the harms that its mover promises to prevent. "
-        "Nothing is promised in `fill-fast`, `fill-images` and `working-directory`, or for "
-        "GlusterFS's process in `open-directory` and `touches`. That process was the default "
-        "until release 1.2.",
+        "Nothing is promised in `working-directory`. Until release 1.2, whose default was "
+        "GlusterFS's process, the same held for `fill-fast`, `fill-images`, `open-directory` and "
+        "`touches`.",
+        f"`fill-images` moves no file, and meets [a fault of GlusterFS]({FULL_SET_ISSUE}) under "
+        "both daemons.",
         "In parentheses is the most harm in one attempt at a cell's latest commit. It adds up "
         "wrong files, missing and surplus names, double locks and failed calls.",
         *(f"{each}." for each in violations(attempts)),
