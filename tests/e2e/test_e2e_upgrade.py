@@ -197,9 +197,9 @@ class Upgrade:
         by.gd2_done("peer", "detach", self.guest)
         self.pool.whole(self.members)
         self.guest.kill()
-        # A mount never forgets a server, and stays with its last one. The manual says to remount.
+        # A mount never forgets a server, and stays with its last one. Its writer can continue, but
+        # only a new mount is sure to get further graphs.
         if f" {self.guest.address}:" in self.plain.log.read_text():
-            self.plain.detach()
             self.plain = self.pool.mount("plain", peer=1)
 
 
