@@ -590,17 +590,15 @@ def test_no_process_starts_if_the_preparation_has_found_a_danger(
     assert result.status is Status.STOPPED and says in result.note
 
 
-@pytest.mark.parametrize(("failures", "is_handed_over"), [(0, False), (1, True)])
-def test_a_directory_that_was_not_prepared_is_left_to_glusterfs(
-    peer: Peer, monkeypatch: pytest.MonkeyPatch, failures: int, is_handed_over: bool
-) -> None:
+def run_careful_job(peer: Peer, monkeypatch: pytest.MonkeyPatch, **by_task: Progress) -> None:
+    """Run a job to its result. Each keyword names a worker's task, and gives its last report."""
     monkeypatch.setattr(tracker, "CLIENTS_LEARN_S", 0)
     no_bricks = model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=())
     peer.has((no_bricks,), preparing=True, careful=True, hands_over=True)
 
     class Workers:
-        async def run(self, *_: object) -> Report:
-            return Report(Progress(status=Status.COMPLETED, failures=failures))
+        async def run(self, _job: object, _volume: object, task: str, *_: object) -> Report:
+            return Report(by_task[task])
 
         async def settle(self, _: object) -> None:
             pass
@@ -616,6 +614,14 @@ def test_a_directory_that_was_not_prepared_is_left_to_glusterfs(
         await until(lambda: peer.get(jobs.result_key("job-1", ME)))
 
     during(peer, work)
+
+
+@pytest.mark.parametrize(("failures", "is_handed_over"), [(0, False), (1, True)])
+def test_a_directory_that_was_not_prepared_is_left_to_glusterfs(
+    peer: Peer, monkeypatch: pytest.MonkeyPatch, failures: int, is_handed_over: bool
+) -> None:
+    progress = Progress(status=Status.COMPLETED, failures=failures)
+    run_careful_job(peer, monkeypatch, prepare=progress, move=progress)
     job = jobs.find(KnownPool(ME, peer, peers={ME}).view(), "job-1")
     assert job is not None
     parts = dict.fromkeys(job.peers, Progress(status=Status.COMPLETED))
@@ -625,28 +631,8 @@ def test_a_directory_that_was_not_prepared_is_left_to_glusterfs(
 def test_an_open_directory_counts_as_skipped_in_the_result(
     peer: Peer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(tracker, "CLIENTS_LEARN_S", 0)
-    no_bricks = model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=())
-    peer.has((no_bricks,), preparing=True, careful=True, hands_over=True)
-
-    class Workers:
-        async def run(self, _job: object, _volume: object, task: str, *_: object) -> Report:
-            skipped = {"prepare": 2, "move": 3}[task]
-            return Report(Progress(status=Status.COMPLETED, skipped=skipped))
-
-        async def settle(self, _: object) -> None:
-            pass
-
-    async def commit(commit: Commit, *, timeout_s: float) -> None:
-        peer.state.apply(Operation(commit=commit))
-
-    peer.commit = commit  # type: ignore[method-assign]
-
-    async def work(made: Rebalances) -> None:
-        made.workers = Workers()  # type: ignore[assignment]
-        made.tend(peer.volume)
-        await until(lambda: peer.get(jobs.result_key("job-1", ME)))
-
-    during(peer, work)
+    prepared = Progress(status=Status.COMPLETED, skipped=2)
+    moved = Progress(status=Status.COMPLETED, skipped=3)
+    run_careful_job(peer, monkeypatch, prepare=prepared, move=moved)
     result = jobs.results(KnownPool(ME, peer, peers={ME}).view(), peer.job)[ME]
     assert (result.status, result.skipped) == (Status.COMPLETED, 5)
