@@ -85,6 +85,8 @@ def power_cut_twice(scene: Scene) -> None:
     scene.cut_power([victim])
     scene.work(8)
     scene.pool.boot([victim])
+    # glusterd answers before its bricks run, and a brick without clients has nothing to lose.
+    scene.each_volume(lambda kind: scene.until_connected(kind, subdirectory=True))
     scene.work()
     scene.cut_power_after_renames([victim])
     scene.pool.boot([victim])

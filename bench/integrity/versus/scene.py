@@ -138,6 +138,9 @@ class Scene:
         for volume, own in losing.items():
             if names.on(own) != stored[volume]:
                 raise NotDone(f"the cut has not left {volume} with the names that were stored")
+            # Clients do not use a fragment that awaits self-heal, but they use every replica.
+            if not new[volume] and not TYPES[volume].data_bricks:
+                raise NotDone(f"the renames have not reached the bricks of {volume} before the cut")
             self.notes[volume].append(f"the cut undid {len(new[volume])} new names")
 
     def _bricks(self, volume: str, peers: Collection[int]) -> list[Path]:
