@@ -222,7 +222,8 @@ class Clients:
         documents = [*self._documents.all, *self._race.documents]
         with contextlib.suppress(OSError):  # That counts as an undone save.
             self._last_saved.read(root)
-        savers = (self._documents.saver, self._race.saver, self._last_draft, self._last_rename)
+        savers = [self._documents.saver, self._race.drafter, self._race.saver]
+        savers += [self._last_draft, self._last_rename]
         found = {
             NAMES: [],
             BYTES: self._contest.faults(root)

@@ -130,13 +130,15 @@ class Race:
     """One mount reads a document, another one saves it, and the first one reads it again.
 
     The second read fails if the clock's second has changed in between. The races therefore begin
-    at evenly spread fractions of a second, which keeps chance out of the count.
+    at evenly spread fractions of a second, which keeps chance out of the count. The draft is
+    written beforehand, because the reader's cache can expire during a slow sync.
     """
 
     def __init__(self, saving_root: str, reading_root: str, journal: TextIO) -> None:
         self.documents: list[Document] = []
         self._directory = Path(saving_root, SUBDIRECTORY)
-        self.saver = Repeated("save in a race", lambda: self._current.save(), journal)
+        self.drafter = Repeated("write before a race", lambda: self._current.write_draft(), journal)
+        self.saver = Repeated("save in a race", lambda: self._current.rename_draft(), journal)
         self.first_reader = Repeated("read before a race", self._read, journal)
         self.second_reader = Repeated("read in a race", self._read, journal)
         self._reading_root = reading_root
@@ -145,10 +147,12 @@ class Race:
         self.documents = [Document(self._directory, f"raced{n}") for n in range(DOCUMENTS)]
         for document in self.documents:
             self._current = document
+            self.drafter.change()
             self.saver.change()
         began = time.monotonic()
         for number in range(RACES_COUNT):
             self._current = self.documents[number % DOCUMENTS]
+            self.drafter.change()
             _sleep_until(began + number * RACE_INTERVAL_S)
             self.first_reader.change()
             read_at = time.monotonic()

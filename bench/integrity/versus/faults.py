@@ -17,6 +17,8 @@ from bench.rig.pool import GLUSTERD
 from bench.rig.sides import NotDone
 
 BREAKS_S = ((5, 11), (12, 25))
+REFILL_S = 20
+"""The clients work for at least this long while a new brick is being filled."""
 TURNS_BEFORE_CUT = 12
 OLD_FILES = 32
 """Each client has this many, so that a first heal takes a while."""
@@ -31,7 +33,7 @@ mount --move /run/tmp /tmp
 def no_fault(scene: Scene) -> None:
     scene.set_up()
     scene.work(12)
-    scene.everywhere(lambda clients: clients.race())
+    scene.race()
 
 
 def replaced_disk(scene: Scene) -> None:
@@ -41,8 +43,9 @@ def replaced_disk(scene: Scene) -> None:
     for kind in scene.types:
         _replace(scene.pool, kind, scene.pool.new_bricks(kind.name, range(1, 2), "new"))
     scene.each_volume(scene.until_connected)
-    scene.everywhere(lambda clients: clients.race())
+    time.sleep(REFILL_S)
     scene.work(6)
+    scene.race()
 
 
 def dead_and_reboot(scene: Scene) -> None:

@@ -113,6 +113,11 @@ class Scene:
     def pause(self) -> None:
         self.everywhere(lambda clients: clients.pause())
 
+    def race(self) -> None:
+        """Let reads race with saves. The other programs rest, so that the races keep their pace."""
+        self.pause()
+        self.everywhere(lambda clients: clients.race())
+
     def cut_power_after_renames(self, peers: Sequence[int]) -> None:
         """Rename files, and cut the power so that these peers forget all of that and no more."""
         pool = self.pool
