@@ -14,7 +14,7 @@ from pathlib import Path
 from bench.integrity import disks, volume_types
 from bench.integrity.cell import SETTLE_S
 from bench.integrity.pool import PEERS, Finding, Mounter, Pool
-from bench.integrity.versus import documents, healers, names, space
+from bench.integrity.versus import connections, documents, healers, names, space
 from bench.integrity.versus.clients import Clients
 from bench.integrity.versus.records import BYTES, MOUNTS, NAMES, OTHER, SPACE
 from bench.integrity.volume_types import VolumeType
@@ -49,6 +49,12 @@ def _until_connected(root: str, kind: VolumeType, dead: Collection[int]) -> None
         return done.stdout.splitlines().count("connected = 1") == bricks
 
     wait_for(f"a mount of {kind.name} reaches all bricks", is_connected, every=0.3)
+
+
+def _used_after_wait(bricks: Sequence[Path]) -> list[str]:
+    with contextlib.suppress(NotDone):  # Shards are deleted in the background.
+        wait_for("the space is free", lambda: not space.still_used(bricks), FREE_S, every=2)
+    return space.still_used(bricks)
 
 
 class Scene:
@@ -224,10 +230,21 @@ class Scene:
         ]
 
     def _used(self, volume: str) -> list[str]:
-        bricks = self._bricks(volume, [at for at in range(PEERS) if at not in self._dead])
-        with contextlib.suppress(NotDone):  # Shards are deleted in the background.
-            wait_for("the space is free", lambda: not space.still_used(bricks), FREE_S, every=2)
-        return space.still_used(bricks)
+        """Name the large files that keep their space, except those that a signer is reading.
+
+        The signer of bitrot detection reads about 140 KiB a second. Whether it has a file open
+        when that file is deleted depends only on the time since the set-up.
+        """
+        alive = [at for at in range(PEERS) if at not in self._dead]
+        bricks = self._bricks(volume, alive)
+        used = _used_after_wait(bricks)
+        if not used or not volume.endswith("-features"):
+            return used
+        for at in alive:
+            connections.close(self.pool.hosts[at], "gluster/bitd")
+        left = _used_after_wait(bricks)
+        self.notes[volume].append(f"the signers had {len(used) - len(left)} deleted files open")
+        return left
 
     def _fresh_mount(self, volume: str) -> str:
         root = str(self.pool.client.path(self.pool.fresh_mount(volume)))
