@@ -13,6 +13,7 @@ from pathlib import Path
 
 from bench.integrity import disks, volume_types
 from bench.integrity.cell import SETTLE_S
+from bench.integrity.pacing import DEADLINE_S
 from bench.integrity.pool import PEERS, Finding, Mounter, Pool
 from bench.integrity.versus import connections, documents, healers, names, space
 from bench.integrity.versus.clients import Clients
@@ -20,7 +21,7 @@ from bench.integrity.versus.records import BYTES, MOUNTS, NAMES, OTHER, SPACE
 from bench.integrity.volume_types import VolumeType
 from bench.rig.namespaces import Host
 from bench.rig.pool import GD2RAFT
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.sides import READY_DEADLINE_S, NotDone, wait_for
 
 _KNOWN = volume_types.TYPES | {"replica2x2": VolumeType("replica2x2", "replica 2", 2, sets=2)}
 TYPES = {n: _KNOWN[n] for n in ("replica2", "replica3", "arbiter", "replica2x2", "disperse21")}
@@ -40,7 +41,7 @@ MOUNTING_PEERS = 2
 POLL_S, STANDSTILL_S, FREE_S = 4.0, 30.0, 15.0
 
 
-def _until_connected(root: str, kind: VolumeType, dead: Collection[int]) -> None:
+def _until_connected(root: str, kind: VolumeType, dead: Collection[int], seconds: float) -> None:
     bricks = sum(at % PEERS not in dead for at in range(kind.width * kind.sets))
 
     def is_connected() -> bool:
@@ -48,7 +49,7 @@ def _until_connected(root: str, kind: VolumeType, dead: Collection[int]) -> None
         done = subprocess.run(["sh", "-c", script, root], capture_output=True, text=True)
         return done.stdout.splitlines().count("connected = 1") == bricks
 
-    wait_for(f"a mount of {kind.name} reaches all bricks", is_connected, every=0.3)
+    wait_for(f"a mount of {kind.name} reaches all bricks", is_connected, seconds, every=0.3)
 
 
 def _used_after_wait(bricks: Sequence[Path]) -> list[str]:
@@ -161,7 +162,7 @@ class Scene:
     def until_connected(self, kind: VolumeType, *, subdirectory: bool = False) -> None:
         """Wait until the clients use all bricks, which they can find only through the daemons."""
         for host, path in self._mounts[kind.name][: None if subdirectory else -1]:
-            _until_connected(str(host.path(path)), kind, self._dead)
+            _until_connected(str(host.path(path)), kind, self._dead, DEADLINE_S)
 
     def break_network(self, hosts: Sequence[Host], seconds: int) -> None:
         for host in hosts:
@@ -249,7 +250,7 @@ class Scene:
     def _fresh_mount(self, volume: str) -> str:
         root = str(self.pool.client.path(self.pool.fresh_mount(volume)))
         with contextlib.suppress(NotDone):  # A brick that stays offline is part of the outcome.
-            _until_connected(root, TYPES[volume], self._dead)
+            _until_connected(root, TYPES[volume], self._dead, READY_DEADLINE_S)
         return root
 
     def _settle(self, volume: str) -> list[Finding]:
