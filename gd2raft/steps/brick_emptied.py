@@ -57,10 +57,10 @@ async def _judge(context: StepContext, arguments: BrickEmptied, piece: Piece) ->
     if found is not None:
         raise StepRefused(
             f"brick {arguments.path} still holds files, for example {found}",
-            hint="if the volume is replicated, this copy may not have caught up with the "
-            f"migration, so run `gd2 volume heal {arguments.volume}` and try again; otherwise "
-            "stop the remove-brick and start it again to migrate the files. Using force would "
-            "drop them from the volume, unless a mount already shows their data.",
+            hint="if the volume is replicated or dispersed, a brick may have missed changes, so "
+            f"run `gd2 volume heal {arguments.volume}` and try again. If files remain, stop the "
+            "remove-brick and start it again to migrate them. Using force would drop them from "
+            "the volume, unless a mount already shows their data.",
         )
 
 

@@ -15,6 +15,8 @@ from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import JOB_S, job_of, over, rebalance_errors
 from kit.waiting import until
 
+from gd2raft.brick.marks import EC_VERSION
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 AT_ONCE = "from gd2raft.gluster.rebalance import tracker; tracker.CLIENTS_LEARN_S = 1.0"
@@ -216,10 +218,11 @@ def test_files_with_the_mode_of_a_link_file_survive_a_shrink(pool):
     assert {(root / name).stat().st_mode & 0o7777 for name in odd} == {0o1000}
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("shape", [{"replica": 3}, {"disperse": 3}], ids=["replica", "disperse"])
-def test_a_shrink_moves_the_files_that_one_brick_has_missed(pool, shape):
-    """Self-heal is off, which stands for a backlog that it does not finish in time."""
+def with_missed_files(pool, **shape) -> tuple[list[str], dict[str, bytes]]:
+    """Create files that the first brick lacks, and that it would have to move.
+
+    Self-heal is off, which stands for a backlog that it does not finish in time.
+    """
     old = start(pool, 3, {}, **shape)
     pool[0].gd2_done("volume", "reset", "v", "user.careful-migration")
     pool[0].gd2_done("volume", "heal", "v", "disable")
@@ -235,14 +238,53 @@ def test_a_shrink_moves_the_files_that_one_brick_has_missed(pool, shape):
             files[file.name] = data
         else:
             file.unlink()
+    if "disperse" in shape:  # The client raises the directory's version a second later.
+        copies = [pool[0].brick_directory(name) / "directory" for name in ("old1", "old2")]
+        until(lambda: all(map(has_versioned_names, copies)), "the directory has a new version")
     pool.mounts[-1].detach()
     pool[0].gd2_done("volume", "start", "v", "force")
     pool.online("v")
     add_set(pool, 3)
+    return old, files
+
+
+def has_versioned_names(directory) -> bool:
+    return EC_VERSION in os.listxattr(directory) and any(os.getxattr(directory, EC_VERSION)[:8])
+
+
+def contents_of_the_directory(pool) -> dict[str, bytes]:
+    directory = pool.mount("v").path / "directory"
+    return {file.name: file.read_bytes() for file in directory.iterdir()}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("shape", [{"replica": 3}, {"disperse": 3}], ids=["replica", "disperse"])
+def test_a_shrink_moves_the_files_that_one_brick_has_missed(pool, shape):
+    old, files = with_missed_files(pool, **shape)
     pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
     finish(pool, old)
-    directory = pool.mount("v").path / "directory"
-    assert {file.name: file.read_bytes() for file in directory.iterdir()} == files
+    assert contents_of_the_directory(pool) == files
+
+
+@pytest.mark.long
+def test_missed_files_of_a_crashed_client_move_after_self_heal(pool):
+    """All bricks have the same version then. By its gfid, GlusterFS may list the outdated copy."""
+    old, files = with_missed_files(pool, disperse=3)
+    copies = [pool[0].brick_directory(f"old{number}") / "directory" for number in range(3)]
+    for copy in copies:
+        os.setxattr(copy, EC_VERSION, struct.pack(">QQ", 0, 1))
+    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+    over(pool[0], "v", "remove-brick")
+    answer = pool[0].call("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": old})
+    if answer.status != 200:
+        assert "still holds files" in answer.message and "gd2 volume heal v" in answer.message
+        pool[0].gd2_done("volume", "heal", "v", "enable")
+        until(lambda: pool[0].gd2("volume", "heal", "v").code == 0, "self-heal runs", every=0.3)
+        until(lambda: set(os.listdir(copies[0])) == set(files), "the brick has all names", JOB_S)
+        pool[0].must("POST", "/v1/volumes/v/remove-brick/stop", {"bricks": old})
+        pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+        finish(pool, old)
+    assert contents_of_the_directory(pool) == files
 
 
 def test_glusterfs_takes_a_rebalance_if_our_mover_cannot_run(make_pool: MakePool):
