@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 from kit import damage
@@ -29,6 +30,26 @@ def leave_dirty(brick: Brick, place: str) -> None:
     os.link(next(index.glob("dirty-*")), index / damage.gfid_of(brick / place))
 
 
+def wait_for_the_first_passes(pool: Pool) -> None:
+    """A pass that is requested during another one follows a second later, and would meet the damage.
+
+    No request is left once a pass has begun after the last one.
+    """
+
+    def passes() -> list[list[dict[str, Any]]]:
+        return [brick["crawls"] for brick in pool[0].must("GET", "/v1/volumes/v/heal-statistics")]
+
+    def has_passed_again() -> bool:
+        return all(
+            len(now) > len(earlier) and not any(each["in-progress"] for each in now)
+            for now, earlier in zip(passes(), before, strict=True)
+        )
+
+    before = passes()
+    pool[0].gd2_done("volume", "heal", "v")
+    until(has_passed_again, "self-heal has made the requested pass")
+
+
 def outvoted_dirty_file(pool: Pool, layout: str) -> tuple[bytes, list[Path]]:
     """Damage the copy of /big that self-heal would choose, and small files in each set.
 
@@ -46,6 +67,7 @@ def outvoted_dirty_file(pool: Pool, layout: str) -> tuple[bytes, list[Path]]:
         (mount.path / f"a{number}").write_bytes(os.urandom(5000))
     gfid = damage.gfid_of(bricks_with(vandal, "/big")[0] / "big")
     settle(vandal, mount)
+    wait_for_the_first_passes(pool)
     place = f"/.shard/{gfid}.2" if layout.startswith("sharded") else "/big"
     bricks = bricks_with(vandal, place)
     for number in range(12):
