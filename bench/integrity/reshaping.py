@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import xml.etree.ElementTree as ET
 
+from bench.integrity import disks
 from bench.integrity.cell import SETTLE_S, Cell, Refused
 from bench.rig.sides import NotDone, wait_for
 
@@ -69,7 +70,8 @@ def until_moving(cell: Cell) -> None:
 
     def has_begun() -> bool:
         for host in cell.pool.hosts:
-            if any(host.directory.glob("state/moves/*/*")):  # This is the careful mover's journal.
+            careful_journals = host.path(disks.STATE).glob("moves/*/*")
+            if any(careful_journals):
                 return True
         name = f"log/*/{cell.volume}-rebalance.log"
         logs = [log.read_bytes() for host in cell.pool.hosts for log in host.directory.glob(name)]
