@@ -17,6 +17,7 @@ from bench.integrity.pool import Pool
 from bench.integrity.volume_types import VolumeType
 from bench.moves.files import LEFT
 from bench.moves.programs import Programs
+from bench.rig.pool import GLUSTERD
 from bench.rig.sides import NotDone, wait_for
 
 MIGRATION_S, CACHES_S, REMOVALS_MAX = 3600.0, 3.0, 3
@@ -126,14 +127,23 @@ class Scene(contextlib.ExitStack):
         """Wait for a migration, and return how many files it has moved."""
         deadline = time.monotonic() + MIGRATION_S
         while time.monotonic() < deadline:
-            nodes = list(ET.fromstring(self.command(*job, "status", "--xml")).iter("node"))
-            if all(node.findtext("statusStr") in ENDED for node in nodes):
+            nodes = self._progress(*job)
+            if nodes is not None and all(node.findtext("statusStr") in ENDED for node in nodes):
                 if any(node.findtext("statusStr", "").endswith("failed") for node in nodes):
                     self.figures["failed jobs"] = self.figures.get("failed jobs", 0) + 1
                 return sum(int(node.findtext("files", "0")) for node in nodes)
             self._measure_workers()
             time.sleep(2.0)
         raise NotDone("the migration does not end")
+
+    def _progress(self, *job: str) -> list[ET.Element] | None:
+        """Return the peers' rows, or None while a process of glusterd is too new to answer."""
+        try:
+            return list(ET.fromstring(self.command(*job, "status", "--xml")).iter("node"))
+        except NotDone as error:
+            if self.pool.daemon == GLUSTERD and "Brick ops failed" in str(error):
+                return None
+            raise
 
     def _measure_workers(self) -> None:
         for host in self.pool.hosts:
