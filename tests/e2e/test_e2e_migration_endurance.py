@@ -85,7 +85,7 @@ def test_a_shrink_keeps_its_mover_through_a_rolling_upgrade(
     pool[0].must("POST", "/v1/volumes/v/start")
     pool.online("v")
     root = pool.mount("v").path
-    for number in range(120):
+    for number in range(480):  # The shrink must outlast three restarts on a busy machine.
         (root / f"d{number % 4}").mkdir(exist_ok=True)
         (root / f"d{number % 4}/file{number}").write_bytes(os.urandom(4096))
     before = checksums(root)
