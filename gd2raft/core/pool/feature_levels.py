@@ -43,6 +43,7 @@ LEVELS: Mapping[int, str] = {
     8: "1.1.0",
     9: "1.2.0",
     10: "1.3.0",
+    11: "1.4.0",
 }
 """The first release of each level."""
 
@@ -266,7 +267,7 @@ def marks(version: str) -> tuple[str, str]:
     """Return the entries that this daemon adds to its step names to report its level and version.
 
     >>> marks("1.2.0")
-    ('feature-level=10', 'version=1.2.0')
+    ('feature-level=11', 'version=1.2.0')
     """
     return f"{_LEVEL}{FEATURE_LEVEL}", f"{_VERSION}{version}"
 
