@@ -20,11 +20,12 @@ from typing import Any
 
 import structlog
 
-from gd2raft.rpc import tcp_probes, wire
+from gd2raft.rpc import wire
 from gd2raft.rpc.dispatch import Endpoint, IncomingCalls
 from gd2raft.rpc.errors import BadReply, FrameError, Overloaded, RemoteError, RpcClosed, RpcTimeout
 from gd2raft.rpc.handshake import Agreed
 from gd2raft.rpc.service import Method, Rep, Req
+from gd2raft.rpc.tcp_probes import TcpProbes
 
 log = structlog.get_logger("gd2raft.rpc")
 
@@ -78,6 +79,7 @@ class Connection(asyncio.BufferedProtocol):
         self._closed = asyncio.Event()
         self._heard_at = self._loop.time()
         self._timer: asyncio.TimerHandle | None = None
+        self._probes: TcpProbes | None = None
         self._gathered: list[bytes] = []  # Sent at the end of this event loop iteration.
         self._gathered_bytes = 0
         self._buffer = NO_BUFFER
@@ -175,15 +177,15 @@ class Connection(asyncio.BufferedProtocol):
             self._timer.cancel()
             self._timer = None
         if self._transport is not None and not self.closed:
-            tcp_probes.start(self._transport.get_extra_info("socket"))
+            self._probes = TcpProbes(self._transport.get_extra_info("socket"))
 
     @property
     def machine_silent_s(self) -> float:
-        """Return how long ago the other machine answered a probe of `outlast_stalls`."""
-        if self._transport is None or self.closed:
+        """Return how long ago the other machine proved that it receives. See `outlast_stalls`."""
+        if self._probes is None or self.closed:
             return math.inf
         try:
-            return tcp_probes.silent_s(self._transport.get_extra_info("socket"))
+            return self._probes.unanswered_s()
         except OSError:  # The socket has closed, and the TLS transport has yet to learn of it.
             return math.inf
 

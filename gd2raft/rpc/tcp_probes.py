@@ -1,28 +1,60 @@
-"""Lets the kernel probe the other machine of a TCP connection, whatever its program is doing."""
+"""Lets the kernel probe the other machine of a TCP connection, whatever its program is doing.
+
+Only the dialer of a connection may probe. The listener's probes would look like answers.
+"""
 
 from __future__ import annotations
 
 import socket
 import struct
+import time
+from typing import NamedTuple
 
 PROBE_EVERY_S = 1
 GIVE_UP_S = 60
 """The kernel closes the connection after this much silence. A shorter network break keeps it."""
-_LAST_ACK_MS = struct.Struct("56xI")
-"""The field tcpi_last_ack_recv of struct tcp_info in <linux/tcp.h>."""
+_TCP_INFO = struct.Struct("=56xI60xQ12xI8xI")
+"""The fields of `_Counters` in struct tcp_info of <linux/tcp.h>, which has them since Linux 4.6."""
 
 
-def start(sock: socket.socket) -> None:
-    """Send a keepalive probe whenever the connection has been idle for PROBE_EVERY_S."""
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, PROBE_EVERY_S)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, PROBE_EVERY_S)
-    # This limit replaces the number of probes, and also applies to unacknowledged data.
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, GIVE_UP_S * 1000)
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+class _Counters(NamedTuple):
+    last_ack_recv_ms: int
+    bytes_acked: int
+    segs_in: int
+    data_segs_in: int
+
+    @property
+    def answers(self) -> tuple[int, int]:
+        """Return two counters that change only if the other machine has received a segment.
+
+        A machine that receives nothing still retransmits its data, and each copy refreshes
+        `last_ack_recv_ms`. But it acknowledges no new byte, and sends no segment without data.
+        """
+        return self.bytes_acked, self.segs_in - self.data_segs_in
 
 
-def silent_s(sock: socket.socket) -> float:
-    """Return how long ago the other machine last acknowledged anything. Raises OSError."""
-    info = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_ACK_MS.size)
-    milliseconds: int = _LAST_ACK_MS.unpack(info)[0]
-    return milliseconds / 1000
+class TcpProbes:
+    """Sends a keepalive probe whenever the connection has been idle for PROBE_EVERY_S."""
+
+    def __init__(self, sock: socket.socket) -> None:
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, PROBE_EVERY_S)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, PROBE_EVERY_S)
+        # This limit replaces the number of probes, and also applies to unacknowledged data.
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, GIVE_UP_S * 1000)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        self._socket = sock
+        self._answers: tuple[int, int] | None = None
+        self._answered_at = 0.0
+
+    def unanswered_s(self) -> float:
+        """Return how long ago a round trip to the other machine completed. Raises OSError.
+
+        The result can be too small by the time since the previous call, so call this regularly.
+        """
+        info = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
+        counters = _Counters(*_TCP_INFO.unpack(info))
+        now = time.monotonic()
+        if counters.answers != self._answers:
+            self._answers = counters.answers
+            self._answered_at = now - counters.last_ack_recv_ms / 1000
+        return now - self._answered_at

@@ -8,7 +8,7 @@ import time
 
 import pytest
 from kit.disks import shell
-from kit.network import health_says
+from kit.network import firewall, health_says
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import pause, until
@@ -265,3 +265,23 @@ def test_a_cut_off_brick_stops_before_its_clients_give_up_whatever_the_multiplie
         (mount.path / "alone").mkdir()
     assert [serving(peer) for peer in pool.peers] == [before[0], {}, {}]
     pool[1].machine.plug()
+
+
+def test_a_server_that_receives_but_cannot_send_stops_its_brick_before_a_mount_writes_alone(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3, "namespaces")
+    pool.start().form().made("asks", peers=[0, 1], replica=2, options={TYPE: "server"})
+    pool.online("asks")
+    kept, mute, tie_breaker = pool.peers
+    mount = pool.mount("asks", 1)
+    before = serving(kept)
+    until(lambda: probed_connections(mute) == 2, "the peer holds a connection to both others")
+
+    rule = f"ip saddr {mute.machine.address} drop"
+    with firewall(kept.machine, rule), firewall(tie_breaker.machine, rule):
+        with pytest.raises(OSError, match="not connected"):
+            (mount.path / "alone").mkdir()
+        assert serving(mute) == {}
+        assert serving(kept) == before
+    until(lambda: "asks" in serving(mute), "the brick is back", LOST_S)
