@@ -11,6 +11,7 @@ from collections.abc import Iterable, Sequence
 
 from gd2raft.commands.step_kinds import MakeStorage
 from gd2raft.devices.run_command import Words
+from gd2raft.process import mount_commands
 
 MOUNT_OPTIONS = "rw,inode64,noatime,nouuid,wsync"
 """nouuid is needed because a clone's file system has the same UUID as its source. For wsync, see
@@ -65,7 +66,7 @@ def loop_mount(part: MakeStorage) -> Words:
 
 def image_mount(path: str) -> Words:
     """Return the mount command without its directory. The unmount releases the loop device."""
-    return ("mount", "-t", "xfs", "-o", f"loop,{MOUNT_OPTIONS}", path)
+    return mount_commands.of_disk("xfs", path, ["loop", *MOUNT_OPTIONS.split(",")])
 
 
 # LVM
@@ -146,7 +147,7 @@ def lvm_make(part: MakeStorage) -> tuple[Words, ...]:
 
 
 def lvm_mount(part: MakeStorage) -> Words:
-    return ("mount", "-t", "xfs", "-o", MOUNT_OPTIONS, mapped(part), part.mount)
+    return (*mount_commands.of_disk("xfs", mapped(part), MOUNT_OPTIONS.split(",")), part.mount)
 
 
 def lvm_activate(part: MakeStorage) -> Words:

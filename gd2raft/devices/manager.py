@@ -346,6 +346,10 @@ class Storage:
             if not space.leaving and space.path in claims and claims[space.path].fsid
         ]
 
+    def mount_points(self) -> set[str]:
+        """Return the directories at which this peer's bricks on devices are mounted."""
+        return {brick.storage.mount for brick in self._in_use()}
+
     def mount_lock(self, path: str) -> asyncio.Lock:
         """Return the lock that keeps the daemon from mounting the brick at `path` in the background."""
         for brick in self._in_use():

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 
 from gd2raft.devices import command_lines
 from gd2raft.devices.run_command import ProvisionFailed, Words, run
-from gd2raft.mount_table import is_mounted
+from gd2raft.mount_table import Mount, is_mounted
+from gd2raft.process import mount_commands
 from gd2raft.process.disk_calls import DISKS
 
 UMOUNT_S = 20.0
@@ -16,6 +18,22 @@ async def mount(words: Words, directory: str) -> None:
     """Create the mount point and run the mount command. Raises ProvisionFailed."""
     await DISKS.run(directory, make_point, directory)
     await run(words)
+
+
+async def restrict(found: Iterable[Mount]) -> None:
+    """Add nosuid and nodev to existing mounts. Raises ProvisionFailed after trying all of them."""
+    failures = []
+    visible = {each.point: each for each in found}  # Later mounts cover earlier ones.
+    for each in visible.values():
+        if mount_commands.is_restricted(each):
+            continue
+        try:
+            await run((*mount_commands.restricting(each), each.point))
+        except ProvisionFailed as error:
+            if is_mounted(each.point):
+                failures.append(error)
+    if failures:
+        raise failures[0]
 
 
 def make_point(directory: str) -> None:

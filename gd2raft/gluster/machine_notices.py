@@ -20,7 +20,7 @@ from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.own_bricks import rejected_peers
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.devices import durable_names
-from gd2raft.gluster import hooks, tls_files
+from gd2raft.gluster import exposed_mounts, hooks, tls_files
 from gd2raft.process import installed
 
 FOLDER_UNWRITABLE = "FOLDER_UNWRITABLE"
@@ -30,6 +30,7 @@ SOCKET_LOST = "SOCKET_LOST"
 HOOK_UNUSABLE = "HOOK_UNUSABLE"
 PROCESS_OUTDATED = "PROCESS_OUTDATED"
 NAMES_NOT_DURABLE = "NAMES_NOT_DURABLE"
+MOUNT_SHOWS_PASSWORD = "MOUNT_SHOWS_PASSWORD"
 FREE_BYTES_MIN = 16 * 1024
 READ_ONLY = {"ro", "emergency_ro"}
 READ_ONLY_BRICK = "the disk of its brick {} is read-only"
@@ -84,6 +85,7 @@ def look(
         ],
         HOOK_UNUSABLE: list(hooks.troubles(hooksdir)),
         NAMES_NOT_DURABLE: _undurable(volumes, processes),
+        MOUNT_SHOWS_PASSWORD: sorted(set(exposed_mounts.troubles())),
         TLS_UNUSABLE: list(_tls(view, volumes)),
         OPTIONS_UNUSABLE: list(_options(volumes, peer)) if peer else [],
     }

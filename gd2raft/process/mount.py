@@ -15,7 +15,7 @@ from pathlib import Path
 
 from gd2raft.core.model import Volume
 from gd2raft.mount_table import is_mounted
-from gd2raft.process import log_errors
+from gd2raft.process import log_errors, mount_commands
 from gd2raft.process.command_line import NO_LOG
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.shared_mount import SharedMount
@@ -60,6 +60,19 @@ class MountPlace:
         self.logdir = logdir
         self._shared: dict[SharedMount, tuple[Volume, int]] = {}
 
+    def command(
+        self,
+        volfile_id: str,
+        log_file: str | Path,
+        options: Sequence[str] = (),
+        *,
+        private: bool = False,
+    ) -> mount_commands.Words:
+        """Return the command that mounts a volume from this volfile server, without the point."""
+        return mount_commands.of_volume(
+            self.host, self.port, volfile_id, log_file, options, private=private
+        )
+
     def shared(
         self, volume: Volume, *, client_pid: int, timeout_s: float
     ) -> contextlib.AbstractAsyncContextManager[Path]:
@@ -87,9 +100,12 @@ class MountPlace:
     ) -> AsyncIterator[Path]:
         """Mount the volume and yield its root. Raises MountFailed.
 
-        Files are also accessible by gfid under .gfid/. `client_pid` is a negative number that tells
-        GlusterFS's xlators which privileges the client has. `volfile_id` selects a graph other than
-        the client graph. `directory` sets a fixed mount point.
+        `client_pid` is a negative number that tells GlusterFS's xlators which privileges the client
+        has. `volfile_id` selects a graph other than the client graph. Only root can reach the mount,
+        and files are also accessible by gfid under .gfid/.
+
+        `directory` sets a fixed mount point, which other users may be able to reach. Such a mount is
+        read-only and has no .gfid/, which would bypass the permissions of directories.
         """
         if not os.path.exists(FUSE):
             raise MountFailed(
@@ -99,12 +115,16 @@ class MountPlace:
             )
         path = str(self.logdir / f"{volume}-mount.log")
         log = path if await DISKS.run(self.logdir, log_errors.can_log, path) else NO_LOG
+        private = directory is None
         if directory is None:
             directory = self._new_directory(volume)
         else:
             directory.mkdir(parents=True, exist_ok=True)
         offset = log_errors.size_of(log)
-        process = await self._start(volfile_id or volume, client_pid, directory, log, options)
+        access = "--aux-gfid-mount" if private else "--read-only"
+        options = (*options, f"--client-pid={client_pid}", access, "--no-daemon")
+        command = self.command(volfile_id or volume, log, options, private=private)
+        process = await _start(command, directory)
         try:
             await _until_mounted(
                 process, directory, volume, lambda: log_errors.errors_since(log, offset), timeout_s
@@ -116,6 +136,8 @@ class MountPlace:
     def _new_directory(self, volume: str) -> Path:
         try:
             (self.rundir / DIRECTORY).mkdir(parents=True, exist_ok=True)
+            # The mode of the mount point itself does not count, because the volume's root covers it.
+            (self.rundir / DIRECTORY).chmod(0o700)
             return Path(tempfile.mkdtemp(prefix=f"{volume[:40]}-", dir=self.rundir / DIRECTORY))
         except OSError as error:
             raise MountFailed(
@@ -123,43 +145,24 @@ class MountPlace:
                 "run `gd2 health` to find a disk that is full or read-only",
             ) from error
 
-    async def _start(
-        self, volfile_id: str, client_pid: int, directory: Path, log: str, options: Sequence[str]
-    ) -> asyncio.subprocess.Process:
-        server = (
-            "-s",
-            self.host,
-            "--volfile-server-port",
-            str(self.port),
-            "--volfile-id",
-            volfile_id,
-        )
-        words = (
-            *server,
-            *options,
-            f"--client-pid={client_pid}",
-            "--aux-gfid-mount",
-            "-l",
-            log,
-            "-N",
+
+async def _start(command: Sequence[str], directory: Path) -> asyncio.subprocess.Process:
+    nothing = asyncio.subprocess.DEVNULL
+    try:
+        return await asyncio.create_subprocess_exec(
+            *command,
             str(directory),
+            stdin=nothing,
+            stdout=nothing,
+            stderr=nothing,
+            start_new_session=True,
         )
-        nothing = asyncio.subprocess.DEVNULL
-        try:
-            return await asyncio.create_subprocess_exec(
-                "glusterfs",
-                *words,
-                stdin=nothing,
-                stdout=nothing,
-                stderr=nothing,
-                start_new_session=True,
-            )
-        except OSError as error:
-            directory.rmdir()
-            raise MountFailed(
-                f"cannot start glusterfs: {error.strerror}; check that the GlusterFS client "
-                "is installed"
-            ) from error
+    except OSError as error:
+        directory.rmdir()
+        raise MountFailed(
+            f"cannot start glusterfs: {error.strerror}; check that the GlusterFS client "
+            "is installed"
+        ) from error
 
 
 async def _until_mounted(

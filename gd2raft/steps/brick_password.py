@@ -11,7 +11,7 @@ from gd2raft.core import model
 from gd2raft.core.addresses import canonical, hosts_of, is_loopback
 from gd2raft.core.security import exposure
 from gd2raft.core.security.peer_access import is_squashed
-from gd2raft.core.volumes.shared_storage import is_for_peers_only
+from gd2raft.core.volumes.shared_storage import REKEY_COMMAND, is_for_peers_only
 from gd2raft.core.wording import some
 from gd2raft.steps.step import (
     Facts,
@@ -41,7 +41,10 @@ async def do(context: StepContext, arguments: BrickPassword) -> Facts:
 
 def _remedy(volume: model.Volume) -> str:
     if is_for_peers_only(volume.name):
-        return f"unmount it on all peers, run `gd2 volume rekey {volume.name}`, and mount it again"
+        return (
+            f"run `{REKEY_COMMAND}`, which remounts it on all peers. That drops the locks on it and "
+            "interrupts SMB shares, and you must repeat any mount that you have made yourself"
+        )
     if is_squashed(volume):
         return (
             "if they are not mounted with no-root-squash and auth.allow admits them, run: "

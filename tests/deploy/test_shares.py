@@ -17,6 +17,7 @@ from pathlib import Path
 
 import pytest
 import share_oracle_kit as oracle
+from kit.local_user import PLANT, gains, mounts
 from share_kit import MOUNT, Console, codes, got, pool_of, put, refusal
 
 from bench.advice.follower import Follower
@@ -242,6 +243,29 @@ class TestUse:
         )
         assert site.smbclient("get .meta/graphs/active/volfile x", share="root").returncode
         site.run("gd2 -y share remove root && gd2 -y volume reset data features.uss")
+
+    def test_nobody_gains_nothing_from_the_mounts_of_shares(self, site: Office) -> None:
+        shell = site.servers[0].run
+        lock_mount = LOCK_FILE.removesuffix("/ctdb/lock")
+        for directory in (MOUNT, lock_mount):
+            shell(PLANT.format(directory))
+        shell("gd2 snapshot create planted data no-timestamp")
+
+        def points() -> list[str]:
+            return [point for point in mounts(shell) if point.startswith("/run/gluster/")]
+
+        until("the snapshot is mounted", lambda: any(":versions" in point for point in points()))
+        found = {point: gains(shell, point) for point in points()}
+        assert found[MOUNT] == found[lock_mount] == {"reached"}
+        assert all(each <= {"reached"} for each in found.values()), found
+        shell(f"rm {{{MOUNT},{lock_mount}}}/{{id,zero}}; gd2 -y snapshot delete planted")
+
+    def test_shares_work_after_shared_storage_gets_a_new_password(self, site: Office) -> None:
+        show = "gluster system:: getspec gluster_shared_storage | grep -m 1 'option password'"
+        before = site.run(show)
+        output = site.run("gd2 -y volume rekey gluster_shared_storage force 2>&1")
+        assert "warning" not in output.lower() and site.run(show) != before
+        assert site.opens() and len(site.holders()) == 1
 
     def test_the_advice_about_an_open_volume_closes_it_to_other_machines(
         self, site: Office

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from kit.georep import glusterfind_changes
+from kit.local_user import META_GFID
 from kit.waiting import until
 
 from bench.rig.pool import GD2RAFT, Done, Pool, pools
@@ -106,6 +107,8 @@ def test_the_mountbroker_gives_a_user_only_the_granted_volume(site: Pool) -> Non
     mounts = Path(f"/proc/{site.hosts[0].pid}/mounts")
     (line,) = (line for line in mounts.read_text().splitlines() if "mountbroker" in line)
     assert "nosuid,nodev" in line
+    for hidden in (".meta", f".gfid/{META_GFID}"):
+        assert run_as("geo", "cat", f"{path}/{hidden}/graphs/active/volfile").returncode == 1
     assert broker("nobody", "umount", path, "lazy").returncode == 1
     assert broker("geo", "umount", path, "lazy").returncode == 0
     assert "mountbroker" not in mounts.read_text()

@@ -66,7 +66,9 @@ def test_only_peers_can_mount_shared_storage(make_pool: MakePool) -> None:
         refused = server.call("POST", f"/v1/volumes/{SHARED}/rekey")
         assert "depend on its current password" in refused.message
 
-        server.must("DELETE", f"/v1/peers/{peer.id}")
+        detached = server.gd2_done("peer", "detach", peer.id)
+        assert f"{SHARED} keeps its password until you run `gd2 volume rekey" in detached.prose
+        assert "new passwords automatically" not in detached.prose
         health_says(server, "VOLUME_KEYS_KNOWN", SHARED)
 
         def former_peer_is_refused() -> bool:
@@ -105,6 +107,10 @@ def test_the_option_creates_mounts_and_deletes_the_volume() -> None:
         site.until_connected()
         switch(site, "enable")
         site.gluster("volume", "reset", "all")
+        assert mounts(site) == [1, 1, 1]
+
+        site.gd2("volume", "rekey", SHARED, "force")
+        assert [shared_file(site, at).read_text() for at in range(3)] == ["text"] * 3
         assert mounts(site) == [1, 1, 1]
 
         # Enabling the option again also repairs a mount whose client has died.

@@ -13,6 +13,7 @@ from gd2cli.output.tables import table
 from gd2cli.problems import Problem
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, one_of
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -205,7 +206,9 @@ def rekey_volume(session: Session, words: Parsed) -> None:
     volume = words.name(0)
     if body := words.given("force"):
         session.confirm(
-            f"Mounts of {volume} on peers that are not listed in auth.allow will stop working."
+            f"All peers will mount {volume} again, which drops its locks and interrupts SMB shares."
+            if is_for_peers_only(volume)
+            else f"Mounts of {volume} on peers that are not listed in auth.allow will stop working."
         )
     answer = session.write("POST", "volumes", volume, "rekey", body=body)
     session.show(answer, lambda _: f"volume rekey: success: {volume}")
@@ -251,7 +254,8 @@ COMMANDS = {
         "Rotate the volume's internal password while the volume is running. Peers use this "
         "password to access each other's bricks, and detaching a peer rotates it automatically.\n\n"
         "With force, the password is rotated even if a peer is offline or a mount on a peer "
-        "needs the old password.",
+        "needs the old password. Shared storage is never rotated automatically. It needs force, "
+        "which also remounts it on all peers.",
         rekey_volume,
         examples=("gd2 volume rekey data",),
     ),

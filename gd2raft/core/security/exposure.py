@@ -10,7 +10,7 @@ from gd2raft.core.security import restored_access, secret_rotation, volume_autho
 from gd2raft.core.security.peer_access import is_squashed
 from gd2raft.core.volumes import client_addresses, own_bricks
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.shared_storage import is_for_peers_only
+from gd2raft.core.volumes.shared_storage import REKEY_COMMAND, is_for_peers_only
 from gd2raft.core.wording import some
 
 
@@ -122,11 +122,17 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
     )
     if old := [user.name for user in users.all_users(view) if not user.public_key]:
         yield f"user secrets created by 0.2.0 stop working: run `gd2 user renew` for {some(old)}"
-    if guarded := [volume.name for volume in view.volumes() if is_guarded(volume)]:
+    guarded = [volume.name for volume in view.volumes() if is_guarded(volume)]
+    if automatic := [name for name in guarded if not is_for_peers_only(name)]:
         when = "" if enabled(view, "live-keys") else " once all peers are upgraded"
         yield (
             f"these volumes get new passwords automatically{when} (`gd2 health` lists any that are "
-            f"still waiting): {some(guarded)}"
+            f"still waiting): {some(automatic)}"
+        )
+    for name in filter(is_for_peers_only, guarded):
+        yield (
+            f"{name} keeps its password until you run `{REKEY_COMMAND}`, which remounts it on all "
+            "peers and interrupts SMB shares"
         )
     if clear := [v.name for v in view.volumes() if is_guarded(v) and is_clear(v)]:
         limit = (

@@ -7,6 +7,8 @@ internal password, and only root on a peer receives a volfile that contains the 
 NAME = "gluster_shared_storage"
 BRICK_DIRECTORY = "ss_brick"
 """Its brick on each peer, which is the only brick inside glusterd's working directory."""
+REKEY_COMMAND = f"gd2 volume rekey {NAME} force"
+"""Changes the password and replaces the daemon's mounts, which lose their locks."""
 
 
 def is_for_peers_only(volume_name: str) -> bool:

@@ -16,6 +16,7 @@ from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError
 from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.security import exposure, secret_rotation, volume_authority
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 
@@ -42,7 +43,9 @@ class PasswordRotation:
 
     async def _reconcile(self, context: FeatureContext) -> float | None:
         view = context.view()
-        due = exposure.known_passwords(view) if enabled(view, "live-keys") else []
+        known = exposure.known_passwords(view) if enabled(view, "live-keys") else []
+        # A new password ends the mounts of shared storage, and CTDB would lose its lock.
+        due = [name for name in known if not is_for_peers_only(name)]
         rotated = [await _rotate(context, name) for name in due]
         self._pause_s = 0.0 if all(rotated) else min(RETRY_MAX_S, 2 * self._pause_s or RETRY_S)
         return self._pause_s or None

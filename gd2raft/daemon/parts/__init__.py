@@ -33,6 +33,7 @@ from gd2raft.daemon.controllers import (
     fragments,
     key_rotation,
     later_brick_lists,
+    mount_restrictions,
     rolled_back_bricks,
     self_heal,
     stale_volfiles,
@@ -309,6 +310,7 @@ class Parts:
             self_heal.controller(self.local.context, self.observer.local),
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.local.gluster.certificates),
+            mount_restrictions.controller(self.storage.mount_points),
             self.stale.controller(),
             VoterSurvey(self.pool, self.link.peers, self.machine).controller(),
             Controller(

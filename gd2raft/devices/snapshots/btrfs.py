@@ -25,6 +25,7 @@ from gd2raft.devices.snapshots.backend import Room, Unsuitable, Usage, check_roo
 from gd2raft.devices.snapshots.ioctl import ioctl
 from gd2raft.durable_files import sync_file_system
 from gd2raft.mount_table import Mount
+from gd2raft.process import mount_commands
 from gd2raft.process.disk_calls import DISKS
 
 T = TypeVar("T")
@@ -101,8 +102,8 @@ class Btrfs:
         await _at_top(location, destroy)
 
     async def attach(self, location: Location) -> Words:
-        options = f"rw,noatime,subvol=/{location.name}"
-        return ("mount", "-t", "btrfs", "-o", options, await _device_of(location.disk))
+        options = ("rw", "noatime", f"subvol=/{location.name}")
+        return mount_commands.of_disk("btrfs", await _device_of(location.disk), options)
 
     async def detach(self, location: Location) -> None:
         pass
@@ -156,6 +157,7 @@ async def _device_of(disk: str) -> str:
 
 @contextlib.contextmanager
 def _top_level(device: str) -> Iterator[int]:
+    """Yield a mount that is attached nowhere, so that no other process can reach it."""
     context = _syscall(FSOPEN, b"btrfs", CLOEXEC)
     try:
         _syscall(FSCONFIG, context, SET_STRING, b"source", os.fsencode(device), 0)

@@ -21,6 +21,7 @@ from gd2raft.devices import mounts
 from gd2raft.devices.run_command import DeviceAway
 from gd2raft.devices.snapshots import backends
 from gd2raft.mount_table import is_mounted
+from gd2raft.process import mount_commands
 from gd2raft.process.disk_calls import DISKS
 
 HIDDEN = ".gd2-root"
@@ -37,7 +38,8 @@ async def mount(copy: DiskCopy, location: Location) -> None:
         brick = f"{root}/{location.subdir}"
         await DISKS.run(brick, os.setxattr, brick, VOLUME_ID, uuid.UUID(copy.mark).bytes)
     if not (direct or is_mounted(copy.path)):
-        await mounts.mount(("mount", "--bind", f"{root}/{location.subdir}", copy.path), copy.path)
+        words = mount_commands.of_directory(f"{root}/{location.subdir}")
+        await mounts.mount((*words, copy.path), copy.path)
 
 
 async def unmount(copy: DiskCopy, location: Location, *, detach: bool = True) -> None:

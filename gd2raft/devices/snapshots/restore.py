@@ -27,6 +27,7 @@ from gd2raft.devices.snapshots import backends, directories, mounting, room
 from gd2raft.devices.snapshots.backend import Unsuitable, room_in
 from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import Mount, is_mounted
+from gd2raft.process import mount_commands
 from gd2raft.process.disk_calls import DISKS
 
 GROW_S = 1800.0
@@ -178,5 +179,5 @@ async def _mount(exchange: Exchange) -> None:
         if each.point == whole:
             words = await backends.of(exchange.live).attach(exchange.live)
         else:
-            words = ("mount", "--bind", f"{whole}/{each.root}")
+            words = mount_commands.of_directory(f"{whole}/{each.root}")
         await mounts.mount((*words, each.point), each.point)

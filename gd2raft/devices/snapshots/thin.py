@@ -21,6 +21,7 @@ from gd2raft.devices.snapshots import thin_kernel
 from gd2raft.devices.snapshots.backend import Room, Unsuitable, Usage
 from gd2raft.devices.snapshots.thin_kernel import ActiveThin
 from gd2raft.mount_table import Mount
+from gd2raft.process import mount_commands
 
 CHANGE_S = 60.0
 
@@ -130,8 +131,7 @@ class Thin:
         options = [each for each in location.options.split(",") if each not in ("", "ro", "nouuid")]
         options += ["nouuid"] if location.fstype == "xfs" else []
         options += durable_names.missing(location.fstype, options)
-        kind = location.fstype or "auto"
-        return ("mount", "-t", kind, "-o", ",".join(options) or "rw", found.lv_dm_path)
+        return mount_commands.of_disk(location.fstype or "auto", found.lv_dm_path, options)
 
     async def detach(self, location: Location) -> None:
         found = _find(await self._group(location), location.name)

@@ -52,12 +52,8 @@ async def mount(place: MountPlace, root: Path, user: pwd.struct_passwd, volume: 
     made = BrokerMount(root / LINKS / private.name, private / volume, user.pw_uid)
     log_file = str(place.logdir / f"{volume}-mountbroker.log")
     offset = log_errors.size_of(log_file)
-    command = (
-        *("glusterfs", "-s", place.host, f"--volfile-server-port={place.port}"),
-        *(f"--volfile-id={volume}", f"--user-map-root={user.pw_name}", f"--log-file={log_file}"),
-        # The user acts as root inside the volume, and must not gain privileges through it.
-        *("--fuse-mountopts=nosuid,nodev", "--aux-gfid-mount", "--acl", "--client-pid=-1"),
-    )
+    options = (f"--user-map-root={user.pw_name}", "--aux-gfid-mount", "--acl", "--client-pid=-1")
+    command = place.command(volume, log_file, options)
     try:
         await asyncio.to_thread(made.point.mkdir)
         await asyncio.to_thread(made.link.symlink_to, Path("..", made.point.relative_to(root)))

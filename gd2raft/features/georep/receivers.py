@@ -27,6 +27,7 @@ async def start(context: FeatureContext, home: Path) -> str:
     if (secondary := next(found, None)) is None or not secondary.receives:
         return "the volume no longer accepts this primary"
     name, mounts = str(1 + secrets.randbelow(10**9)), context.mounts
+    log_file = mounts.logdir / f"{secondary.volume}-receiver.log"
     settings = {
         "name": name,
         "user": secondary.user,
@@ -34,11 +35,7 @@ async def start(context: FeatureContext, home: Path) -> str:
         "socket": str(home / SOCKETS / name),
         "control": str(home / CONTROL),
         "syncdaemon": str(tools.syncdaemon()),
-        "client": [
-            *("glusterfs", "-s", mounts.host, f"--volfile-server-port={mounts.port}"),
-            f"--volfile-id={secondary.volume}",
-            f"--log-file={mounts.logdir / f'{secondary.volume}-receiver.log'}",
-        ],
+        "client": mounts.command(secondary.volume, log_file),
     }
     answer = await asyncio.to_thread(_spawn, msgspec.json.encode(settings).decode())
     return name if answer == "ready" else f"cannot start a receiver: {answer}"

@@ -12,6 +12,7 @@ from gd2raft.core.volumes import previous_versions
 from gd2raft.core.volumes.shared_storage import NAME as LOCK_VOLUME
 from gd2raft.features.share import records
 from gd2raft.features.share.records import Share, User
+from gd2raft.process import mount_commands
 
 SMB_CONF = Path("/etc/samba/smb.conf")
 INCLUDED = Path("/etc/samba/local.conf")
@@ -46,9 +47,7 @@ _FOR_USERS = (
     *UNCACHED,
     # Samba searches a directory for each new name, and needs no attributes for that.
     "--use-readdirp=no",
-    # No name contains a slash, so this hides `.meta`, which shows the volume's password, and
-    # `.snaps`, which ignores ACLs.
-    "--xlator-option=meta-autoload.meta-dir-name=./",
+    # No name contains a slash, so this hides `.snaps`, which ignores ACLs.
     "--xlator-option=*-snapview-client.snapshot-directory=./",
     "--xlator-option=*-snapview-client.show-snapshot-directory=off",
 )
@@ -259,14 +258,13 @@ def _mounts(view: model.View, shares: list[Share]) -> Iterator[_Mount]:
 def _mount_unit(mount: _Mount, machine: Machine) -> str:
     point, names = f"{MOUNTS}/{mount.directory}", mount.shares
     log = f"{machine.logdir}/share-{mount.directory.partition('/')[0]}.log"
-    client = (
-        f"{machine.glusterfs} --volfile-server={machine.host} --volfile-server-port={machine.port}",
-        f'--volfile-id=/{mount.volfile} --process-name=fuse "--log-file={log}"',
-        # Samba identifies a file by its mount's source. With this text, `fileid` agrees with the
-        # module `glusterfs_fuse` on a peer that still runs 1.0.0.
-        f"--fs-display-name=/{mount.volfile}",
-        *(*mount.options, point),
+    # Samba identifies a file by its mount's source. With this name, `fileid` agrees with the module
+    # `glusterfs_fuse` on a peer that still runs 1.0.0.
+    options = ("--process-name=fuse", f"--fs-display-name=/{mount.volfile}", *mount.options)
+    command = mount_commands.of_volume(
+        machine.host, machine.port, f"/{mount.volfile}", log, options, program=machine.glusterfs
     )
+    client = [f'"{word}"' if " " in word else word for word in (*command, point)]
     return _lines(
         MARK,
         "[Unit]",

@@ -189,9 +189,15 @@ async def _hand_over(context: StepContext, arguments: Arguments) -> Facts:
     return {}
 
 
+async def _remount_lock(context: StepContext, arguments: Arguments) -> Facts:
+    await context.features.instance(Server).remount_lock_volume()
+    return {}
+
+
 QUERY = PeerQuery("share-report", look, ShareReportQuery)
 SESSIONS = PeerQuery(records.SESSIONS_QUERY, _own_sessions)
 STEPS = (
     StepCode(step_kinds.FOLLOW, _follow),
+    StepCode(step_kinds.REMOUNT_LOCK, _remount_lock),
     StepCode(step_kinds.HAND_OVER, _hand_over, nothing_to_undo),
 )

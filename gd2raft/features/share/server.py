@@ -13,6 +13,7 @@ from pathlib import Path
 
 from gd2raft.core import model, plan
 from gd2raft.core.kv import Event, Expect
+from gd2raft.core.volumes import shared_storage
 from gd2raft.durable_files import write_durably
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
@@ -46,6 +47,14 @@ class Server:
             except (OSError, StepFailed) as error:
                 self.problem = str(error)
                 raise error if isinstance(error, StepFailed) else StepFailed(str(error)) from None
+
+    async def remount_lock_volume(self) -> None:
+        """Mount CTDB's lock volume again, and restart CTDB around that. Raises StepFailed."""
+        unit = files.MOUNT_UNIT.format(shared_storage.NAME)
+        async with self._lock:
+            if unit in _mount_units():
+                await _systemctl("stop", files.CTDB_UNIT, unit)
+        await self.follow()
 
     async def _follow(self, view: model.View) -> None:
         # A state that has not caught up may be older than the files, so it only starts them.

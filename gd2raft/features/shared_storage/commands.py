@@ -10,6 +10,7 @@ from gd2raft.commands.cluster_reset import ClusterReset
 from gd2raft.commands.cluster_set import ClusterSet
 from gd2raft.commands.create_request import VolumeCreate
 from gd2raft.commands.volume_delete import VolumeDelete
+from gd2raft.commands.volume_rekey import VolumeRekey
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_stop import VolumeStop
 from gd2raft.core import model, plan
@@ -34,6 +35,11 @@ FOLLOW_MOUNT = StepKind(
     "shared-storage.follow-mount",
     Arguments,
     missed=f"this peer has yet to mount or unmount {MOUNT_POINT}, and keeps trying",
+)
+REMOUNT = StepKind(
+    "shared-storage.remount",
+    Arguments,
+    missed=f"this peer mounts {MOUNT_POINT} again once the bricks have refused its old password",
 )
 
 
@@ -96,6 +102,13 @@ def unmount_before_stop(view: View, request: VolumeStop, planned: Plan) -> Plan:
     return replace(planned, after=(*_follow_mounts(view), *planned.after))
 
 
+def remount_after_rekey(view: View, request: VolumeRekey, planned: Plan) -> Plan:
+    """Replace every peer's mount, because a mount keeps the password that it started with."""
+    if request.volume != NAME or not request.force or wanted_volume(view) is None:
+        return planned
+    return replace(planned, after=(*planned.after, *_follow_mounts(view, REMOUNT)))
+
+
 def _requested(view: View, request: ClusterSet) -> str:
     """Return the value that the request gives the option under any of its names, or ""."""
     given = {options.find(view.options, name).name: text for name, text in request.options.items()}
@@ -112,8 +125,8 @@ def _brick_peers(view: View) -> list[model.Peer]:
     return usable[:REPLICAS_MAX]
 
 
-def _follow_mounts(view: View) -> tuple[Barrier, ...]:
+def _follow_mounts(view: View, kind: StepKind[Arguments] = FOLLOW_MOUNT) -> tuple[Barrier, ...]:
     """Return the steps that wait for the mounts. A peer with an older daemon has no such step."""
-    peers = [peer.id for peer in view.peers() if FOLLOW_MOUNT.name in peer.steps]
-    steps = tuple(FOLLOW_MOUNT.at(peer_id, Arguments(), must=False) for peer_id in peers)
+    peers = [peer.id for peer in view.peers() if kind.name in peer.steps]
+    steps = tuple(kind.at(peer_id, Arguments(), must=False) for peer_id in peers)
     return (steps,) if steps else ()

@@ -10,10 +10,11 @@ FEATURE = Feature(
     amend={
         "cluster-set": commands.amend_set,
         "cluster-reset": commands.keep_on_reset,
+        "volume-rekey": commands.remount_after_rekey,
         "volume-start": commands.mount_after_start,
         "volume-stop": commands.unmount_before_stop,
     },
     follow_ups={"cluster-set": commands.follow_set},
-    steps=(brick_step.STEP, mounting.STEP),
+    steps=(brick_step.STEP, *mounting.STEPS),
     controllers=(mounting.CONTROLLER,),
 )

@@ -8,13 +8,15 @@ mount point names the mounted volume, and marks the mount as ours to remove.
 from __future__ import annotations
 
 import asyncio
+import os
 import re
 from pathlib import Path
 
+from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.plan import Arguments
 from gd2raft.core.volumes.shared_storage import NAME
-from gd2raft.devices import run_command
+from gd2raft.devices import mounts, run_command
 from gd2raft.durable_files import write_durably
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
@@ -25,11 +27,13 @@ from gd2raft.process import log_errors
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+from gd2raft.tasks import loop_time
 
 NOTE = Path(f"{MOUNT_POINT}.volume-id")
 FSTAB = Path("/etc/fstab")
 FSTAB_LINE = re.compile(rf"^[^#\s]+:/{NAME}[ \t]+(/var)?{MOUNT_POINT}/?[ \t].*\n?".encode(), re.M)
 MOUNT_S, CHECK_EVERY_S, RETRY_S = 25.0, 10.0, 2.0
+REMOUNT_S = 15.0
 QUIET_FAILURES = 10
 """After a boot, the first attempts fail until enough bricks run. Later failures are reported."""
 
@@ -41,7 +45,7 @@ class SharedMount:
         self._lock = asyncio.Lock()
         self._client: Path | None = None
 
-    async def follow(self) -> None:
+    async def follow(self, *, remount: bool = False) -> None:
         """Mount or unmount as the state requires. Raises MountFailed."""
         if not self._context.has_glusterd_socket:
             return
@@ -49,7 +53,7 @@ class SharedMount:
             view = self._context.view()
             try:
                 if volume := commands.wanted_volume(view):
-                    await self._keep_mounted(volume)
+                    await self._keep_mounted(volume, remount)
                 elif self._context.current and NOTE.exists():
                     await _unmount()
                     if not commands.is_enabled(view):
@@ -61,10 +65,13 @@ class SharedMount:
                     "retries automatically"
                 ) from error
 
-    async def _keep_mounted(self, volume: model.Volume) -> None:
+    async def _keep_mounted(self, volume: model.Volume, remount: bool) -> None:
         noted = NOTE.read_text() if NOTE.exists() else ""
-        is_right = is_mounted(MOUNT_POINT) and noted in ("", volume.id)
-        if not (is_right and await DISKS.run(MOUNT_POINT, self._client_runs)):
+        found = [mount for mount in mount_table.mounts() if mount.point == MOUNT_POINT]
+        is_right = bool(found) and noted in ("", volume.id) and not remount
+        if is_right and await DISKS.run(MOUNT_POINT, self._client_runs):
+            await mounts.restrict(found)
+        else:
             await _unmount()
             await self._mount(volume)
         if noted != volume.id:
@@ -81,10 +88,9 @@ class SharedMount:
         log_file = str(place.logdir / f"{NAME}-mount.log")
         offset = log_errors.size_of(log_file)
         await asyncio.to_thread(Path(MOUNT_POINT).mkdir, parents=True, exist_ok=True)
-        server = ("-s", place.host, f"--volfile-server-port={place.port}")
-        own = (f"--volfile-id=/{volume.name}", f"--log-file={log_file}", "--process-name=fuse")
+        command = place.command(f"/{volume.name}", log_file, ["--process-name=fuse"])
         try:
-            await run_command.run(["glusterfs", *server, *own, MOUNT_POINT], MOUNT_S)
+            await run_command.run([*command, MOUNT_POINT], MOUNT_S)
         except run_command.ProvisionFailed as error:
             await _unmount()
             why = log_errors.errors_since(log_file, offset) or error
@@ -135,7 +141,26 @@ async def _follow(context: StepContext, arguments: Arguments) -> Facts:
     return {}
 
 
-STEP = StepCode(commands.FOLLOW_MOUNT, _follow)
+async def _remount(context: StepContext, arguments: Arguments) -> Facts:
+    """Mount until the mount works. A brick that lacks the new password yet makes the client exit."""
+    deadline = loop_time() + REMOUNT_S
+    while context.features.has_glusterd_socket:
+        try:
+            await context.features.instance(SharedMount).follow(remount=True)
+            await DISKS.run(MOUNT_POINT, os.statvfs, MOUNT_POINT, timeout_s=MOUNT_S)
+            if is_mounted(MOUNT_POINT):
+                break
+            why = "the bricks refuse the new password"
+        except (MountFailed, OSError) as error:
+            why = str(error)
+        if loop_time() > deadline:
+            hint = f"check its bricks with `gd2 volume status {NAME}`"
+            raise StepFailed(f"{MOUNT_POINT} does not work: {why}", hint=hint)
+        await asyncio.sleep(RETRY_S)
+    return {}
+
+
+STEPS = (StepCode(commands.FOLLOW_MOUNT, _follow), StepCode(commands.REMOUNT, _remount))
 CONTROLLER = Controller(
     name="shared storage mount",
     reconcile=_reconcile,

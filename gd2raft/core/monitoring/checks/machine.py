@@ -109,6 +109,15 @@ NAMES_NOT_DURABLE = Code(
     "the peer in maintenance. A remount does not apply it. btrfs has no such option, so keep "
     "databases on XFS, and accept the limit with `gd2 health acknowledge NAMES_NOT_DURABLE`.",
 )
+MOUNT_SHOWS_PASSWORD = Code(
+    "MOUNT_SHOWS_PASSWORD",
+    Severity.INFO,
+    "A mount that an earlier release, glusterd or /etc/fstab has made shows a volume's internal "
+    "password to other users of the peer. See [local users](../security.md#local-users).",
+    "For shared storage, remove its line from /etc/fstab if there is one. Then run "
+    "`gd2 volume rekey gluster_shared_storage force`, which remounts it on all peers and interrupts "
+    "SMB shares. For a secondary volume, restart the session, and then rotate that volume's password.",
+)
 PROCESS_OUTDATED = Code(
     "PROCESS_OUTDATED",
     Severity.INFO,

@@ -16,6 +16,7 @@ from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security import api_tokens, exposure, volume_authority, volume_tls
 from gd2raft.core.security.rest_options import plain_http
+from gd2raft.core.volumes.shared_storage import REKEY_COMMAND, is_for_peers_only
 from gd2raft.core.wording import duration
 
 CERTIFICATE_ENDS = Code(
@@ -51,9 +52,10 @@ TLS_PENDING = Code(
 VOLUME_KEYS_KNOWN = Code(
     "VOLUME_KEYS_KNOWN",
     Severity.INFO,
-    "A detached peer knows the internal password of a volume that uses `auth.allow` or "
-    "squashing. The password is rotated automatically. Rotation waits for offline peers with "
-    "bricks, for a rebalance, and for mounts on peers that need the old password.",
+    "A detached peer knows the internal password of shared storage, or of a volume that uses "
+    "`auth.allow` or squashing. Except for shared storage, the password is rotated automatically. "
+    "Rotation waits for offline peers with bricks, for a rebalance, and for mounts on peers that "
+    "need the old password.",
     "Run `gd2 volume rekey VOLUME` to rotate the password now or to see what prevents it. The "
     "volume stays available.",
     "gd2 volume rekey {volume}",
@@ -123,7 +125,11 @@ def _of_tokens(view: model.View, now: float) -> Iterator[Finding]:
 def _of_keys(view: model.View) -> Iterator[Finding]:
     for name in exposure.known_passwords(view):
         what = f"a former peer knows the password of volume {name}"
-        yield Finding(VOLUME_KEYS_KNOWN.name, what, About.VOLUME, name, volume=name)
+        found = Finding(VOLUME_KEYS_KNOWN.name, what, About.VOLUME, name, volume=name)
+        if is_for_peers_only(name):
+            do = f"Run `{REKEY_COMMAND}`, which remounts it on all peers and interrupts SMB shares."
+            found = found._replace(do=do, run=REKEY_COMMAND)
+        yield found
     if what := exposure.known_authority(view):
         renewing = (authority := volume_authority.find(view)) is not None and authority.renewing
         do = (

@@ -17,7 +17,7 @@ from .batch import Batch
 from .brick_files import Brick
 from .changelog_files import Index, index_paths, read_mark
 from .changelog_reader import Reader
-from .mount_options import FRESH
+from .mount_options import FRESH, RESTRICTED
 from .patches import POLL_S
 from .session_files import Notes, launch, option, read_json, session_file, use_private_directory
 from .unlogged import Unlogged
@@ -126,7 +126,8 @@ def adjust() -> None:
     patches.replace("primary.CHANGELOG_ROLLOVER_TIME", wanted["rollover_s"] + 1)
     patches.wrap("primary.GPrimaryCommon.should_crawl", should_crawl)
     patches.wrap(
-        "resource.Mounter.__init__", lambda init, mounter, given: init(mounter, [*given, *FRESH])
+        "resource.Mounter.__init__",
+        lambda init, mounter, given: init(mounter, [*given, *FRESH, *RESTRICTED]),
     )
     patches.poll_quickly("resource", "inhibit")
     patches.poll_quickly("primary", "crawl")

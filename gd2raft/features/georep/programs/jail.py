@@ -72,7 +72,7 @@ class Jail:
     def _mount_volume(self, point: Path, client_pid: int) -> None:
         point.mkdir(exist_ok=True)
         options = [*FRESH, f"client-pid={client_pid}", f"user-map-root={self._user.pw_name}"]
-        options += ["fuse-mountopts=nosuid,nodev", "aux-gfid-mount", "acl", "no-daemon"]
+        options += ["aux-gfid-mount", "acl", "no-daemon"]
         options += ["capability"] if client_pid == CLIENT_PID else [IN_ALL_SETS]
         nothing, deadline = subprocess.DEVNULL, time.monotonic() + MOUNT_S
         command = [*self._client, *(f"--{each}" for each in options), str(point)]

@@ -13,6 +13,8 @@ keeps names and attributes for a second, which is the shortest pause between two
 Write-behind would report a failed write to the next `close` of any descriptor of that file. rsync
 first closes the one through which it read the old contents, ignores that result, and exits with 0.
 """
+RESTRICTED = ("fuse-mountopts=nosuid,nodev", "xlator-option=meta-autoload.meta-dir-name=./")
+"""Repeats CLIENT_RESTRICTIONS of process/mount_commands.py for the mounts that gsyncd makes."""
 IN_ALL_SETS = "xlator-option=*-dht.lookup-optimize=off"
 """A file on the secondary can lose its link file when several workers change its name. A worker that
 searched only the set to which the name hashes would then create a second file with that name.

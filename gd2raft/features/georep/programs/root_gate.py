@@ -20,16 +20,18 @@ from typing import Any
 PLACES = ("/usr/lib/*", "/usr/libexec", "/usr/lib", "/usr/local/libexec")
 UNBUFFERED = "xlator-option=*-write-behind.pass-through=true"
 """Lets rsync see a failed write, as mount_options.py explains."""
+RESTRICTED = ("fuse-mountopts=nosuid,nodev", "xlator-option=meta-autoload.meta-dir-name=./")
+"""Every user of the secondary can reach gsyncd's mount, which is in /tmp."""
 
 
-def mount_unbuffered(settings: Any) -> None:
+def add_mount_options(settings: Any) -> None:
     get = settings.get
 
-    def with_option(name: str, *more: object, **named: object) -> Any:
+    def with_options(name: str, *more: object, **named: object) -> Any:
         value = get(name, *more, **named)
-        return f"{value} {UNBUFFERED}" if name == "gluster-params" else value
+        return " ".join((value, UNBUFFERED, *RESTRICTED)) if name == "gluster-params" else value
 
-    settings.get = with_option
+    settings.get = with_options
 
 
 def flush(gfids: list[str]) -> list[tuple[str, int | None]]:
@@ -55,7 +57,7 @@ def run_gsyncd(words: list[str]) -> None:
     sys.dont_write_bytecode = True
     sys.path[0], sys.argv = found[0], words
     setattr(configparser.RawConfigParser, "readfp", configparser.RawConfigParser.read_file)  # noqa: B010
-    mount_unbuffered(import_module("gsyncdconfig"))
+    add_mount_options(import_module("gsyncdconfig"))
     gsyncd = import_module("gsyncd")
     import_module("resource").Server.flush = staticmethod(flush)
     gsyncd.main()

@@ -11,6 +11,7 @@ from gd2raft.commands import lookup
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.volume_delete import VolumeDelete
+from gd2raft.commands.volume_rekey import VolumeRekey
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
@@ -29,6 +30,7 @@ from gd2raft.features.share.commands.shares import WRITE_BEHIND, writes_behind
 from gd2raft.features.share.commands.step_kinds import (
     HAND_OVER,
     LOCK,
+    REMOUNT_LOCK,
     Follow,
     follow,
     serving_peers,
@@ -211,9 +213,23 @@ def last_server(view: model.View, stopping: Set[str], staying: Set[str]) -> Iter
         )
 
 
+def _remount_lock(view: View, request: VolumeRekey, planned: Plan) -> Plan:
+    """Replace the mounts of CTDB's lock, which keep the password that they started with."""
+    volume = lookup.volume(view, request.volume)
+    is_mounted = volume.name == shared_storage.NAME and volume.state is model.VolumeState.STARTED
+    peers = filter(None, map(view.peer, serving_peers(view)))
+    able = [peer.id for peer in peers if REMOUNT_LOCK.name in peer.steps]
+    if not (request.force and is_mounted and able):
+        return planned
+    steps = tuple(REMOUNT_LOCK.at(peer_id, Arguments(), must=False) for peer_id in able)
+    serving = follow(able, Follow(wait=True))
+    return replace(planned, after=(*planned.after, steps, *serving))
+
+
 AMENDMENTS: dict[str, Amend] = {
     "volume-stop": _pause,
     "volume-start": _resume,
+    "volume-rekey": _remount_lock,
     "volume-delete": _refuse_delete,
     "snapshot-restore": _keep_options,
     "peer-replace": _replace_server,

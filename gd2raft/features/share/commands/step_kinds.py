@@ -51,6 +51,11 @@ FOLLOW = StepKind(
     timeout_s=60.0,
     missed="it will apply the change to its shares as soon as it can. See `gd2 share status`",
 )
+REMOUNT_LOCK = StepKind(
+    "share.remount-lock",
+    Arguments,
+    missed="it mounts CTDB's lock again once the bricks have refused its old password",
+)
 
 
 def serving_peers(view: model.View) -> tuple[str, ...]:
