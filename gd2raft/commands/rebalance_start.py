@@ -21,7 +21,7 @@ class RebalanceStart(Request, frozen=True, kw_only=True):
     """`option` is "", "fix-layout" or "force".
 
     With "fix-layout", no files are moved. With "force", files are moved even to bricks that have
-    less free space.
+    less free space, and the careful mover also moves open files that are not locked.
     """
 
     volume: str

@@ -130,9 +130,13 @@ def check_moved(view: View, job: jobs.Job | None) -> None:
         # A file that does not fit on its own set goes to another one. GlusterFS's process can meet
         # it there again, and counts a failure. The inspection of the bricks finds every real one.
         return
-    missed = {p: r for p, r in found.items() if r.failures or r.skipped}
+    missed = {}
+    for peer_id, result in found.items():
+        # What our mover skips in a shrink is on the sets that stay.
+        if left := result.failures + (0 if job.careful else result.skipped):
+            missed[peer_id] = left
     if missed:
-        count = sum(r.failures + r.skipped for r in missed.values())
+        count = sum(missed.values())
         names = ", ".join(map(view.host, missed))
         raise Refused(
             f"{counted(count, 'file')} failed to move or {'was' if count == 1 else 'were'} "

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import fcntl
 import os
-import signal
 import sys
 import time
 import traceback
@@ -19,7 +18,7 @@ from gd2raft.migration.messages import WorkerConfig
 from gd2raft.migration.mover import Mover
 from gd2raft.migration.name_patterns import adopt_glusterfs_locale
 from gd2raft.migration.preparation import MustNotMove, Preparation
-from gd2raft.migration.reporter import HANGS_S, Reporter, Stopped
+from gd2raft.migration.reporter import HANGS_S, Reporter, Stopped, set_deadline
 
 LAST_SETTLE_S = 10.0
 BACKGROUND_S = 0.5
@@ -40,7 +39,7 @@ def _work(config: WorkerConfig, reporter: Reporter) -> None:
 
 
 def main() -> None:
-    signal.alarm(HANGS_S)
+    set_deadline(HANGS_S)
     Path("/proc/self/comm").write_text("gd2mover")  # libgfapi gives bricks this name.
     adopt_glusterfs_locale()
     reporter = Reporter()

@@ -43,6 +43,28 @@ class Postponed(Exception):
     """The file cannot move now. The message says why."""
 
 
+class InUse(Postponed):
+    """A program uses the file. GlusterFS's process could not move it safely either."""
+
+
+class _Graphs:
+    """The graphs of libgfapi, which all threads share. Each starts when it is first needed."""
+
+    def __init__(self, volfile: Volfile) -> None:
+        self._volfile = volfile
+        self._started: dict[str | None, Graph] = {}
+        self._starting = threading.Lock()
+
+    def of(self, set_name: str | None) -> Graph:
+        """Return the graph of one set, or for None that of the whole volume."""
+        with self._starting:
+            if set_name not in self._started:
+                volfile = self._volfile
+                text = volfile.set_graph(set_name) if set_name else volfile.volume_graph()
+                self._started[set_name] = Graph(text)
+            return self._started[set_name]
+
+
 class BrickSet:
     """One subvolume of DHT: a replica set, a dispersed set or a single brick."""
 
@@ -56,7 +78,7 @@ class BrickSet:
 
     @functools.cached_property
     def graph(self) -> Graph:
-        return Graph(self._volume.volfile.set_graph(self.name))
+        return self._volume.graphs.of(self.name)
 
     @property
     def data_bricks(self) -> list[BrickFiles]:
@@ -94,9 +116,10 @@ SetLock = tuple[BrickSet, Lock]
 
 
 class VolumeConnection:
-    def __init__(self, config: WorkerConfig) -> None:
+    def __init__(self, config: WorkerConfig, graphs: _Graphs | None = None) -> None:
         self.config = config
         self.volfile = Volfile(config.volfile)
+        self.graphs = graphs or _Graphs(self.volfile)
         named = sorted(zip(self.volfile.sets, config.sets, strict=True))  # DHT uses this order.
         self.sets = [BrickSet(self, name, infos) for name, infos in named]
         self.may_hold_locks = True
@@ -104,7 +127,11 @@ class VolumeConnection:
 
     @functools.cached_property
     def graph(self) -> Graph:
-        return Graph(self.volfile.volume_graph())
+        return self.graphs.of(None)
+
+    def another(self) -> VolumeConnection:
+        """Connect again for another thread, which gets its own locks and shares the graphs."""
+        return VolumeConnection(self.config, self.graphs)
 
     @property
     def bricks(self) -> list[BrickFiles]:
@@ -155,7 +182,7 @@ class VolumeConnection:
         pause_s = RETRY_S
         while not self._try_all(wanted):
             if time.monotonic() > deadline:
-                raise Postponed("a client is changing it")
+                raise InUse("a client is changing it")
             pause_s = min(2 * pause_s, RETRY_MAX_S)
             time.sleep(pause_s)
         try:
@@ -178,7 +205,7 @@ class VolumeConnection:
             (error,) = self.attempt([brick.lock(lock)], patience_s)
             if error:
                 self.may_hold_locks = True  # The brick can still grant the request.
-                raise Postponed("a client is changing it")
+                raise InUse("a client is changing it")
 
     def wait_until_free(self, locks: Iterable[SetLock]) -> None:
         """Wait until the present holders have released these locks."""

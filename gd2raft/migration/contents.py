@@ -38,15 +38,21 @@ def copy_data(
     parts: Iterable[range],
     size: int,
     before_each_part: Callable[[], None],
+    after_each_part: Callable[[int], None],
 ) -> None:
-    """Copy the parts, and leave holes between them. The callback can raise to end the copy."""
+    """Copy the parts, and leave holes between them. The callbacks can raise to end the copy."""
     end = 0
     unsynced_bytes = 0
+    if size > CHUNK_BYTES:
+        # XFS sets aside up to twice the space for a file that grows, so the set would look full.
+        target.file.truncate(size)
+        end = size
     with target.file.opened(os.O_RDWR) as writer:
         for part in parts:
             before_each_part()
             writer.write(part.start, reader.read(part.start, len(part)))
-            end = part.stop
+            after_each_part(len(part))
+            end = max(end, part.stop)
             unsynced_bytes += len(part)
             if unsynced_bytes >= SYNC_BYTES:
                 target.set.sync(target.gfid)

@@ -142,6 +142,9 @@ class OpenFile:
             raise OSError(errno.EIO, "a brick has read only a part of the data")
         return data.raw
 
+    def truncate(self, size: int) -> None:
+        _call("ftruncate", self._descriptor, size, None, None)
+
     def write(self, offset: int, data: bytes) -> None:
         if _call("pwrite", self._descriptor, data, len(data), offset, 0, None, None) != len(data):
             raise OSError(errno.EIO, "a brick has written only a part of the data")

@@ -32,6 +32,9 @@ class LocalCopy:
     def device_number(self) -> int:
         return os.lstat(self._handle).st_rdev
 
+    def used_bytes(self) -> int:
+        return os.lstat(self._handle).st_blocks * 512
+
     def is_sparse(self) -> bool:
         """Return whether the file takes less space than its size. Reserved space counts as used."""
         status = os.lstat(self._handle)

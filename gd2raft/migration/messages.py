@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Literal
 
 import msgspec
@@ -24,7 +25,10 @@ class BrickInfo(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class WorkerConfig(msgspec.Struct, frozen=True, kw_only=True):
-    """`fragments` is the number of a dispersed set's data bricks, and otherwise 1."""
+    """`fragments` is the number of a dispersed set's data bricks, and otherwise 1.
+
+    Up to `lanes` small files move at once. `commit_hash` and `is_widened` are those of the Job.
+    """
 
     task: Task
     how: How
@@ -34,6 +38,18 @@ class WorkerConfig(msgspec.Struct, frozen=True, kw_only=True):
     sets: list[list[BrickInfo]]
     fragments: int
     journal: str
+    lanes: int = 1
+    commit_hash: int = 0
+    is_widened: bool = False
+
+
+def lane_journal(journal: Path, number: int) -> Path:
+    return journal.with_name(f"{journal.name}.{number}")
+
+
+def journals(journal: Path) -> list[Path]:
+    """Return the journals that exist, among a job's own and those of its lanes."""
+    return sorted(journal.parent.glob(f"{journal.name}*"))
 
 
 class Report(msgspec.Struct, frozen=True):

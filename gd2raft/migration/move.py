@@ -7,7 +7,7 @@
     verify    setgid and sticky   link file, synced       the source, and repeat writes
     publish   setgid and sticky   real mode, synced       the target, or both
     retire    link file, synced   real mode               the target
-    unlink    gone                real mode               the target
+    unlink    gone, emptied       real mode               the target
 
 A link file is DHT's pointer to the set that has the data. Its mode is only the sticky bit, and its
 attribute LINK_TO names that set. An error before `publish` undoes the move. After a crash at any
@@ -27,7 +27,7 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 
 import msgspec
@@ -36,18 +36,16 @@ from gd2raft.brick.marks import EC_VERSION, LINK_TO
 from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.durable_files import write_durably
-from gd2raft.migration import contents, holes
-from gd2raft.migration.connection import BrickSet, Postponed, VolumeConnection
+from gd2raft.migration import contents, holes, posix_locks
+from gd2raft.migration.connection import BrickSet, InUse, Postponed, VolumeConnection
 from gd2raft.migration.copies import LINK_MODE, Copies, Name, file_size, is_flagged, is_link
 from gd2raft.migration.local_copy import LocalCopy
 from gd2raft.migration.move_locks import MoveLocks, with_late_marks
+from gd2raft.migration.target_space import SpaceWatch
 from gd2raft.migration.volfiles import OWN
 from gd2raft.sunrpc.brick_files import ACL, DESCRIPTORS, POSIX_LOCKS, Status
 
 LATE_LINK_S = 1.0
-META_LOCK = "glusterfs.lock-migration-meta-lock"
-META_UNLOCK = "glusterfs.lock-migration-meta-unlock"
-"""Between these two, a brick queues requests for POSIX locks. It then sends them to the target."""
 
 
 class JournalEntry(msgspec.Struct, frozen=True):
@@ -74,12 +72,13 @@ class Move(contextlib.ExitStack):
         target: BrickSet,
         brick_path: str,
         gfid: str,
+        journal: Path,
     ) -> None:
         super().__init__()
         self.volume = volume
         self.gfid = gfid
         self.local = LocalCopy(brick_path, gfid)
-        self.journal = Path(volume.config.journal)
+        self.journal = journal
         files = self.enter_context(contextlib.ExitStack())  # The files outlast the locks.
         self.source = Copies(source, gfid, files)
         self.target = Copies(target, gfid, files)
@@ -108,6 +107,7 @@ class Move(contextlib.ExitStack):
         if not is_link(link) or link.values.get(LINK_TO) != self.source.address:
             raise Postponed("it exists on two sets; run `gd2 volume check`")
         self._added_names = [other for other in self.names[1:] if not self.target.has(other)]
+        posix_locks.allow_return(self.volume, self.target.set, self.gfid)
         self.write_journal(status, self.names)
         self._switch_to_target(status, link, tick)
         self.complete(self.names)
@@ -118,6 +118,10 @@ class Move(contextlib.ExitStack):
         # If the replicas differ, we could copy an outdated one and then delete the current one.
         on_source, on_target = self._healthy_on_both(name)
         self._check_unused(on_source, own_descriptors=0)
+        # A program that opened the file before it left the target still has that deleted copy. If
+        # the file returned, its client would see no reason to open it again, and lose every write.
+        if any(status.number(DESCRIPTORS) for status in on_target):
+            raise InUse("a program has kept it open since it left the set that it would return to")
         self.find_names(name, on_source[0])
         if is_link(on_source[0]):  # After a crash, nothing would show which copy has the data.
             raise Postponed("it has the mode of a link file")
@@ -181,8 +185,10 @@ class Move(contextlib.ExitStack):
         brick_ranges: Iterable[range] = [range(status.size)]
         if self.local.is_sparse():
             brick_ranges = holes.data_ranges(self.volume, self.source.set, self.gfid, status.size)
-        parts = contents.chunks(brick_ranges, self.volume.config.fragments, size)
-        contents.copy_data(reader, self.target, parts, size, before_each_part)
+        config = self.volume.config
+        parts = contents.chunks(brick_ranges, config.fragments, size)
+        space = SpaceWatch(config, self.target.set, self.local.used_bytes() * config.fragments)
+        contents.copy_data(reader, self.target, parts, size, before_each_part, space.check_after)
         contents.copy_attributes(self.source, self.target, status)
         self.volume.wait_until_free([self.target.data_lock(OWN)])
         self.target.set.sync(self.gfid)  # A power cut must not publish data that is not on disk.
@@ -216,7 +222,7 @@ class Move(contextlib.ExitStack):
         # A POSIX lock that the source granted from now on would be lost with the source.
         # This comes last, because a queued request fails if the move is then given up.
         self.callback(self._admit_posix_locks)
-        self.source.set.set_attributes(self.gfid, {META_LOCK: 1})
+        posix_locks.hold_back(self.source.set, self.gfid)
         _check_no_posix_lock(self.source.healthy())
 
     def publish(self, mode: int, source: Status) -> None:
@@ -262,9 +268,26 @@ class Move(contextlib.ExitStack):
         The journal is deleted last, so the next worker finishes whatever a crash leaves undone.
         """
         self.retire()  # This comes first, or an open descriptor would write to a deleted file.
-        self.unlink(names)
+        with self._emptying_source():
+            self.unlink(names)
         self.target.file.remove_attribute(LINK_TO)
         self.journal.unlink()
+
+    @contextlib.contextmanager
+    def _emptying_source(self) -> Iterator[None]:
+        """Free the source's space after this block, although a program still has the file open.
+
+        It must have lost its names by then, or a chmod after a crash would make it an empty file.
+        """
+        with contextlib.ExitStack() as scope:
+            writer = None
+            if self.locks.insists:
+                with contextlib.suppress(OSError):
+                    writer = scope.enter_context(self.source.file.opened(os.O_RDWR))
+            yield
+            if writer:
+                with contextlib.suppress(OSError):
+                    writer.truncate(0)
 
     # Undoing
 
@@ -323,27 +346,22 @@ class Move(contextlib.ExitStack):
     def _admit_posix_locks(self) -> None:
         """Release the requests for POSIX locks that `verify` has made the source's bricks queue."""
         self._reading.close()  # Afterwards, the bricks would reject that call and log an error.
-        values = {META_UNLOCK: 1}
-        if self.locks.source_is_retired:
-            values["status"] = 1  # The queued requests go to the target.
-        bricks = self.source.set.bricks
-        errors = self.volume.attempt(brick.set_attributes(self.gfid, values) for brick in bricks)
-        if any(errors):
-            self.volume.may_hold_locks = True
+        has_left = self.locks.source_is_retired
+        posix_locks.release(self.volume, self.source.set, self.gfid, has_left=has_left)
 
     def _check_unchanged(self, before: Status) -> None:
         """Compare the versions of a dispersed file, which count all changes of data and metadata."""
         now = self.source.healthy()[0]
         has_same_version = now.number(EC_VERSION) == before.number(EC_VERSION)
         if not has_same_version or not _is_same_file(now, before):
-            raise Postponed("it has changed")
+            raise InUse("it has changed")
 
     def _check_unused(self, statuses: Sequence[Status], own_descriptors: int) -> None:
         """Postpone a locked file, whose lock would be lost, and an open one unless we insist."""
         _check_no_posix_lock(statuses)
         is_open = any(status.number(DESCRIPTORS) > own_descriptors for status in statuses)
         if is_open and not self.locks.insists:
-            raise Postponed("a program has it open")
+            raise InUse("a program has it open")
 
 
 def _is_same_file(now: Status, before: Status) -> bool:
@@ -353,4 +371,4 @@ def _is_same_file(now: Status, before: Status) -> bool:
 
 def _check_no_posix_lock(statuses: Sequence[Status]) -> None:
     if any(status.number(POSIX_LOCKS) for status in statuses):
-        raise Postponed("a program has locked it")
+        raise InUse("a program has locked it")

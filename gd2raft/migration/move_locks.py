@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Sequence
 
-from gd2raft.migration.connection import Postponed, SetLock, VolumeConnection
+from gd2raft.migration.connection import InUse, SetLock, VolumeConnection
 from gd2raft.migration.copies import Copies, Name
 from gd2raft.migration.volfiles import OWN
 from gd2raft.migration.waiting_clients import WaitingClients
@@ -80,7 +80,7 @@ class MoveLocks:
         self._clients.watch(self._target.set, self._target.gfid)
 
     def yield_to_clients(self) -> None:
-        """Raise Postponed if a client waits for the file or its names, and should wait no longer."""
+        """Raise InUse if a client waits for the file or its names, and should wait no longer."""
         waited_s = self._clients.waited_s()
         if waited_s is None:
             return
@@ -88,7 +88,7 @@ class MoveLocks:
         # no file would leave a busy directory.
         may_wait = self.insists or self._clients.want_only(*self._directory_locks)
         if not may_wait or waited_s > CLIENTS_WAIT_S:
-            raise Postponed("a client is changing it")
+            raise InUse("a client is changing it")
 
     def let_readers_pass(self) -> bool:
         """Lend the source's lock to the clients that wait for it, and return whether any did.

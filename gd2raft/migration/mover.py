@@ -1,24 +1,22 @@
-"""Finds the misplaced files on this peer's bricks, and moves this peer's share one at a time."""
+"""Finds the misplaced files on this peer's bricks, and decides which of them move in which pass."""
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import stat
 import time
 import uuid
-from pathlib import Path
 
-import msgspec
-
-from gd2raft.brick.marks import EC_DIRTY, EC_VERSION, LINK_TO
-from gd2raft.core.volumes.free_space import MIN_FREE, reserved
+from gd2raft.brick.marks import EC_DIRTY, EC_VERSION
 from gd2raft.core.volumes.jobs import How
-from gd2raft.migration import layouts, link_files, recovery, special_files
+from gd2raft.migration import layouts, target_space
 from gd2raft.migration.brick_walk import BrickDirectory, BrickFile, walk
-from gd2raft.migration.connection import BRICK_LOST, BrickSet, Postponed, VolumeConnection
+from gd2raft.migration.connection import BRICK_LOST, BrickSet, InUse, Postponed, VolumeConnection
 from gd2raft.migration.copies import LINK_MODE, Name, Unhealed, is_link
-from gd2raft.migration.move import JournalEntry, Move
+from gd2raft.migration.lane import Order
+from gd2raft.migration.lanes import SETTLE_S, Lanes, Outcome
 from gd2raft.migration.name_patterns import NameHasher
 from gd2raft.migration.reporter import Reporter, log
 from gd2raft.sunrpc.brick_files import Space, Status
@@ -26,9 +24,9 @@ from gd2raft.sunrpc.brick_files import Space, Status
 QUIET_S = 2.0
 """A file moves only when it has not changed for this long, and passes are this far apart."""
 POLITE_PASSES = 3
+"""Any further pass also moves the files that are in use."""
+FORCED_PASSES = 5
 SHRINK_PASSES = 7
-SETTLE_S = 120.0
-LINK_S = 0.1
 LOOKS = 3
 """Bricks also differ for a moment during a change, so only a repeated difference counts."""
 NAMED_FILES_MAX = 5
@@ -44,65 +42,55 @@ class Mover:
         self._volume = volume
         self._reporter = reporter
         self._counts = reporter.counts
+        self._lanes = Lanes(volume, reporter, self._count)
         self._shrinks = any(brick_set.is_leaving for brick_set in volume.sets)
+        self._leaving = {brick_set.name for brick_set in volume.sets if brick_set.is_leaving}
         self._layout = functools.lru_cache(maxsize=64)(self._read_layout)
         self._space = functools.lru_cache(maxsize=len(volume.sets))(_space_in_second)
         self._hasher = NameHasher(volume.config.options)
         self._needs_pass = True
         self._unsettled_moves = 0
-        self._failed_paths: list[bytes] = []
+        self._named_paths: list[bytes] = []
+        self._unnamed_count = 0
 
     def run(self) -> None:
-        """Walk the bricks until no file is left. A shrink's last passes also move open files."""
         self.settle(SETTLE_S)
-        passes_max = SHRINK_PASSES if self._shrinks else POLITE_PASSES
+        with contextlib.closing(self._lanes):
+            self._run_passes()
+        self._reporter.note = self._describe_leftovers()
+
+    def settle(self, patience_s: float) -> None:
+        """Finish or undo the moves that the journals name."""
+        self._unsettled_moves += self._lanes.settle_journals(patience_s)
+
+    def _run_passes(self) -> None:
+        """Walk the bricks until no file is left."""
+        passes_max = POLITE_PASSES
+        if self._shrinks:
+            passes_max = SHRINK_PASSES
+        elif self._volume.config.how is How.FORCE:
+            passes_max = FORCED_PASSES
         for pass_index in range(passes_max):
             files_are_left = self._counts["failures"] or self._counts["skipped"]
             self._reporter.sleep(QUIET_S if files_are_left else 0)
             self._counts["skipped"] = 0
+            self._counts["files_in_use"] = 0
             self._counts["failures"] = self._unsettled_moves
             self._needs_pass = False
-            self._failed_paths.clear()
+            self._named_paths.clear()
+            self._unnamed_count = self._unsettled_moves
             self._layout.cache_clear()
             self._run_pass(pass_index)
             if not self._needs_pass:
                 break
             self._reporter.note = "it is looking for files that were in use"
-        self._reporter.note = self._describe_failures()
 
-    def _describe_failures(self) -> str:
-        if not self._failed_paths:
+    def _describe_leftovers(self) -> str:
+        if not self._named_paths:
             return ""
-        shown = ", ".join(
-            repr(os.fsdecode(path[-NAMED_PATH_BYTES:])) for path in self._failed_paths
-        )
-        unnamed = self._counts["failures"] - len(self._failed_paths)
-        return f"not moved: {shown}" + (f" and {unnamed} more" if unnamed else "")
-
-    def settle(self, patience_s: float) -> None:
-        """Finish or undo the move in the journal. If that fails, the volume's check reports the file."""
-        journal = Path(self._volume.config.journal)
-        deadline = time.monotonic() + patience_s
-        sets_by_name = {brick_set.name: brick_set for brick_set in self._volume.sets}
-        while journal.exists():
-            entry = msgspec.json.decode(journal.read_bytes(), type=JournalEntry)
-            source = sets_by_name[entry.source]
-            target = sets_by_name[entry.target]
-            gfid = entry.status.gfid
-            try:
-                self._volume.release_all()
-                with Move(self._volume, source, target, entry.brick, gfid) as move:
-                    recovery.settle(move, entry)
-            except BRICK_LOST:
-                raise
-            except (Postponed, OSError) as error:
-                log(gfid.encode(), f"cannot finish the interrupted move of this gfid: {error}")
-                if time.monotonic() > deadline:
-                    self._unsettled_moves += 1
-                    journal.unlink(missing_ok=True)
-                self._reporter.waits_for_heal = True
-                self._reporter.sleep(1.0)
-        self._volume.release_all()
+        shown = ", ".join(repr(os.fsdecode(path[-NAMED_PATH_BYTES:])) for path in self._named_paths)
+        more = f" and {self._unnamed_count} more" if self._unnamed_count else ""
+        return f"not moved: {shown}{more}"
 
     def _run_pass(self, pass_index: int) -> None:
         """Try each file once. The bricks of a set that have data share its files by their gfids."""
@@ -122,13 +110,15 @@ class Mover:
                 if pass_index == 0:
                     self._counts["lookups"] += 1
                 self._attempt(source, brick_path, found, insists=pass_index >= POLITE_PASSES)
+            self._lanes.finish()
         self._reporter.fraction_done = 1.0
 
     def _local_bricks(self) -> list[tuple[BrickSet, int]]:
         """Return the set and the index of each brick that this peer is to walk."""
+        walks_all_sets = not self._shrinks or self._volume.config.is_widened
         found = []
         for brick_set in self._volume.sets:
-            if self._shrinks and not brick_set.is_leaving:
+            if not walks_all_sets and not brick_set.is_leaving:
                 continue
             for brick_index, info in enumerate(brick_set.infos):
                 if info.path and not info.is_arbiter:
@@ -149,22 +139,20 @@ class Mover:
         except BRICK_LOST:
             raise
         except (Unhealed, OSError) as error:
-            self._count_unmoved(directory.path, error)
+            self._count_unmoved(source.name, directory.path, error)
 
     def _attempt(self, source: BrickSet, brick_path: str, file: BrickFile, insists: bool) -> None:
         try:
             target = self._hashed_set(file.name)
             if target is source or self._is_damaged_link_file(file):
                 return
-            self._counts["size"] += self._move(source, target, brick_path, file, insists)
-            self._counts["files"] += 1
-            if self._shrinks:
-                self._needs_pass = True  # A rename can hide a file from one pass.
+            order = self._order(source, target, brick_path, file, insists)
         except BRICK_LOST:
             raise
         except (Postponed, Skipped, OSError) as error:
-            self._count_unmoved(file.path, error)
-        self.settle(SETTLE_S)
+            self._count_unmoved(source.name, file.path, error)
+        else:
+            self._lanes.start(order)
 
     def _is_damaged_link_file(self, file: BrickFile) -> bool:
         """Return whether this is a link file without its address. Another set has the data then."""
@@ -173,20 +161,41 @@ class Mover:
         statuses = self._volume.gather(brick.status(file.gfid) for brick in self._volume.bricks)
         return any(status and not is_link(status) for status in statuses)
 
-    def _count_unmoved(self, path: bytes, error: Exception) -> None:
+    def _count(self, outcome: Outcome) -> None:
+        if not outcome.is_settled:
+            self._unsettled_moves += 1
+        if outcome.error:
+            self._count_unmoved(outcome.order.source, outcome.order.file.path, outcome.error)
+            return
+        self._counts["size"] += outcome.size
+        self._counts["files"] += 1
+        if self._shrinks:
+            self._needs_pass = True  # A rename can hide a file from one pass.
+
+    def _count_unmoved(self, source: str, path: bytes, error: Exception) -> None:
+        """In a shrink, the failures are exactly the files that prevent its commit."""
         log(path, f"was not moved: {error}")
-        is_failure = self._shrinks or isinstance(error, OSError)
+        is_failure = source in self._leaving if self._shrinks else isinstance(error, OSError)
         self._counts["failures" if is_failure else "skipped"] += 1
-        if is_failure and len(self._failed_paths) < NAMED_FILES_MAX:
-            self._failed_paths.append(path)
+        if isinstance(error, InUse) and (is_failure or not self._shrinks):
+            self._counts["files_in_use"] += 1
+        if is_failure or self._shrinks:
+            self._name(path)
         if not isinstance(error, Skipped):
             self._needs_pass = True
         if isinstance(error, Unhealed):
             self._reporter.waits_for_heal = True
 
-    def _move(
+    def _name(self, path: bytes) -> None:
+        if len(self._named_paths) < NAMED_FILES_MAX:
+            self._named_paths.append(path)
+        else:
+            self._unnamed_count += 1
+
+    def _order(
         self, source: BrickSet, target: BrickSet, brick_path: str, file: BrickFile, insists: bool
-    ) -> int:
+    ) -> Order:
+        """Return the order to move the file, or raise the reason why it stays in this pass."""
         is_regular = stat.S_ISREG(file.status.st_mode)
         has_hard_links = file.status.st_nlink > 2  # The brick's handle is one more link.
         if not self._shrinks and (not is_regular or has_hard_links):
@@ -196,34 +205,10 @@ class Mover:
             raise Skipped("it has the mode 1000, which GlusterFS uses for link files")
         has_just_changed = 0 <= time.time() - file.status.st_ctime < QUIET_S
         if has_just_changed and not insists:
-            raise Postponed("it has just changed")
+            raise InUse("it has just changed")
         used_bytes = file.status.st_blocks * 512 * self._volume.config.fragments
         self._check_free_space(source, target, used_bytes)
-        with Move(self._volume, source, target, brick_path, file.gfid) as move:
-            if not is_regular:
-                special_files.recreate(move, file.name)
-                return 0
-            self._make_link_file(move, file.name)
-            return move.run(
-                file.name, self._reporter.tick, insists=insists, is_idle=not has_just_changed
-            )
-
-    def _make_link_file(self, move: Move, name: Name) -> None:
-        """Make sure that the target has a sound link file, which the data is copied into."""
-        try:
-            link = move.target.healthy(name)[0]
-            if link.values.get(LINK_TO) == move.source.address:
-                return
-        except Unhealed:
-            # Replace a damaged one, because self-heal does not notice every difference. If the
-            # source is a link file too, the target has the only data.
-            if not is_link(move.source.healthy(name)[0]):
-                target = move.target.set
-                link_files.remove(self._volume, target, target, name, copy_of=move.gfid)
-        except Postponed:
-            pass  # There is no link file yet.
-        with self._volume.graph.file(name.parent) as parent, parent.look_up(name.name):
-            time.sleep(LINK_S)  # DHT sets the link file's owner in the background.
+        return Order(file, brick_path, source.name, target.name, insists, not has_just_changed)
 
     def _read_layout(self, directory: str) -> dict[BrickSet, range]:
         sets = self._volume.sets
@@ -244,16 +229,16 @@ class Mover:
     def _check_free_space(self, source: BrickSet, target: BrickSet, size: int) -> None:
         """Apply the rules of GlusterFS's process, with figures that are up to a second old."""
         second = int(time.monotonic())
+        space = self._space(target, second)
+        if not target_space.fits(self._volume.config, space, size):
+            raise Skipped(target_space.TOO_FULL)
+        if self._volume.config.how is not How.PLAIN:
+            return
         source_space = self._space(source, second)
-        target_space = self._space(target, second)
-        min_free = self._volume.config.options.get(*MIN_FREE)
-        if target_space.free_bytes - size < reserved(target_space.total_bytes, min_free):
-            raise Skipped(f"its new set would have less free space than {MIN_FREE[0]}")
-        target_free_after = (target_space.free_bytes - size) / target_space.total_bytes
+        target_free_after = (space.free_bytes - size) / space.total_bytes
         # The source counts with the file, or a large file would stay on a full set for ever.
         source_free_now = source_space.free_bytes / source_space.total_bytes
-        is_fuller = target_free_after + 0.01 < source_free_now
-        if is_fuller and self._volume.config.how is How.PLAIN:
+        if target_free_after + 0.01 < source_free_now:
             raise Skipped("its new set would be fuller than its present one")
 
 

@@ -19,7 +19,7 @@ from gd2raft.brick.tree import is_hidden
 from gd2raft.core.volumes.jobs import How
 from gd2raft.core.volumes.option_values import integer, truth
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.migration import holes, layouts, link_files
+from gd2raft.migration import holes, layouts, link_files, posix_locks
 from gd2raft.migration.connection import (
     BRICK_LOST,
     BrickSet,
@@ -73,6 +73,7 @@ class Preparation:
             self._sizes_mib = [1] * len(volume.sets)
 
     def run(self) -> None:
+        self._announce_job()
         waiting = Layouts()
         for count, directory in enumerate(self._directories(), 1):
             self._reporter.note = f"it is preparing the directories, and has reached {count:,}"
@@ -80,6 +81,16 @@ class Preparation:
                 self._plan(directory, waiting)
             self._change_layouts(waiting, may_remain=BATCH_DIRECTORIES)
         self._change_layouts(waiting, may_remain=0)
+
+    def _announce_job(self) -> None:
+        """Write the job's commit hash on the root, before any layout changes.
+
+        A client with lookup-optimize then stops trusting the layouts that it has cached. That helps
+        a mount that has the option on its command line, or that cannot fetch its new volfile.
+        """
+        values = {f"{self._attribute}.commithash": b"%d\0" % self._volume.config.commit_hash}
+        with skipped_on_error(self._volume, self._reporter, Directory(ROOT_GFID, b"/")):
+            self._volume.gather(b.set_attributes(ROOT_GFID, values) for b in self._volume.bricks)
 
     def _directories(self) -> Iterator[Directory]:
         """Yield each directory once its subdirectories are on all sets. Listings would omit them."""
@@ -171,8 +182,18 @@ class Preparation:
     def _link_misplaced(self, directory: Directory, layout: Sequence[range]) -> None:
         if self._volume.config.how is How.FIX_LAYOUT:
             return
-        for _ in self._look_up(directory, self._misplaced(directory, layout)):
+        for name, outcome in self._look_up(directory, self._misplaced(directory, layout)):
             self._reporter.counts["lookups"] += 1  # Whoever moves a file reports its errors.
+            if isinstance(outcome, str) and not self._volume.config.careful:
+                self._allow_return(name, outcome, layout)
+
+    def _allow_return(self, name: bytes, gfid: str, layout: Sequence[range]) -> None:
+        """GlusterFS's process does not know that our mover may have taken the file off its set."""
+        name_hash = self._hasher.hash(name)
+        for brick_set, hashes in zip(self._volume.sets, layout, strict=True):
+            if name_hash in hashes:
+                with contextlib.suppress(Rejected):  # A client may have deleted the file.
+                    posix_locks.allow_return(self._volume, brick_set, gfid)
 
     def _misplaced(self, directory: Directory, layout: Sequence[range]) -> Iterator[bytes]:
         """Yield the names that are on another set than their own. Remove link files among them."""

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import select
 import signal
 import sys
+import threading
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -18,6 +20,9 @@ from gd2raft.migration.messages import Report
 
 HANGS_S = 120
 REPORT_S = 1.0
+_deadlines: dict[int, float] = {}
+"""By thread, the time at which the kernel is to kill the worker."""
+_deadlines_lock = threading.Lock()
 
 
 class Stopped(Exception):
@@ -35,17 +40,20 @@ class Reporter:
         self.refusal = ""
         self._began_at = time.monotonic()
         self._reported_at = 0.0
+        self._reporting_thread = threading.get_ident()
 
     def tick(self) -> None:
         """Call this wherever the work can stop. Raises Stopped.
 
-        The kernel kills a worker that no longer gets here, which releases its locks.
+        The kernel kills the worker if one of its threads no longer gets here, which releases its
+        locks. Only the thread that changes the counts reports them.
         """
         readable, _, _ = select.select([sys.stdin], [], [], 0)
         if readable:
             raise Stopped
-        if time.monotonic() - self._reported_at >= REPORT_S:
-            signal.alarm(HANGS_S)
+        set_deadline(HANGS_S)
+        is_due = time.monotonic() - self._reported_at >= REPORT_S
+        if is_due and threading.get_ident() == self._reporting_thread:
             self.report(Status.RUNNING)
 
     def sleep(self, seconds: float) -> None:
@@ -74,13 +82,38 @@ class Reporter:
             os.write(sys.stdout.fileno(), line + b"\n")
 
 
+def set_deadline(seconds: int | None) -> None:
+    """Give this thread so long until its next call. None means that it may rest for ever."""
+    with _deadlines_lock:
+        now = time.monotonic()
+        _deadlines.pop(threading.get_ident(), None)
+        if seconds is not None:
+            _deadlines[threading.get_ident()] = now + seconds
+        if not _deadlines:
+            signal.alarm(0)
+        elif (left_s := min(_deadlines.values()) - now) > 0:
+            signal.alarm(math.ceil(left_s))  # A process has only one alarm.
+        else:
+            kill_worker()
+
+
 @contextlib.contextmanager
-def killed_after(seconds: int) -> Iterator[None]:
-    signal.alarm(seconds)
+def hang_limit() -> Iterator[None]:
+    """Apply the limit of `Reporter.tick` to a thread that rests outside this block."""
+    set_deadline(HANGS_S)
     try:
         yield
     finally:
-        signal.alarm(HANGS_S)
+        set_deadline(None)
+
+
+@contextlib.contextmanager
+def killed_after(seconds: int) -> Iterator[None]:
+    set_deadline(seconds)
+    try:
+        yield
+    finally:
+        set_deadline(HANGS_S)
 
 
 def kill_worker() -> None:

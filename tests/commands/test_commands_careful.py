@@ -195,3 +195,34 @@ def test_our_mover_can_be_chosen_before_a_volume_has_a_second_set(pool: Pool) ->
     assert (
         careful_migration.chosen_movers(pool.view(), now(pool)) is careful_migration.Movers.CAREFUL
     )
+
+
+@pytest.mark.parametrize(
+    ("option", "value", "served"),
+    [(jobs.LOOKUP_OPTIMIZE, "on", "off"), (jobs.LOOKUP_UNHASHED, "auto", "on")],
+)
+def test_after_a_job_clients_search_all_sets_whatever_the_options_say(
+    pool: Pool, option: str, value: str, served: str
+) -> None:
+    started(pool, *bricks(1, 2, 3))
+    options = {option: value}
+    pool.do("volume-set", volume="v", options=options)
+    assert jobs.for_clients(pool.view(), now(pool)).options[option] == value
+    assert not careful_migration.ignored_lookup_options(pool.view(), "v", options)
+    pool.do("rebalance-start", volume="v")
+    assert jobs.for_clients(pool.view(), now(pool)).options[option] == served
+    assert careful_migration.ignored_lookup_options(pool.view(), "v", options)
+    assert not careful_migration.ignored_lookup_options(pool.view(), "v", {option: served})
+
+
+def test_files_that_our_mover_skips_on_the_remaining_sets_do_not_prevent_a_commit(
+    pool: Pool,
+) -> None:
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    pool.do("volume-set", volume="v", options={CAREFUL: "on"})
+    pool.do("remove-brick-start", volume="v", bricks=bricks(3, 4))
+    ended(pool, failures=1)
+    with pytest.raises(Refused, match="failed to move"):
+        pool.plan("remove-brick-commit", volume="v", bricks=bricks(3, 4))
+    ended(pool, skipped=1)
+    assert pool.plan("remove-brick-commit", volume="v", bricks=bricks(3, 4)).changes

@@ -22,8 +22,8 @@ from gd2raft.steps.directories_claim import LAYOUT, MARK
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 NO_WAITS = """
-from gd2raft.gluster.rebalance import tracker
-tracker.CLIENTS_LEARN_S, tracker.FAILED_RUNS_MAX = 0.0, 3
+from gd2raft.gluster.rebalance import own_part, tracker
+tracker.CLIENTS_LEARN_S, own_part.FAILED_RUNS_MAX = 0.0, 3
 """
 
 

@@ -28,9 +28,9 @@ SLOW_WRITES = {
     "delay-gen.enable": "write",
 }
 MOVER_CANNOT_RUN = """
-from gd2raft.gluster.rebalance import tracker, workers
+from gd2raft.gluster.rebalance import own_part, tracker, workers
 tracker.CLIENTS_LEARN_S = 1.0
-tracker.FAILED_RUNS_MAX = 1
+own_part.FAILED_RUNS_MAX = 1
 def start(self, job, config, real=workers.Workers._start):
     if config.task == "move":
         raise OSError("this machine is not supported")
@@ -182,21 +182,26 @@ def with_default_options(pool) -> tuple[list[str], dict[str, bytes]]:
     return old, files
 
 
-def test_glusterfs_takes_a_locked_file_and_the_status_names_it(pool):
+def test_a_locked_file_ends_a_shrink_without_a_hand_over_and_the_status_names_it(pool):
     pool[0].gd2_done("volume", "set", "all", "cluster.brick-multiplex", "on")
     old, files = with_default_options(pool)
+    removal = "volume", "remove-brick", "v", *old
     with (pool.mount("v").path / "file0").open("r+b") as locked:
         fcntl.lockf(locked, fcntl.LOCK_EX)
-        assert pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})["careful"]
+        pool[0].gd2_done(*removal, "start")
         until(
-            lambda: not job_of(pool[0], "v", "remove-brick")["careful"],
-            "the job is handed over",
+            lambda: job_of(pool[0], "v", "remove-brick")["status"] == "completed",
+            "the job ends",
             JOB_S,
             every=0.5,
         )
-    job = over(pool[0], "v", "remove-brick")
-    assert "after the careful mover (not moved: '/file0')" in job["parts"][0]["note"]
-    assert job["files"] == len(files)
+        waited = pool[0].gd2(*removal, "status", "--wait")
+        assert waited.code == 1 and "files in use: 1; stop the programs" in waited.out
+    job = job_of(pool[0], "v", "remove-brick")
+    assert job["careful"] and job["parts"][0]["note"] == "not moved: '/file0'"
+    assert (job["files"], job["files-in-use"]) == (len(files) - 1, 1)
+    pool[0].gd2_done(*removal, "stop")
+    pool[0].gd2_done(*removal, "start")
     finish(pool, old)
     root = pool.mount("v").path
     assert {name: (root / name).read_bytes() for name in files} == files

@@ -19,7 +19,7 @@ from gd2raft.core.kv import Commit, KeyValueState, Operation, Versioned
 from gd2raft.core.plan import Change, make_commit
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.jobs import How, Job, Kind, Phase, Progress, Status
-from gd2raft.gluster.rebalance import process, process_log, results, tracker
+from gd2raft.gluster.rebalance import own_part, process, process_log, process_runs, results, tracker
 from gd2raft.gluster.rebalance.notes import Note, Notes
 from gd2raft.gluster.rebalance.process import progress_of
 from gd2raft.gluster.rebalance.tracker import Rebalances
@@ -104,7 +104,7 @@ class Peer:
         monkeypatch.setattr(process, "BrickOpClient", lambda path, timeout_s: self)
         monkeypatch.setattr(tracker, "POLL_S", 0.01)
         monkeypatch.setattr(tracker, "RETRY_S", 0.01)
-        monkeypatch.setattr(tracker, "STOP_AGAIN_S", 0.05)
+        monkeypatch.setattr(process_runs, "STOP_AGAIN_S", 0.05)
 
     async def call(self, op: BrickOp, name: str, values: dict[str, str]) -> Any:
         """Answer a call on the process's socket."""
@@ -183,11 +183,12 @@ def test_an_active_job_wants_a_process_with_all_necessary_arguments(peer: Peer) 
     )
 
 
-def test_the_process_waits_for_clients_only_when_their_graph_changes(
+def test_the_process_waits_for_clients_once_for_each_job(
     peer: Peer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(tracker, "CLIENTS_LEARN_S", 0.2)
-    changed = msgspec.structs.replace(peer.volume, options={jobs.LOOKUP_OPTIMIZE: "on"})
+    peer.put(jobs.job_key("job-2"), msgspec.structs.replace(peer.job, id="job-2"))
+    changed = msgspec.structs.replace(peer.volume, job="job-2")
 
     async def work(made: Rebalances) -> None:
         made.tend(peer.volume)
@@ -385,7 +386,7 @@ def test_a_failing_process_is_retried_before_the_job_fails(
     async def work(made: Rebalances) -> None:
         peer.runs(5)
         made.process_changed(KEY)
-        for _ in range(tracker.FAILED_RUNS_MAX):
+        for _ in range(own_part.FAILED_RUNS_MAX):
             made.event(0, {**DONE, "status": "4", "files": "1"})
             assert made.spec(peer.volume) is not None
         made.event(0, {**DONE, "status": "4", "files": "1"})
@@ -394,7 +395,7 @@ def test_a_failing_process_is_retried_before_the_job_fails(
     during(peer, work)
     assert (peer.reported[0].status, peer.reported[0].files) == (
         Status.FAILED,
-        tracker.FAILED_RUNS_MAX + 1,
+        own_part.FAILED_RUNS_MAX + 1,
     )
 
 
@@ -488,7 +489,7 @@ def test_a_process_that_listed_directories_on_a_new_brick_is_rerun_before_the_jo
     peer.processes.log = str(tmp_path / "log")
 
     async def work(made: Rebalances) -> None:
-        for pid in range(5, 6 + tracker.FAILED_RUNS_MAX):
+        for pid in range(5, 6 + own_part.FAILED_RUNS_MAX):
             with Path(peer.processes.log).open("a") as file:
                 file.write(log_of(pid, "38.1", "37.9"))
             peer.runs(pid, jobs.commit_hash_again(77, pid - 5))
@@ -498,8 +499,8 @@ def test_a_process_that_listed_directories_on_a_new_brick_is_rerun_before_the_jo
         await until(lambda: peer.reported)
 
     during(peer, work)
-    assert (peer.reported[0].status, peer.reported[0].note) == (Status.FAILED, tracker.MISLED)
-    assert peer.reported[0].files == 4 * (1 + tracker.FAILED_RUNS_MAX)
+    assert (peer.reported[0].status, peer.reported[0].note) == (Status.FAILED, process_runs.MISLED)
+    assert peer.reported[0].files == 4 * (1 + own_part.FAILED_RUNS_MAX)
 
 
 def test_a_process_that_lists_directories_on_a_new_brick_is_stopped_early(
@@ -515,7 +516,7 @@ def test_a_process_that_lists_directories_on_a_new_brick_is_stopped_early(
         peer.runs(5)
         made.process_changed(KEY)
         another = f"*dht.commit-hash={jobs.commit_hash_again(77, 1)}"
-        await until(lambda: tracker.STOP in peer.asked)
+        await until(lambda: process_runs.STOP in peer.asked)
         assert another not in made.spec(peer.volume).xlator_options, "it would be killed for that"
         made.event(0, {**DONE, "status": "2"})  # sent as the process exits
         Path(peer.processes.log).write_text(log_of(6, "37.1", "37.2"))
@@ -549,6 +550,42 @@ def test_the_last_of_two_peers_that_finish_at_once_hands_a_shrink_over(
     assert job is not None
     assert (job.handed_over, job.preparing, not job.careful) == (is_handed_over,) * 3
     assert len(jobs.results(view(), job)) == (0 if is_handed_over else 2)
+
+
+def finish_on_all_peers(peer: Peer, result: Progress) -> Job:
+    view = KnownPool(ME, peer, peers={ME}).view
+    for peer_id in jobs.find(view(), "job-1").peers:
+        peer.state.apply(Operation(commit=results.commit_of(view(), "job-1", peer_id, result)))
+    return jobs.find(view(), "job-1")
+
+
+@pytest.mark.parametrize(
+    ("second_result", "is_handed_over"),
+    [({"failures": 1}, True), ({"skipped": 1}, False), ({"failures": 1, "files_in_use": 1}, False)],
+)
+def test_our_mover_visits_the_remaining_sets_before_a_shrink_is_handed_over(
+    peer: Peer, second_result: dict[str, int], is_handed_over: bool
+) -> None:
+    peer.put(model.CLUSTER, model.Cluster(id="pool", feature_level=11))
+    staying = model.Brick(id="b", peer_id="other", path="/b", index=0)
+    subvol = model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=(staying,))
+    peer.has((subvol,), kind=Kind.REMOVE_BRICK, careful=True, hands_over=True, peers=(ME,))
+    job = finish_on_all_peers(peer, Progress(status=Status.COMPLETED, failures=1))
+    assert (job.widened, job.careful, job.peers) == (True, True, (ME, "other"))
+    job = finish_on_all_peers(peer, Progress(status=Status.COMPLETED, **second_result))
+    assert (job.handed_over, not job.careful) == (is_handed_over,) * 2
+
+
+def test_a_restarted_peer_begins_again_once_for_each_stage_of_a_shrink(peer: Peer) -> None:
+    job = peer.job
+    for files, stage in ((5, "widened"), (7, "handed_over")):
+        notes = Notes(peer.directory)
+        result = Progress(status=Status.COMPLETED, files=files)
+        notes.keep(job, msgspec.structs.replace(notes.of(job), result=result))
+        assert Notes(peer.directory).of(job).result == result
+        job = msgspec.structs.replace(job, **{stage: True})
+        note = Notes(peer.directory).of(job)
+        assert (note.result, note.earlier.files) == (None, files)
 
 
 def test_a_restarted_peer_continues_a_job_that_was_handed_over(peer: Peer) -> None:
@@ -635,4 +672,4 @@ def test_an_open_directory_counts_as_skipped_in_the_result(
     moved = Progress(status=Status.COMPLETED, skipped=3)
     run_careful_job(peer, monkeypatch, prepare=prepared, move=moved)
     result = jobs.results(KnownPool(ME, peer, peers={ME}).view(), peer.job)[ME]
-    assert (result.status, result.skipped) == (Status.COMPLETED, 5)
+    assert (result.status, result.skipped, result.directories_in_use) == (Status.COMPLETED, 5, 2)

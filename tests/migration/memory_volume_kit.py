@@ -15,6 +15,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -22,10 +23,10 @@ from gd2raft.brick import marks
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.core.volumes.jobs import How
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.migration import connection, contents, gfapi, layouts, move, move_locks
+from gd2raft.migration import connection, contents, gfapi, layouts, move, move_locks, posix_locks
 from gd2raft.migration.connection import VolumeConnection
 from gd2raft.migration.copies import LINK_MODE, Name
-from gd2raft.migration.messages import BrickInfo, WorkerConfig
+from gd2raft.migration.messages import BrickInfo, WorkerConfig, journals
 from gd2raft.migration.move import Move
 from gd2raft.migration.mover import Mover
 from gd2raft.migration.volfiles import OWN
@@ -73,6 +74,8 @@ class Brick:
         self.notices = deque[bytes]()
         self.lock_orders: list[set[str]] = []
         """The keys of each call that has made the brick queue or release POSIX locks."""
+        self.departed: set[str] = set()
+        """The files for which the brick refuses POSIX locks."""
         self.total_bytes = 1 << 30
         self.used_bytes = 0
         self.compresses = False
@@ -101,12 +104,17 @@ class Brick:
         return [Entry(name, self.inodes[child].mode >> 12) for name, child in own], None
 
     async def space(self, gfid: str) -> Space:
+        self._volume.call("space")
         return Space(self.total_bytes - self.used_bytes, self.total_bytes)
 
     async def set_attributes(self, gfid: str, values: dict[str, bytes]) -> None:
         self._volume.call("set_attributes")
-        if values.keys() & {move.META_LOCK, move.META_UNLOCK}:
+        if values.keys() & {posix_locks.META_LOCK, posix_locks.META_UNLOCK}:
             self.lock_orders.append(set(values))
+            if "status" in values:
+                self.departed.add(gfid)
+            elif posix_locks.META_UNLOCK in values:
+                self.departed.discard(gfid)
         else:
             inode = self.inodes[gfid]
             inode.values.update(values)
@@ -291,6 +299,9 @@ class MemoryLocalCopy:
     def recorded_names(self) -> list[Name]:
         return [name for name, gfid in self._brick.names.items() if gfid == self._gfid]
 
+    def used_bytes(self) -> int:
+        return len(self._brick.inodes[self._gfid].data)
+
     def symlink_target(self) -> bytes:
         return self._brick.inodes[self._gfid].data
 
@@ -366,6 +377,7 @@ class MemoryVolume:
         leaving: int = -1,
         how: How = How.FORCE,
         careful: bool = False,
+        **more: Any,
     ) -> VolumeConnection:
         """Connect as a new worker does. `leaving` is the index of a set that is being removed."""
         volfile = ""
@@ -384,6 +396,7 @@ class MemoryVolume:
             sets=infos,
             fragments=self.fragments,
             journal=str(self.journal),
+            **more,
         )
         return VolumeConnection(config)
 
@@ -423,7 +436,7 @@ class MemoryVolume:
     @contextlib.contextmanager
     def moving(self, gfid: str) -> Iterator[Move]:
         volume = self.connect()
-        with Move(volume, volume.sets[0], volume.sets[1], "/brick", gfid) as one:
+        with Move(volume, volume.sets[0], volume.sets[1], "/brick", gfid, self.journal) as one:
             yield one
 
     def kill_worker_at(self, call_count: int) -> None:
@@ -458,7 +471,7 @@ class MemoryVolume:
             brick.notices.clear()
         mover = Mover(self.connect(), SilentReporter())
         mover.settle(patience_s=-1)
-        assert not self.journal.exists()
+        assert not journals(self.journal)
         return mover._unsettled_moves
 
     def real_files(self, name: Name) -> list[Inode]:

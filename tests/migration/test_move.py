@@ -25,9 +25,10 @@ from gd2raft.migration import (
     special_files,
     waiting_clients,
 )
-from gd2raft.migration.connection import Postponed
+from gd2raft.migration.connection import InUse, Postponed
 from gd2raft.migration.copies import LINK_MODE, Name, Unhealed
-from gd2raft.migration.move import META_LOCK, META_UNLOCK, Move
+from gd2raft.migration.move import Move
+from gd2raft.migration.posix_locks import META_LOCK, META_UNLOCK
 from gd2raft.migration.volfiles import OWN
 from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brick_files import ACL, TIMES
@@ -436,6 +437,49 @@ def test_queued_posix_locks_are_sent_to_the_target_after_the_move(volume):
     run(volume, volume.add_file(FILE, NAME))
     for brick in volume.source.bricks:
         assert brick.lock_orders == [{META_LOCK}, {META_UNLOCK, "status"}]
+
+
+def test_a_file_that_returns_to_its_former_set_can_be_locked_there(volume):
+    gfid = volume.add_file(FILE, NAME)
+    for brick in volume.target.bricks:
+        brick.departed.add(gfid)
+    run(volume, gfid)
+    assert [gfid in brick.departed for brick in volume.bricks] == [True, True, False, False]
+
+
+def test_a_file_does_not_return_to_a_brick_on_which_its_former_copy_is_open(volume):
+    gfid = volume.add_file(FILE, NAME)
+    volume.target.bricks[1].descriptors[gfid] = 1
+    with pytest.raises(InUse, match="kept it open since it left"):
+        run(volume, gfid, insists=True)
+    assert set(volume.calls) == {"status"}
+
+
+def test_the_source_of_an_open_file_is_emptied_only_after_it_has_lost_its_names(volume):
+    gfid = volume.add_file(FILE, NAME, SECOND_NAME)
+    calls_when_unlinked = []
+    run(volume, gfid, insists=True, unlink=lambda: calls_when_unlinked.extend(volume.calls))
+    assert volume.calls[len(calls_when_unlinked)] == "truncate"
+    assert calls_when_unlinked.count("truncate") == 1  # That one gave the target its length.
+
+
+@pytest.mark.parametrize("option", ["cluster.min-free-disk", "storage.reserve"])
+@pytest.mark.parametrize(("free_bytes", "moves"), [(506, True), (505, False)])
+def test_a_copy_ends_as_soon_as_other_writers_leave_no_space_for_its_rest(
+    volume, option, free_bytes, moves
+):
+    """Six bytes remain after the first part."""
+    gfid = volume.add_file(FILE, NAME)
+    full = volume.target.bricks[1]
+    once_at(volume, "write", lambda: setattr(full, "used_bytes", full.total_bytes - free_bytes))
+    with volume.moving(gfid) as move, contextlib.suppress(Postponed):
+        move.volume.config.options.update({"cluster.min-free-disk": "0", "storage.reserve": "0"})
+        move.volume.config.options[option] = "500"
+        move.run(NAME, lambda: None, insists=False, is_idle=True)
+    assert (volume.target if moves else volume.source).get(NAME) == FILE
+    if not moves:
+        assert volume.calls.count("write") == 1
+        assert_nothing_is_left_on_the_target(volume)
 
 
 def test_a_worker_that_cannot_release_queued_posix_locks_knows_that_it_holds_them(volume):

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import stat
+import threading
 import time
 import uuid
 from collections.abc import Iterator
@@ -12,15 +14,24 @@ from types import SimpleNamespace
 
 import msgspec
 import pytest
-from memory_volume_kit import FILE_MODE, Inode, Killed, MemoryFile, MemoryVolume, SilentReporter
+from memory_volume_kit import (
+    FILE_MODE,
+    Inode,
+    Killed,
+    MemoryFile,
+    MemorySet,
+    MemoryVolume,
+    SilentReporter,
+)
 
 from gd2raft.brick import marks
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.core.volumes.jobs import How
-from gd2raft.migration import layouts, mover
+from gd2raft.migration import lane, lanes, layouts, mover
 from gd2raft.migration.brick_walk import BrickDirectory, BrickFile
 from gd2raft.migration.copies import LINK_MODE, Name
 from gd2raft.migration.layouts import HASHES, NONE
+from gd2raft.migration.messages import journals
 from gd2raft.migration.mover import POLITE_PASSES, SHRINK_PASSES, Mover
 
 pytestmark = pytest.mark.fast
@@ -48,8 +59,9 @@ class Job:
         self.after_walk = lambda: None
         self.reporter = SilentReporter()
         self._added = 0
+        patch.setattr(lanes, "hang_limit", contextlib.nullcontext)
         patch.setattr(mover, "walk", self._walk)
-        patch.setattr(mover, "LINK_S", 0)
+        patch.setattr(lane, "LINK_S", 0)
         patch.setattr(MemoryFile, "look_up", self._create_link_file)
 
     def add(self, inode: Inode, *names: bytes) -> str:
@@ -63,9 +75,9 @@ class Job:
         for each, hashes in zip(self.volume.sets, layout, strict=True):
             each.change(self.directory, values={layouts.ATTRIBUTE: layouts.encode(hashes)})
 
-    def run(self, *, leaving=-1, local=(0,), arbiter=None, how=How.FORCE, options=None):
+    def run(self, *, leaving=-1, local=(0,), arbiter=None, how=How.FORCE, options=None, **more):
         """Return the counts. `leaving` is a set's index, and `local` has this peer's bricks."""
-        connection = self.volume.connect(options, leaving=leaving, how=how)
+        connection = self.volume.connect(options, leaving=leaving, how=how, **more)
         for brick_set in connection.sets:
             for position, info in enumerate(brick_set.infos):
                 brick_set.infos[position] = msgspec.structs.replace(
@@ -96,6 +108,7 @@ class Job:
                 st_nlink=1 + list(brick.names.values()).count(gfid),
                 st_ctime=time.time() - self.age_s,
                 st_blocks=self.used_bytes // 512,
+                st_size=len(inode.data),
             )
             yield BrickFile(b"/d/" + name.name, name, gfid, status), 0.5
         self.after_walk()
@@ -168,18 +181,21 @@ def test_a_shrink_ends_only_after_a_pass_that_has_moved_nothing(job):
 
 
 @pytest.mark.parametrize("use", ["written", "open"])
-def test_a_file_in_use_is_skipped_by_a_rebalance_and_moved_last_by_a_shrink(job, monkeypatch, use):
+@pytest.mark.parametrize("insisting", [{"leaving": 0}, {"how": How.FORCE}], ids=["shrink", "force"])
+def test_a_file_in_use_moves_last_and_only_in_a_shrink_or_with_force(
+    job, monkeypatch, use, insisting
+):
     monkeypatch.setattr(mover, "QUIET_S", 30)
     gfid = job.add(FILE, b"file")
     if use == "written":
         job.age_s = 0.001
     else:
         job.volume.bricks[0].descriptors[gfid] = 1
-    assert job.run() == {"lookups": 1, "skipped": 1}
+    assert job.run(how=How.PLAIN) == {"lookups": 1, "skipped": 1, "files_in_use": 1}
     assert (len(job.walked), job.reporter.note) == (POLITE_PASSES, "")
     assert job.reporter.slept_s == (POLITE_PASSES - 1) * mover.QUIET_S
-    assert job.run(leaving=0) == {"lookups": 1, "files": 1, "size": 4}
-    assert len(job.walked) == POLITE_PASSES + 2
+    assert job.run(**insisting) == {"lookups": 1, "files": 1, "size": 4}
+    assert len(job.walked) == POLITE_PASSES + (2 if "leaving" in insisting else 1)
 
 
 def test_a_change_time_in_the_future_does_not_hold_a_file_back(job):
@@ -355,3 +371,74 @@ def test_a_reader_does_not_hold_back_a_dispersed_file_that_has_not_changed_latel
 def test_a_directory_that_a_client_has_just_deleted_is_no_failure(job):
     del job.volume.bricks[0].inodes[job.directory]
     assert job.run(leaving=0) == {}
+
+
+def test_a_widened_shrink_walks_the_remaining_sets_and_only_skips_their_files(job):
+    locked = job.add(FILE, b"locked")
+    job.volume.bricks[0].posix_locks[locked] = 1
+    job.add(FILE, b"file")
+    job.volume.sets.append(leaving := MemorySet(job.volume, "v-set-02", 1))
+    job.volume.bricks += leaving.bricks
+    assert job.run(leaving=2) == {}
+    assert job.run(leaving=2, is_widened=True) == {
+        "lookups": 2,
+        "files": 1,
+        "size": 4,
+        "skipped": 1,
+    }
+    assert job.reporter.note == "not moved: '/d/locked'"
+
+
+def test_a_shrink_tells_the_files_in_use_from_its_other_failures(job):
+    locked = job.add(FILE, b"locked")
+    job.volume.bricks[0].posix_locks[locked] = 1
+    job.add(replace(FILE, values={marks.AFR_DIRTY: MARKED}), b"unhealed")
+    assert job.run(leaving=0) == {"lookups": 2, "failures": 2, "files_in_use": 1}
+
+
+def meet_at_first_write(job: Job, count: int, then: Exception | None = None) -> list[int]:
+    """Let `count` moves wait for each other. Return a list that gets the number of journals."""
+    seen: list[int] = []
+    barrier = threading.Barrier(count, lambda: seen.append(len(journals(job.volume.journal))), 60)
+
+    def meet(call: str) -> None:
+        if call == "write" and not seen:
+            barrier.wait()
+        if seen and then:
+            raise then
+
+    job.volume.on_call = meet
+    return seen
+
+
+def test_small_files_move_at_once_and_each_has_its_own_journal(job):
+    names = {b"%d" % number for number in range(3)}
+    for name in names:
+        job.add(FILE, name)
+    journal_counts = meet_at_first_write(job, 3)
+    assert job.run(lanes=3) == {"lookups": 3, "files": 3, "size": 12}
+    assert (journal_counts, job.moved()) == ([3], names)
+
+
+def test_the_next_worker_settles_the_journals_of_all_lanes(job):
+    names = [Name(job.directory, b"%d" % number) for number in range(3)]
+    for name in names:
+        job.add(FILE, name.name)
+    meet_at_first_write(job, 3, then=Killed())
+    with pytest.raises(Killed):
+        job.run(lanes=3)
+    assert len(journals(job.volume.journal)) == 3
+    assert job.volume.recover() == 0
+    assert [job.volume.real_files(name) for name in names] == [[FILE]] * 3
+
+
+@pytest.mark.parametrize("kind", ["large", "linked", "open"])
+def test_other_files_move_alone(job, monkeypatch, kind):
+    if kind == "large":
+        monkeypatch.setattr(lanes, "SMALL_BYTES", len(FILE.data) - 1)
+    gfid = job.add(FILE, *([b"file", b"link"] if kind == "linked" else [b"file"]))
+    job.volume.bricks[0].descriptors[gfid] = int(kind == "open")
+    writers = set()
+    job.volume.on_call = lambda call: call == "write" and writers.add(threading.current_thread())
+    assert job.run(leaving=0, lanes=3)["files"] == 1
+    assert writers == {threading.current_thread()}

@@ -356,3 +356,18 @@ def test_only_a_brick_that_lacks_a_directory_may_fail_to_list_it(volume, number,
     volume.bricks[1].entries = fail
     Preparation(volume.connect(), SilentReporter()).run()
     assert all(volume.layout(directory)) == is_prepared
+
+
+def test_the_root_gets_the_commit_hash_of_the_job(volume):
+    prepare(volume, commit_hash=77)
+    hashes = {b.inodes[ROOT_GFID].values[f"{layouts.ATTRIBUTE}.commithash"] for b in volume.bricks}
+    assert hashes == {b"77\0"}
+
+
+def test_a_file_that_glusterfs_is_to_bring_back_can_be_locked_on_its_former_set(volume):
+    directory = volume.add_directory(b"d", HALVES)
+    gfid = volume.add_file(Inode(FILE_MODE), Name(directory, name_in(HALVES[1])))
+    for brick in volume.target.bricks:
+        brick.departed.add(gfid)
+    prepare(volume)
+    assert not any(brick.departed for brick in volume.bricks)

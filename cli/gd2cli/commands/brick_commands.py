@@ -14,6 +14,7 @@ from gd2cli.commands.waiting import (
     check_completed,
     check_waitable,
     retry_advice,
+    unmoved_count,
     until_job_ends,
 )
 from gd2cli.output.tables import Cell, Paint, size, table
@@ -271,11 +272,29 @@ def _time_left(part: dict[str, Any]) -> str:
 def _next_step(job: dict[str, Any]) -> str:
     if job["status"] != "completed":
         return ""
-    if left := job["failures"] + job["skipped"]:
+    if left := unmoved_count(job):
         advice = retry_advice(job)
-        return f"\nfiles or directories that have not moved: {left}; to move them, {advice}"
+        summary = f"\nfiles or directories that have not moved: {left}; to move them, {advice}"
+        return summary + _in_use_advice(job)
     commit = ["gd2", "volume", "remove-brick", job["volume"], *job["bricks"], "commit"]
     return f"\nfinish the removal with: {shlex.join(commit)}" if job["bricks"] else ""
+
+
+def _in_use_advice(job: dict[str, Any]) -> str:
+    text = ""
+    if files := job.get("files-in-use"):
+        remedy = "stop the programs that use them first"
+        if not job["bricks"] and job["option"] != "force":
+            command = shlex.join(["gd2", "volume", "rebalance", job["volume"], "start", "force"])
+            remedy = f"`{command}` moves those that are not locked"
+        text += f"\nfiles in use: {files}; {remedy}"
+    if directories := job.get("directories-in-use"):
+        command = shlex.join(["gd2", "volume", "set", job["volume"], "user.careful-migration"])
+        text += (
+            f"\ndirectories in use: {directories}; stop the programs that keep them open, or run "
+            f"`{command} off` first, with which those programs can lose saves"
+        )
+    return text
 
 
 def clock(seconds: Any) -> str:
@@ -366,13 +385,14 @@ COMMANDS = {
             words=(
                 Word("fix-layout", help="Let new files use the new bricks, but move no files."),
                 *flags(REBALANCE_ACTIONS),
-                Word("force", help="Move files even to bricks that have less free space."),
+                Word("force", help="Also move open files, and move files to fuller bricks."),
                 WAIT,
             ),
         ),
         "Redistribute files over the bricks of a volume, typically after add-brick.\n\n"
         "With fix-layout, no files are moved, but new files can be stored on the new bricks. "
-        "With force, files are moved even to bricks that have less free space.",
+        "With force, files are moved even to bricks that have less free space, and the careful "
+        "mover also moves open files that are not locked.",
         rebalance,
         examples=("gd2 volume rebalance data start --wait",),
     ),

@@ -141,6 +141,17 @@ def check_completed(job: dict[str, Any]) -> None:
             f"the job has the status {job['status']}, with {counted(job['failures'], 'failure')}",
             hint=retry_advice(job),
         )
+    if job["status"] == "completed" and job["bricks"] and unmoved_count(job):
+        raise Problem(
+            f"the removal has skipped {counted(job['skipped'], 'file')}", hint=retry_advice(job)
+        )
+
+
+def unmoved_count(job: dict[str, Any]) -> int:
+    """Return how many entries a job has left. Our mover's shrink skips only on the sets that stay."""
+    if job["bricks"] and job.get("careful"):
+        return int(job["failures"])
+    return int(job["failures"] + job["skipped"])
 
 
 def retry_advice(job: dict[str, Any]) -> str:

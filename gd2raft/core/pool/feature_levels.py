@@ -107,6 +107,8 @@ Feature = Literal[
     "prepared-moves",
     "fragment-holes",
     "handed-over-jobs",
+    "widened-shrinks",
+    "overlapping-moves",
     "sharded-subdirectories",
     "former-bricks",
     "adopted-bricks",
@@ -228,6 +230,10 @@ FEATURES: Mapping[Feature, int] = {
     "fragment-holes": 10,
     # An older daemon would report a job as finished, and never start GlusterFS's process for it.
     "handed-over-jobs": 10,
+    # An older daemon's mover would leave the remaining sets' files to GlusterFS's process.
+    "widened-shrinks": 11,
+    # After a downgrade, an older daemon would find the journal of only one interrupted move.
+    "overlapping-moves": 11,
     # An older leader would keep the record of these mounts when it deletes the volume.
     "sharded-subdirectories": 9,
     # An older daemon would neither watch for a replaced server nor report its bricks' clients.

@@ -149,9 +149,12 @@ def risks(view: model.View, name: str) -> list[str]:
             "just as a file moves, a rename or a link can fail, and a deletion can be undone"
         )
         if job.hands_over and job.bricks:
+            exposed = "one of those"
+            if not feature_levels.enabled(view, "widened-shrinks"):
+                exposed = "any file of the volume"
             found.append(
                 "GlusterFS's process moves the files that the careful mover leaves, and can undo "
-                "or repeat a change to one of those"
+                f"or repeat a change to {exposed}"
             )
         return found
     emptied = ", and a new hard link can empty it" if job.bricks else ""
@@ -160,6 +163,21 @@ def risks(view: model.View, name: str) -> list[str]:
         f"just as a file moves, GlusterFS can undo a change or repeat an append{emptied}; see "
         "/usr/share/doc/gd2raft/docs/operate/grow-and-shrink.md",
     ]
+
+
+def ignored_lookup_options(view: model.View, name: str, options: Mapping[str, str]) -> list[str]:
+    """Warn about the values among `options` that jobs.for_clients overrides."""
+    if (volume := view.volume(name)) is None:
+        return []
+    served = jobs.for_clients(view, volume).options
+    found = []
+    for key in (jobs.LOOKUP_OPTIMIZE, jobs.LOOKUP_UNHASHED):
+        if key in options and key in served and truth(options[key]) != truth(served[key]):
+            found.append(
+                f"{key} stays {served[key]} for the clients of a volume that has had a rebalance "
+                "or a remove-brick, because they could otherwise miss files"
+            )
+    return found
 
 
 def too_late(view: model.View, name: str) -> list[str]:

@@ -24,24 +24,28 @@ DHT marks directories with the commit hash, so that it can recognize layouts of 
 rebalance.
 """
 LOOKUP_OPTIMIZE = "cluster.lookup-optimize"
+LOOKUP_UNHASHED = "cluster.lookup-unhashed"
 CACHE_TIMEOUT = "performance.md-cache-timeout"
 
 
 def for_clients(
     view: model.View, volume: model.Volume, online: Collection[str] = ()
 ) -> model.Volume:
-    """Turn LOOKUP_OPTIMIZE off once the volume has had a job, unless it was set explicitly.
+    """Turn LOOKUP_OPTIMIZE off once the volume has had a job, even if it was set explicitly.
 
     With it, a client trusts the layout of any directory that has the volume's commit hash. The
     client learns a job's new hash only when it looks up the root, which it may never do. Until
-    then it misses files, and creates or renames a second file under the same name.
+    then it misses files, and creates or renames a second file under the same name. The value
+    `auto` of LOOKUP_UNHASHED has the same effect.
 
     While a job changes the layouts, clients also cache no lookups, which would keep the old ones.
     The job is paused unless all of the volume's peers are `online`, which can take days.
     """
     if not volume.job:
         return volume
-    options = {LOOKUP_OPTIMIZE: "off", **volume.options}
+    options = {**volume.options, LOOKUP_OPTIMIZE: "off"}
+    if LOOKUP_UNHASHED in options:
+        options[LOOKUP_UNHASHED] = "on"
     job = of_volume(view, volume)
     if job and preparer(view, job) and all(each in online for each in volume.peer_ids()):
         options[CACHE_TIMEOUT] = "0"
@@ -93,6 +97,9 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     `preparing`. A `careful` job uses our own mover instead of GlusterFS's process. If it
     `hands_over` and our mover cannot finish, it begins again with that process, and is then
     `handed_over`. Such a job is `unprepared` if the preparation has failed for a directory.
+
+    That process moves every misplaced file, also between the sets that a shrink keeps. Before the
+    hand-over, a shrink is therefore `widened`: our mover runs again, on all sets and their peers.
     """
 
     id: str
@@ -111,13 +118,15 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     hands_over: bool = False
     handed_over: bool = False
     unprepared: bool = False
+    widened: bool = False
 
 
 class Progress(Record, frozen=True, kw_only=True, omit_defaults=True):
     """One peer's progress as counted by its process. Sizes are in bytes and times in seconds.
 
     `note` explains a status that is not obvious. While the process is not running, `last_error`
-    describes how it last exited.
+    describes how it last exited. Our mover counts `files_in_use` among the skipped files of a
+    rebalance or the failures of a shrink, and `directories_in_use` among the skipped entries.
     """
 
     status: Status
@@ -130,6 +139,8 @@ class Progress(Record, frozen=True, kw_only=True, omit_defaults=True):
     time_left_s: int = 0
     note: str = ""
     last_error: str = ""
+    files_in_use: int = 0
+    directories_in_use: int = 0
 
     def plus(self, earlier: Progress) -> Progress:
         """Add the files, bytes and time of an earlier run. Failures are counted per run."""
@@ -197,14 +208,15 @@ def overall(job: Job, parts: Mapping[str, Progress]) -> Status:
 def must_hand_over(job: Job, parts: Mapping[str, Progress]) -> bool:
     """Return whether our mover has ended on all peers, and has left work to GlusterFS's process.
 
-    A rebalance may leave files where they are, but a shrink may not.
+    A rebalance may leave files where they are, but a shrink may not. That process does not move a
+    file that is locked or being written either, so such files are no reason to start it.
     """
     if not job.hands_over or not job.careful:
         return False
     status = overall(job, parts)
     if status is not Status.COMPLETED:
         return status is Status.FAILED
-    files_are_left = any(part.failures or part.skipped for part in parts.values())
+    files_are_left = any(part.failures > part.files_in_use for part in parts.values())
     return job.unprepared or (files_are_left and job.kind is Kind.REMOVE_BRICK)
 
 

@@ -280,6 +280,10 @@ ENTRIES = (
     Admission(requests=(VolumeSet,), cautions=_quorum_set),
     Admission(requests=(VolumeSet,), cautions=lambda v, r: careful_migration.too_late(v, r.volume)),
     Admission(
+        requests=(VolumeSet,),
+        cautions=lambda v, r: careful_migration.ignored_lookup_options(v, r.volume, r.options),
+    ),
+    Admission(
         requests=(VolumeExpand, RemoveBrickCommit),
         cautions=lambda v, r: _warn_of_missing_failover(v, r.volume),
     ),

@@ -7,19 +7,20 @@ is safe. This overview follows one remove-brick through the code.
 1. `remove-brick start` (commands/remove_brick_start.py) marks the bricks as leaving. It stores a
    `Job` (core/volumes/jobs.py), for which core/volumes/careful_migration.py chooses the movers.
 2. Each peer's reconciler (gluster/reconciler.py) passes the volume to `Rebalances` in tracker.py,
-   which follows the job until the store has this peer's result. notes.py keeps the progress on
-   disk, so that the job survives a restart of the daemon.
+   which follows the job until the store has this peer's result. own_part.py says whether it may
+   run now. notes.py keeps the progress on disk, so that the job survives a restart of the daemon.
 3. start_gate.py waits until clients have loaded their new volfile, and brick_readiness.py until
    every brick answers. Meanwhile, migrating_mounts.py makes the mounts cache less.
 4. The job's first peer starts a worker process (workers.py), which gives all directories their new
-   layouts (migration/preparation.py).
+   layouts (migration/preparation.py). worker_runs.py acts on the last report of each worker.
 5. In a careful job, each peer then starts a worker that moves its share of the files
    (migration/mover.py).
 6. results.py stores each peer's result. If the careful mover has left files and the job may be
-   handed over, the last peer instead starts the job again at step 4, for GlusterFS's process.
+   handed over, the last peer instead starts the job again: first at step 5 for the misplaced files
+   of the remaining sets, and then at step 4 for GlusterFS's process.
 7. That process is a supervised service (process.py). It can list the wrong set (process_log.py),
-   hang (stall.py), or leave wrong modes after an interruption (half_moved.py). The tracker restarts
-   it or repairs the files.
+   hang (stall.py), or leave wrong modes after an interruption (half_moved.py). process_runs.py
+   restarts it, and the tracker repairs the files.
 8. `remove-brick commit` (commands/remove_brick_commit.py) checks the results, has the peers inspect
    the leaving bricks (steps/brick_emptied.py), and removes those bricks from the volume.
 

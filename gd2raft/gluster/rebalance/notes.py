@@ -43,13 +43,20 @@ class Note(msgspec.Struct, frozen=True):
     handed_over: bool = False
     left_to_glusterfs: str = ""
     open_directories: int = 0
+    widened: bool = False
+
+
+def _after_widening(note: Note) -> Note:
+    """Begin again, but keep what our mover has counted and the preparation's warning."""
+    earlier = Progress(status=Status.RUNNING).plus(note.result or note.earlier)
+    return Note(note.job, earlier=earlier, warning=note.warning, widened=True)
 
 
 def _after_hand_over(note: Note) -> Note:
     """Begin again, but keep what our mover has counted and what it has said about the files."""
     result = note.result or note.earlier
     left = ""
-    if result.note and (result.failures or result.status is Status.FAILED):
+    if result.note and (result.failures or result.skipped or result.status is Status.FAILED):
         left = f"GlusterFS's process took over after the careful mover ({result.note})"
     earlier = Progress(status=Status.RUNNING).plus(result)
     return Note(note.job, earlier=earlier, handed_over=True, left_to_glusterfs=left)
@@ -65,6 +72,8 @@ class Notes:
         note = self._notes.get(job.volume)
         if note is None or note.job != job.id:
             note = self._notes[job.volume] = self._read(job) or self._first(job)
+        if job.widened and not note.widened and not note.handed_over:
+            note = self._notes[job.volume] = _after_widening(note)
         if job.handed_over and not note.handed_over:
             note = self._notes[job.volume] = _after_hand_over(note)
         return note

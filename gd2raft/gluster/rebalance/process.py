@@ -1,7 +1,7 @@
 """The command line, commands and counters of GlusterFS's rebalance process.
 
 This module must not depend on when the process runs or on what happens to its results
-(tracker.py).
+(process_runs.py).
 """
 
 from __future__ import annotations

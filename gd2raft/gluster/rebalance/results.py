@@ -10,8 +10,9 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import jobs
-from gd2raft.core.volumes.jobs import Job, Progress
+from gd2raft.core.volumes.jobs import Job, Kind, Progress, Status
 
 
 def commit_of(view: model.View, job_id: str, peer_id: str, result: Progress) -> Commit | None:
@@ -30,8 +31,19 @@ def commit_of(view: model.View, job_id: str, peer_id: str, result: Progress) -> 
             if stored:
                 stored_keys.append(key)
     all_peers_exist = all(map(view.peer, job.peers))
-    if all_peers_exist and jobs.must_hand_over(job, jobs.results(view, job) | {peer_id: result}):
-        # The second preparation changes no layout. It looks for files that the process would harm.
-        handed_over = replace(job, careful=False, handed_over=True, preparing=True)
-        return Commit(tuple(expect), (Put(job_key, model.dump(handed_over)),), tuple(stored_keys))
+    parts = jobs.results(view, job) | {peer_id: result}
+    if all_peers_exist and jobs.must_hand_over(job, parts):
+        changed = _next_stage(view, job, jobs.overall(job, parts))
+        return Commit(tuple(expect), (Put(job_key, model.dump(changed)),), tuple(stored_keys))
     return Commit(tuple(expect), (Put(jobs.result_key(job_id, peer_id), model.dump(result)),))
+
+
+def _next_stage(view: model.View, job: Job, status: Status) -> Job:
+    """Widen a shrink before it is handed over, unless our mover has failed."""
+    volume = view.volume(job.volume)
+    may_widen = job.kind is Kind.REMOVE_BRICK and status is Status.COMPLETED and not job.widened
+    if volume and may_widen and feature_levels.enabled(view, "widened-shrinks"):
+        peers = tuple(dict.fromkeys((*job.peers, *volume.peer_ids())))
+        return replace(job, widened=True, peers=peers)
+    # The second preparation changes no layout. It looks for files that the process would harm.
+    return replace(job, careful=False, handed_over=True, preparing=True)

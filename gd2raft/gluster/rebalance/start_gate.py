@@ -39,8 +39,7 @@ class StartGate:
     def observe(self, volume: model.Volume, job: Job | None) -> None:
         emptied = job.bricks if job is not None and job.kind is Kind.REMOVE_BRICK else ()
         bricks = tuple(brick.id for brick in volume.bricks() if brick.id not in emptied)
-        options = jobs.for_clients(self._membership.view(), volume).options
-        news = (*bricks, volume.job, options.get(jobs.LOOKUP_OPTIMIZE, ""))
+        news = (*bricks, volume.job)
         if self._announced.get(volume.name, NEVER_SEEN)[0] != news:
             self._announced[volume.name] = news, time.monotonic()
 

@@ -14,14 +14,21 @@ from msgspec.structs import replace
 
 from gd2raft.brick import marks
 from gd2raft.core import model
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes.free_space import sets_of
 from gd2raft.core.volumes.jobs import Job, Progress, Status
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.brick_connection import login_of
-from gd2raft.migration.messages import BrickInfo, Report, Task, WorkerConfig
+from gd2raft.migration.messages import BrickInfo, Report, Task, WorkerConfig, journals
 from gd2raft.tasks import loop_time
 
-POLL_S, HEAL_AGAIN_S = 0.5, 5.0
+POLL_S = 0.5
+HEAL_AGAIN_S = 5.0
+LANES = 4
+DISPERSED_LANES = 2
+"""The moves in one directory of a dispersed volume take turns for half of their steps."""
+LANE_CONNECTIONS_MAX = 200
+"""Each lane connects to every brick, and may need a privileged port for that."""
 
 
 class Workers:
@@ -63,7 +70,7 @@ class Workers:
 
     async def settle(self, job: Job) -> None:
         """Finish or undo an interrupted move before the job ends, because its journal ends with it."""
-        if (volume := self._context.view().volume(job.volume)) and self.journal(job).exists():
+        if (volume := self._context.view().volume(job.volume)) and journals(self.journal(job)):
             await self.run(job, volume, "settle", lambda: True)
 
     async def _start(self, job: Job, config: WorkerConfig) -> asyncio.subprocess.Process:
@@ -118,7 +125,16 @@ class Workers:
             ],
             fragments=max(1, first.disperse_count - first.redundancy_count),
             journal=str(self.journal(job)),
+            lanes=self._lanes(volume),
+            commit_hash=job.commit_hash,
+            is_widened=job.widened,
         )
+
+    def _lanes(self, volume: model.Volume) -> int:
+        if not feature_levels.enabled(self._context.view(), "overlapping-moves"):
+            return 1
+        wanted = DISPERSED_LANES if volume.subvols[0].disperse_count else LANES
+        return max(1, min(wanted, LANE_CONNECTIONS_MAX // len(list(volume.bricks()))))
 
     async def _brick_info(
         self, volume: model.Volume, brick: model.Brick, volfile: str

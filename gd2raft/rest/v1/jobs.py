@@ -25,6 +25,9 @@ class JobPart(Shape, frozen=True, kw_only=True):
 
     Sizes are in bytes and times are in seconds. `note` explains the status where that is not
     obvious. While the process is not running, `last-error` describes how it last exited.
+
+    `files-in-use` and `directories-in-use` are those of the skipped or failed entries that the
+    careful mover has left because a program was using them.
     """
 
     peer_id: str
@@ -39,6 +42,8 @@ class JobPart(Shape, frozen=True, kw_only=True):
     time_left_s: int
     note: str = ""
     last_error: str = ""
+    files_in_use: int = 0
+    directories_in_use: int = 0
 
 
 class JobInfo(Shape, frozen=True, kw_only=True):
@@ -65,6 +70,8 @@ class JobInfo(Shape, frozen=True, kw_only=True):
     skipped: int
     parts: list[JobPart]
     careful: bool = False
+    files_in_use: int = 0
+    directories_in_use: int = 0
 
 
 OPTIONS = {jobs.How.PLAIN: "", jobs.How.FIX_LAYOUT: "fix-layout", jobs.How.FORCE: "force"}
@@ -88,6 +95,8 @@ def job_info(view: model.View, job: jobs.Job, progress: Mapping[str, jobs.Progre
         skipped=sum(p.skipped for p in parts),
         parts=parts,
         careful=job.careful,
+        files_in_use=sum(p.files_in_use for p in parts),
+        directories_in_use=sum(p.directories_in_use for p in parts),
     )
 
 
@@ -106,6 +115,8 @@ def _part(view: model.View, peer_id: str, progress: jobs.Progress) -> JobPart:
         time_left_s=progress.time_left_s,
         note=progress.note,
         last_error=progress.last_error,
+        files_in_use=progress.files_in_use,
+        directories_in_use=progress.directories_in_use,
     )
 
 

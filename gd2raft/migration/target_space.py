@@ -1,0 +1,39 @@
+"""Keeps a move from filling its target.
+
+Other movers and clients write to the same set, so a figure from before the copy proves nothing. A
+move looks again after each part, and gives up if the rest no longer fits. That needs no reservation,
+and so it also works for sparse files and on file systems that cannot reserve space.
+"""
+
+from __future__ import annotations
+
+from gd2raft.core.volumes.free_space import MIN_FREE, RESERVE, reserved
+from gd2raft.migration.connection import BrickSet, Postponed
+from gd2raft.migration.messages import WorkerConfig
+from gd2raft.sunrpc.brick_files import Space
+
+TOO_FULL = f"its new set would have less free space than {MIN_FREE[0]} or {RESERVE[0]}"
+
+
+def fits(config: WorkerConfig, space: Space, size_bytes: int) -> bool:
+    """Return whether a set with this space can take so much more."""
+    min_free_bytes = reserved(space.total_bytes, config.options.get(*MIN_FREE))
+    # A brick lets a migration write into its reserve, and then refuses the writes of clients.
+    brick_bytes = space.total_bytes // config.fragments
+    reserve_bytes = reserved(brick_bytes, config.options.get(*RESERVE)) * config.fragments
+    return space.free_bytes - size_bytes >= max(min_free_bytes, reserve_bytes)
+
+
+class SpaceWatch:
+    """Follows one copy, which is expected to take `used_bytes` on the target."""
+
+    def __init__(self, config: WorkerConfig, target: BrickSet, used_bytes: int) -> None:
+        self._config = config
+        self._target = target
+        self._remaining_bytes = used_bytes
+
+    def check_after(self, written_bytes: int) -> None:
+        """Raise Postponed unless the rest fits. Undoing the move then frees what it has taken."""
+        self._remaining_bytes = max(0, self._remaining_bytes - written_bytes)
+        if not fits(self._config, self._target.space(), self._remaining_bytes):
+            raise Postponed(TOO_FULL)
