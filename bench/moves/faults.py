@@ -23,6 +23,7 @@ TRAPS = "GD2_MOVES_TRAPS"
 """See hooks/sitecustomize.py."""
 BLOCK_S, RECOVER_S = 0.5, 300.0
 TARGET, SOURCE = 0, 1
+OVERLAPPING_FILES = 400
 
 
 class Caught(NamedTuple):
@@ -81,6 +82,31 @@ def at_each_step(scene: Scene, fault: Fault) -> None:
                         outage.enter_context(contextlib.contextmanager(fault)(scene, caught))
                 time.sleep(BLOCK_S)
                 scene.programs.stop()
+    scene.finish_removal()
+
+
+def during_overlapping_moves(scene: Scene) -> None:
+    """Cut the power on each side and kill the movers, while several files are at different steps."""
+    prepare(scene, 4096, OVERLAPPING_FILES)
+    source = scene.sets[SOURCE][0]
+    at_first = len(os.listdir(scene.path_of(source) / "d"))
+    peer, _ = scene.pool.locate(source)
+    scene.remove("start")
+    scene.figures["faults"] = 3
+
+    def until_left(share: float) -> None:
+        def has_advanced() -> bool:
+            return len(os.listdir(scene.path_of(source) / "d")) <= share * at_first
+
+        wait_for("the movers have advanced", has_advanced, RECOVER_S, every=0.02)
+
+    for share, side in ((0.8, SOURCE), (0.55, TARGET)):
+        until_left(share)
+        list(cut_power(scene, Caught(peer, 0, ""), side))
+    until_left(0.25)
+    for host in scene.pool.hosts:
+        workers = [pid for pid, argv in host.processes().items() if "gd2raft.migration" in argv]
+        machine.kill(host, workers)
     scene.finish_removal()
 
 

@@ -17,8 +17,9 @@ MODE = 0o644
 LONGEST = "longest call, s"
 LEFT = "left behind"
 """The files that are still on the leaving set after the first attempt of a shrink."""
-HARMS = BYTES, MODES, MISSING, SURPLUS, LOCKS, CALLS = (
-    "wrong bytes", "wrong modes", "missing names", "surplus names", "double locks", "failed calls"
+HARMS = BYTES, MODES, MISSING, SURPLUS, LOCKS, CALLS, REPORTS = (
+    "wrong bytes", "wrong modes", "missing names", "surplus names", "double locks", "failed calls",
+    "wrong reports",
 )  # fmt: skip
 
 

@@ -40,6 +40,7 @@ class Programs:
         self._threads, self._running = ThreadPoolExecutor(64), list[Future[None]]()
         self._stop, self._open = threading.Event(), dict[str, int]()
         self._double_locks: list[str] = []
+        self._appended: dict[str, bytes] = {}
         self._size, self._hole, self._changes = 0, 0, itertools.count()
 
     def _start(self, program: Callable[..., None], *arguments: object) -> None:
@@ -132,6 +133,36 @@ class Programs:
                 {old: None, new: version(data)},
             )
 
+    # Holding files through several jobs
+
+    def keep_open(self, paths: Sequence[str], locked: Sequence[str]) -> None:
+        for path in paths:
+            self._open[path] = os.open(f"{self._roots[0]}/{path}", os.O_RDWR)
+        self.append_to_open(paths)  # A client opens a file on its bricks only when it must.
+        for path in locked:
+            fcntl.lockf(self._open[path], fcntl.LOCK_EX)
+
+    def append_to_open(self, paths: Sequence[str]) -> None:
+        for path in paths:
+            self._extend(path, functools.partial(_write_synced_at, self._open[path]))
+
+    def use_all(self, root: str) -> None:
+        """List the files, and then lock, write and close each. A lookup could repair a listing."""
+        listed = set()
+        for top, _, names in os.walk(root):
+            listed |= {f"{top}/{name}".removeprefix(f"{root}/") for name in names}
+        for path in list(self._files.allowed):
+            if path not in listed:
+                self._files.errors.append(f"list {path}: it is missing")
+            self._extend(path, functools.partial(_write_locked_at, f"{root}/{path}"))
+
+    def _extend(self, path: str, write_at: Callable[[int, bytes], None]) -> None:
+        more = b"change %d\n" % next(self._changes)
+        data = self._contents(path) + self._appended.get(path, b"")
+        action = functools.partial(write_at, len(data), more)
+        if self._files.change("extend", action, {path: version(data + more)}):
+            self._appended[path] = self._appended.get(path, b"") + more
+
     # Touching files as they move
 
     def touch_while_moving(self, moving: dict[str, tuple[str, str]]) -> None:
@@ -211,6 +242,17 @@ class Programs:
 def _write_synced(file: int, data: bytes) -> None:
     os.write(file, data)
     os.fsync(file)
+
+
+def _write_synced_at(file: int, offset: int, data: bytes) -> None:
+    os.pwrite(file, data, offset)
+    os.fsync(file)
+
+
+def _write_locked_at(path: str, offset: int, data: bytes) -> None:
+    with open(path, "r+b") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        _write_synced_at(file.fileno(), offset, data)
 
 
 def _has_begun(source: str, target: str, *, late: bool) -> bool:

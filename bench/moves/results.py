@@ -10,9 +10,9 @@ from bench.moves.rows import ROWS
 
 TIMED = "small-tree", "tree", "saves", "saves-shrink", "touches"
 WAIT_MAX_S = 10
-TREES = ("small-tree", "tree", "idle")
-TREE_SLOWDOWN_MAX = 1.5
-"""With default options, `tree` may take this many times as long as under glusterd."""
+TREES = ("small-tree", "tree", "idle", "slow-disks")
+SLOWDOWNS_MAX = {"tree": 1.5, "slow-disks": 1.2}
+"""With default options, these rows may take this many times as long as under glusterd."""
 FULL_SET_ISSUE = (
     "../docs/operate/known-issues.md#writes-to-a-sharded-volume-fail-while-one-set-is-full"
 )
@@ -76,8 +76,8 @@ def _worse_figure(cell: str, own: Sequence[Attempt], theirs: Sequence[Attempt]) 
         allowed_factors[LEFT] = 1.0
     if row == "frozen-brick":
         allowed_factors[LONGEST] = 1.0
-    if row == "tree" and mover == "default":
-        allowed_factors["seconds"] = TREE_SLOWDOWN_MAX
+    if row in SLOWDOWNS_MAX and mover == "default":
+        allowed_factors["seconds"] = SLOWDOWNS_MAX[row]
     for figure, factor in allowed_factors.items():
         our_worst = max(attempt.figures.get(figure, 0) for attempt in own)
         their_worst = max(attempt.figures.get(figure, 0) for attempt in theirs)
@@ -148,7 +148,7 @@ def section(attempts: Sequence[Attempt]) -> str:
         f"`fill-images` moves no file, and meets [a fault of GlusterFS]({FULL_SET_ISSUE}) under "
         "both daemons.",
         "In parentheses is the most harm in one attempt at a cell's latest commit. It adds up "
-        "wrong files, missing and surplus names, double locks and failed calls.",
+        "wrong files, missing and surplus names, double locks, failed calls and wrong reports.",
         *(f"{each}." for each in violations(attempts)),
         "Repeat: `./dev bench moves --write-docs`.",
     ]

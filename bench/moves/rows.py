@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from bench.integrity import second_site
 from bench.integrity.versus.scene import FEATURES
-from bench.moves import faults, obstacles
+from bench.moves import faults, obstacles, series
 from bench.moves.files import CALLS, HARMS, write, write_image
 from bench.moves.scene import Scene
 from bench.rig.sides import NotDone
@@ -170,6 +170,7 @@ class Row(NamedTuple):
     movers: tuple[str, ...] = ("glusterd", "default", "careful")
     forbidden: tuple[str, ...] = ()
     sites: int = 1
+    flush_ms: int = 0
 
 
 LOSSES = tuple(harm for harm in HARMS if harm != CALLS)
@@ -183,6 +184,13 @@ ROWS = {
     ),
     "small-tree": Row(partial(tree, directories=100, files=1000), forbidden=LOSSES),
     "tree": Row(partial(tree, directories=2000, files=20000), forbidden=LOSSES),
+    "slow-disks": Row(
+        partial(tree, directories=50, files=5000, is_idle=True),
+        movers=_STOCK,
+        forbidden=HARMS,
+        flush_ms=15,
+    ),
+    "series": Row(series.drawn, ("replica2", "disperse21"), ("default",), HARMS),
     "layouts-2-sets": Row(partial(layouts, sets=2), movers=_STOCK, forbidden=HARMS),
     "layouts-12-sets": Row(partial(layouts, sets=12), movers=_STOCK, forbidden=HARMS),
     "saves": Row(saves, ("replica2", "disperse21"), forbidden=LOSSES),
@@ -199,6 +207,9 @@ ROWS = {
         name: Row(partial(faults.at_each_step, fault=f), movers=_CAREFUL)
         for name, f in faults.FAULTS.items()
     },
+    "power-overlap": Row(
+        faults.during_overlapping_moves, movers=_CAREFUL, forbidden=HARMS, flush_ms=15
+    ),
     "full-target": Row(full_target, movers=_CAREFUL),
     "features": Row(features, movers=_CAREFUL, sites=2),
 }

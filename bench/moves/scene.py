@@ -15,7 +15,7 @@ from pathlib import Path
 from bench.integrity.disks import Disk
 from bench.integrity.pool import Pool
 from bench.integrity.volume_types import VolumeType
-from bench.moves.files import LEFT
+from bench.moves.files import LEFT, REPORTS
 from bench.moves.programs import Programs
 from bench.rig.pool import GLUSTERD
 from bench.rig.sides import NotDone, wait_for
@@ -34,6 +34,10 @@ class Scene(contextlib.ExitStack):
         super().__init__()
         self.pools, self.pool, self.kind, self.volume = pools, pools[0], kind, kind.name
         self.figures: dict[str, float] = {}
+        self.wrong_reports: list[str] = []
+        """The results of commands that were not what the volume's state demands."""
+        self.seed = 0
+        self._sets_made = 0
         self.roots: list[str] = []
         self.sets: list[list[str]] = []
         self.has_small_disks = False
@@ -46,7 +50,8 @@ class Scene(contextlib.ExitStack):
         return self.pool.gluster("volume", verb, self.volume, *arguments).stdout
 
     def _new_set(self) -> list[str]:
-        first = len(self.sets) * self.kind.width
+        first = self._sets_made * self.kind.width
+        self._sets_made += 1
         self.sets.append(self.pool.new_bricks(self.volume, range(first, first + self.kind.width)))
         if self.has_small_disks:
             size = self.disk_sizes[len(self.sets) - 1] if self.disk_sizes else SMALL_DISK
@@ -162,4 +167,7 @@ class Scene(contextlib.ExitStack):
         self.programs.stop()
         time.sleep(CACHES_S)
         self.figures |= self.programs.figures()
-        return self.programs.harm([*self.roots, *map(self.mount, self.pools)])
+        found = self.programs.harm([*self.roots, *map(self.mount, self.pools)])
+        if self.wrong_reports:
+            found[REPORTS] = self.wrong_reports
+        return found
