@@ -1,6 +1,7 @@
 """Runs a benchmark by name: `python -m bench NAME [options]`.
 
-A benchmark is a module with `main(arguments) -> exit code`.
+A benchmark is a module with `main(arguments) -> exit code`. Every benchmark also accepts
+`--debian 13`, which runs it with that release's GlusterFS.
 """
 
 from __future__ import annotations
@@ -9,6 +10,8 @@ import importlib
 import signal
 import sys
 from types import FrameType
+
+from bench import debian
 
 BENCHMARKS = {
     "commands": (
@@ -160,7 +163,7 @@ BENCHMARKS = {
 
 def main(arguments: list[str]) -> int:
     if not arguments or arguments[0] in ("-h", "--help"):
-        print("usage: bench NAME [--json] [options]\n")
+        print("usage: bench NAME [--json] [--debian 12|13] [options]\n")
         for name, (_, about) in BENCHMARKS.items():
             print(f"  {name:12} {about}")
         return 0 if arguments else 2
@@ -174,9 +177,15 @@ def main(arguments: list[str]) -> int:
     from bench.rig.sides import NotDone
 
     name, *rest = arguments
+    release, options = debian.chosen(rest)
+    try:
+        debian.restart_in(release, [sys.executable, "-m", "bench", *arguments])
+    except debian.DebianError as error:
+        print(f"bench {name}: {error}", file=sys.stderr)
+        return 1
 
     def run() -> int:
-        return int(importlib.import_module(BENCHMARKS[name][0]).main(rest))
+        return int(importlib.import_module(BENCHMARKS[name][0]).main(options))
 
     signal.signal(signal.SIGTERM, _end)  # Let the benchmark clean up.
     try:

@@ -3,6 +3,9 @@
     .venv/bin/python -m bench.debian 13 gluster --version
     .venv/bin/python -m bench.debian 13 .venv/bin/pytest tests/e2e/test_e2e_quota.py
 
+These have only what a server needs. `./dev test --debian 13` and `./dev bench NAME --debian 13` use
+a larger copy of the release, with the tools of all tests and benchmarks.
+
 debootstrap makes the release once, in a cache that all checkouts share. `switch` mounts its /usr
 over ours, and an environment of its Python over .venv, in one mount namespace. All other paths stay
 what they are, so the same command lines work before and after. Processes that run already keep
@@ -17,6 +20,7 @@ import fcntl
 import hashlib
 import os
 import re
+import runpy
 import shlex
 import shutil
 import subprocess
@@ -43,8 +47,8 @@ SERVER_PACKAGES = (
     "openssh-server",
     "rsync",
 )
-NOT_INSTALLED = re.compile("(contourpy|fonttools|matplotlib|mypy|numpy|pillow|ruff|selenium)==")
-"""Large packages of requirements.lock that neither the product nor its tests with bricks need."""
+ROOT_VARIABLE = "GD2_DEBIAN_ROOT"
+"""`command` sets it to the root of the release, for `system_root`."""
 _PRIVATE = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
 """In namespaces of its own, a program leaves no mount or process behind, however it ends."""
 
@@ -80,27 +84,43 @@ def switch(release: int, packages: Sequence[str] = ()) -> list[str]:
     Never run it in the machine's own namespace: see `command` and `Host.install_debian`.
     """
     python = [] if release in CLIENTS_ONLY else [str(environment(release)), sys.prefix]
-    system = root_with(release, packages) if packages else root(release)
-    return ["sh", "-c", _SWITCH, "sh", str(system), *python]
+    return ["sh", "-c", _SWITCH, "sh", str(root_with(release, packages)), *python]
 
 
 def command(
     release: int, words: Sequence[str | os.PathLike[str]], packages: Sequence[str] = ()
 ) -> list[str]:
     """Return a command that runs `words` in that release, in a new mount namespace, by exec."""
-    return _after(switch(release, packages), words)
+    variable = f"{ROOT_VARIABLE}={root_with(release, packages)}"
+    return _after(switch(release, packages), ["env", variable, *words])
 
 
-def add_option(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "--debian", type=int, choices=(12, 13), help="use that release's GlusterFS (10.3 or 11.1)"
-    )
+def tools() -> list[str]:
+    """Return the Debian packages that `./dev setup` installs for the tests and benchmarks."""
+    needs = runpy.run_path(str(CHECKOUT / ".ci/devtools/needs.py"))["EVERYTHING"]
+    return sorted({*needs.programs.values(), *needs.packages})
 
 
-def restart_in(release: int | None, words: Sequence[str], packages: Sequence[str] = ()) -> None:
-    """Replace this process with `bench WORDS` in the release, unless it already runs there."""
+def chosen(arguments: Sequence[str]) -> tuple[int | None, list[str]]:
+    """Return the release that `--debian N` names, if any, and the other arguments."""
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False, usage="--debian {12,13}")
+    parser.add_argument("--debian", type=int, choices=(12, 13))
+    options, others = parser.parse_known_args(arguments)
+    return options.debian, others
+
+
+def restart_in(release: int | None, words: Sequence[str]) -> None:
+    """Replace this process with `words` in the release, unless it already runs there."""
     if release and release != running():
-        os.execvp("unshare", command(release, [sys.executable, "-m", "bench", *words], packages))
+        os.execvp("unshare", command(release, words, tools()))
+
+
+def system_root() -> Path:
+    """Return the directory with the whole system whose programs this process sees.
+
+    An overlay of / would lack the mounts of `switch`, and show this machine's own programs.
+    """
+    return Path(os.environ.get(ROOT_VARIABLE, "/"))
 
 
 def root(release: int) -> Path:
@@ -113,6 +133,8 @@ def root(release: int) -> Path:
 def root_with(release: int, packages: Sequence[str]) -> Path:
     """Return a copy of the release's root that has further packages. It is shared too."""
     base = root(release)
+    if not packages:
+        return base
     directory = base.with_name(f"{base.name}-{_digest(*packages)}")
 
     def make() -> None:
@@ -187,8 +209,7 @@ def _apt(directory: Path, *arguments: str) -> None:
 def _locked_packages(release: int) -> Path:
     """An environment of the release's Python with requirements.lock in it."""
     lock = re.sub(r" +# via .*\n", "", (CHECKOUT / "requirements.lock").read_text())
-    entries = re.split(r"\n(?=\S)", lock)
-    wanted = [entry for entry in entries if not NOT_INSTALLED.match(entry)]
+    wanted = re.split(r"\n(?=\S)", lock)
     directory = CACHE / f"python{release}-{_digest(*wanted)}"
 
     def make() -> None:
@@ -218,10 +239,11 @@ def environment(release: int) -> Path:
             _run(["cp", "-r", ours, site])
         shutil.copy(locked / "pyvenv.cfg", directory)
         (directory / "bin").mkdir()
-        for script in ("gd2", "gd2raft", "pytest"):
-            shutil.copy(Path(sys.prefix, "bin", script), directory / "bin")
-        for python in Path(sys.prefix, "bin").glob("python*"):
-            (directory / "bin" / python.name).symlink_to("/usr/bin/python3")
+        for program in Path(sys.prefix, "bin").iterdir():
+            if program.name.startswith("python"):
+                (directory / "bin" / program.name).symlink_to("/usr/bin/python3")
+            elif program.is_file():
+                shutil.copy(program, directory / "bin")
         system = ["sh", "-c", _SWITCH, "sh", str(root(release))]
         sources = [CHECKOUT / name for name in ("gd2raft", "cli", "volgen")]
         _run(_after(system, ["/usr/bin/python3", "-m", "compileall", "-q", *sources]))

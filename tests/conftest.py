@@ -27,6 +27,7 @@ import structlog
 import tiers
 from _pytest.nodes import coerce_node_id
 
+from bench import debian
 from gd2raft.daemon import safe_decoding
 
 pytest.register_assert_rewrite(
@@ -48,9 +49,27 @@ def lacking_for_real() -> list[str]:
     return lacks
 
 
-def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
     pluginmanager.register(tiers)
     pluginmanager.register(recording)
+    parser.addoption(
+        "--debian", type=int, choices=(12, 13), help="use that release's GlusterFS (10.3 or 11.1)"
+    )
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_cmdline_main(config: pytest.Config) -> None:
+    """Start again in the Debian release that was asked for, before any worker exists."""
+    release = config.getoption("debian")
+    if release in (None, debian.running()):
+        return
+    # pytest has redirected the standard streams, which the new process would inherit.
+    config.pluginmanager.getplugin("capturemanager").stop_global_capturing()
+    os.environ["PATH"] = f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}"
+    try:
+        debian.restart_in(release, [sys.executable, "-m", "pytest", *config.invocation_params.args])
+    except debian.DebianError as error:
+        raise pytest.UsageError(str(error)) from error
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -118,17 +118,13 @@ def main(words: list[str]) -> int:
     )
     parser.add_argument("--keep", action="store_true", help="keep the logs and the full diagnoses")
     arguments.seed(parser, "the causes, their places and the volume types")
-    debian.add_option(parser)
     arguments.output(parser)
     options = parser.parse_args(words)
-    debian.restart_in(options.debian, ["diagnose", *words])
     runs = _draw(options)
-    given = (
-        name
-        for name in ("seed", "each", "sound", "only", "debian")
-        if vars(options)[name] is not None
-    )
+    given = (name for name in ("seed", "each", "sound", "only") if vars(options)[name] is not None)
     repeat = " ".join(("diagnose", *(f"--{name} {vars(options)[name]}" for name in given)))
+    if debian.system_root() != Path("/"):
+        repeat += f" --debian {debian.running()}"
     return proved(
         "diagnose",
         options,

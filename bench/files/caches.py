@@ -261,7 +261,6 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument("--keep", action="store_true", help="keep the bricks and logs")
     arguments.seed(made, "the order of the changes")
     arguments.output(made)
-    debian.add_option(made)
     return made
 
 
@@ -269,7 +268,6 @@ def main(words: list[str]) -> int:
     options = parser().parse_args(words)
     if not (options.volumes and options.situations and options.changes):
         parser().error("name at least one volume, one situation and one change")
-    debian.restart_in(options.debian, ["caches", *words])
     cases = f"{len(options.changes.split(',')) * len(READERS)} cases"
     return proved(
         "caches",

@@ -17,7 +17,6 @@ from pathlib import Path
 
 import msgspec
 
-from bench import debian
 from bench.common import arguments, records, report
 from bench.integrity import results
 from bench.integrity.operations import OPERATIONS
@@ -32,8 +31,6 @@ from bench.rig.sides import NotDone
 CELLS = [f"{row.name}/{kind.name}" for row in OPERATIONS.values() for kind in row.types]
 JOBS = max(1, min(4, (os.cpu_count() or 2) // 2))
 """One row keeps two cores busy. With less, its daemons starve and its deadlines pass."""
-PACKAGES = ("acl", "btrfs-progs", "git", "iptables", "postgresql")
-"""What the rows need on another release of Debian, apart from GlusterFS."""
 
 
 def _rows_and_columns(cells: Sequence[str]) -> list[list[str]]:
@@ -75,7 +72,6 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
         add("--again", action="store_true", help="also run cells that have a stored attempt")
     add("--keep", action="store_true", help="also keep the logs of rows that pass")
     records.add_options(parser)
-    debian.add_option(parser)
     arguments.output(parser, docs="")
     options = parser.parse_args(words)
     if unknown := [name for name in options.names if name not in cells]:
@@ -205,7 +201,6 @@ def _run(options: argparse.Namespace, log: records.Log[Attempt]) -> list[Attempt
 
 def main(words: list[str]) -> int:
     options = parse(words)
-    debian.restart_in(options.debian, ["integrity", *words], PACKAGES)
     if options.versus:
         return versus.main(options, choose(options))
     log = records.Log("integrity", Attempt, options)

@@ -26,11 +26,9 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from bench import debian
 from bench.common import arguments, records, report
 from bench.integrity import disks, second_site
 from bench.integrity.pool import PEERS, Pool, pools
-from bench.integrity.run import PACKAGES
 from bench.integrity.volume_types import TYPES
 from bench.moves import faults, results
 from bench.moves.programs import Programs
@@ -191,7 +189,6 @@ def main(words: list[str]) -> int:
     add("--at-once", type=arguments.count, default=1, help="series that run at once (default: 1)")
     add("--keep", action="store_true", help="also keep the logs of cells that pass")
     add("--json", action="store_true", help="the last line is one JSON object")
-    debian.add_option(parser)
     records.add_options(parser)
     options = parser.parse_args(words)
     chosen = {
@@ -199,7 +196,6 @@ def main(words: list[str]) -> int:
     }
     if unknown := [each for each, found in chosen.items() if not found]:
         parser.error(f"no cell matches {unknown[0]}; there are: {', '.join(CELLS)}")
-    debian.restart_in(options.debian, ["moves", *words], PACKAGES)
     log, cells = (
         records.Log("moves", Attempt, options),
         dict.fromkeys(itertools.chain(*chosen.values())),

@@ -10,7 +10,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from bench import debian
 from bench.common import arguments, report
 from bench.common.proof import proved
 from bench.rig import ours, theirs
@@ -139,9 +138,7 @@ def main(words: list[str]) -> int:
     parser.add_argument("--keep", action="store_true", help="keep the bricks and logs")
     arguments.seed(parser, "decides which files change")
     arguments.output(parser)
-    debian.add_option(parser)
     options = parser.parse_args(words)
-    debian.restart_in(options.debian, ["size", *words], ())
     parts = {name: Outcome() for name in arguments.chosen(PARTS, options.only, None)}
 
     def run(directory: Path) -> Outcome:

@@ -20,7 +20,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from bench import debian
 from bench.common import arguments, report
 from bench.rig import ours, theirs
 from bench.rig.glusterd_rpc import GlusterdBroken
@@ -301,7 +300,6 @@ def parser() -> argparse.ArgumentParser:
         default=1,
         help="seed of the first case; the next ones count up from it [1]",
     )
-    debian.add_option(options)
     options.add_argument("--case", type=int, help="one case, by its seed")
     options.add_argument(
         "--no-shrink", action="store_true", help="show a case that differs as it was"
@@ -324,7 +322,6 @@ def main(words: list[str]) -> int:
         print(f"bench volfiles: can't run: {'; '.join(blocked)}", file=sys.stderr)
         return 2
     try:
-        debian.restart_in(options.debian, ["volfiles", *words])
         return _run(options)
     except (RuntimeError, OSError, http.client.HTTPException) as error:
         print(f"bench volfiles: failed: {type(error).__name__}: {error}", file=sys.stderr)

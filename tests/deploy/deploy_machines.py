@@ -12,18 +12,19 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from bench import debian
 from bench.rig.namespaces import Host, Rig
 
 ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "docs" / "deploy"
 PREPARE_S, PLAY_S = 60.0, 900.0
 
-# The arguments are the host's directory, the root that it starts from, and the checkout. /tmp and
-# everything else belongs to the overlay. Bricks are on a file system that supports trusted.*
-# attributes.
+# The arguments are the host's directory, the root that it starts from, the checkout, and the root
+# of the system in which the tests run. /tmp and everything else belongs to the overlay. Bricks are
+# on a file system that supports trusted.* attributes.
 _ROOT_SCRIPT = """
 set -e
-directory=$1 base=$2 checkout=$3
+directory=$1 base=$2 checkout=$3 own=$4
 mkdir "$directory/layer" "$directory/root"
 mount -t tmpfs -o mode=755 tmpfs "$directory/layer"
 mkdir "$directory/layer/upper" "$directory/layer/work"
@@ -34,9 +35,9 @@ rm -rf var/lib/gd2raft var/log/gd2raft etc/gd2raft opt/gd2raft opt/gd2raft.tar e
 rm -rf usr/local/lib/systemd/system/glusterd.service* var/lib/glusterd/snaps/gd2raft-*
 rm -f root/.bashrc  # of whoever works here: bash reads it for each command that comes by ssh
 rm -f etc/fstab
-[ "$base" != / ] || rm -f var/lib/apt/lists/*_*  # no way to Debian anyway, and apt reads them all again each time
+[ "$base" != "$own" ] || rm -f var/lib/apt/lists/*_*  # no way to Debian anyway, and apt reads them all again each time
 # Ansible marks the packages that it needs as manual. Which of them are automatic differs between machines.
-[ "$base" != / ] || : > var/lib/apt/extended_states
+[ "$base" != "$own" ] || : > var/lib/apt/extended_states
 touch etc/fstab
 cp "$directory/hosts" etc/hosts
 uname -n > etc/hostname
@@ -48,7 +49,7 @@ done
 [ ! -x usr/bin/python3 ] || env -i "$(command -v chroot)" . /usr/bin/python3 -c ''  # writes its byte code
 mount -t tmpfs -o mode=755 tmpfs bricks
 """
-_SHARE_SCRIPT = 'mkdir -p "$0/root$1" && mount --bind "$1" "$0/root$1"'
+_SHARE_SCRIPT = 'mkdir -p "$0/root$1" && mount --rbind "$1" "$0/root$1"'
 """If /tmp is a separate file system, the overlay of / lacks its contents."""
 _SSHD = """Port 22
 HostKey {directory}/host-key
@@ -63,10 +64,14 @@ SetEnv PIP_NO_COMPILE=1
 """The daemon compiles what it loads. Compiling all packages would slow the installation."""
 
 
-def make_root(host: Host, system: Path = Path("/")) -> None:
-    host.run(
-        ["bash", "-c", _ROOT_SCRIPT, "root", host.directory, system, ROOT], timeout_s=PREPARE_S
-    )
+def make_root(host: Host, system: Path | None = None) -> None:
+    """Give the host a writable copy of `system`, or of the system in which the tests run."""
+    own = debian.system_root()
+    arguments = [host.directory, system or own, ROOT, own]
+    host.run(["bash", "-c", _ROOT_SCRIPT, "root", *arguments], timeout_s=PREPARE_S)
+    if system is None and own != Path("/"):
+        for directory in (ROOT, debian.CACHE):
+            host.run(["bash", "-c", _SHARE_SCRIPT, host.directory, directory], timeout_s=PREPARE_S)
 
 
 class Machines:

@@ -233,7 +233,7 @@ def own_groups(memberships: str, version: str, name: str) -> list[Path]:
 
 @contextlib.contextmanager
 def systemd_machine(
-    disk_bytes: int, system: Path = Path("/"), neighbours: int = 0
+    disk_bytes: int, system: Path | None = None, neighbours: int = 0
 ) -> Iterator[SystemdMachine]:
     """Boot a machine with an empty disk of that size as /dev/sdb.
 
