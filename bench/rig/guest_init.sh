@@ -23,7 +23,8 @@ mount -t tmpfs tmpfs run
 mkdir -p dev/shm run/lock run/exchange run/host usr/lib/modules
 mount -t tmpfs tmpfs dev/shm
 mount --bind $modules usr/lib/modules
-mount -t hostfs -o "$EXCHANGE" hostfs run/exchange
+# The newer interface for mounting would take the directory for the name of an option.
+LIBMOUNT_FORCE_MOUNT2=always mount -t hostfs -o "$EXCHANGE" hostfs run/exchange
 ln -s /proc/self/fd dev/fd
 pivot_root . run/host
 cd /
