@@ -310,10 +310,10 @@ def _claim_of(view: View, volume: model.Volume, brick: model.Brick) -> model.Bri
     """Return a claim without facts, except that a brick which keeps its files keeps their age."""
     key = model.brick_key(brick.peer_id, brick.path)
     old = model.read(view.glance.reader, key, model.BrickClaim)
-    emptied_at = old.emptied_at if old and old.brick == brick.id else 0.0
-    return model.BrickClaim(
-        volume=volume.name, brick=brick.id, emptied_at=emptied_at, alias=brick.alias
-    )
+    claim = model.BrickClaim(volume=volume.name, brick=brick.id, alias=brick.alias)
+    if old is None or old.brick != brick.id:
+        return claim
+    return msgspec.structs.replace(claim, emptied_at=old.emptied_at, mount_dir=old.mount_dir)
 
 
 def prepare_step(

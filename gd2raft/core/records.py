@@ -361,6 +361,8 @@ class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True):
     `btrfs` is the UUID of the file system if it is btrfs, where each subvolume has its own `fsid`.
     `emptied_at` is when the brick last entered an existing volume without any files, or 0.
     `alias` repeats that of the brick, so that a peer can look it up without reading its volumes.
+    `mount_dir` is the brick's path below its mount point. Every glusterd needs it for snapshots, so
+    it is kept current for as long as a takeover can be undone.
     """
 
     volume: str
@@ -371,6 +373,7 @@ class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True):
     btrfs: str = ""
     emptied_at: float = 0.0
     alias: str = ""
+    mount_dir: str = ""
 
     @property
     def file_system(self) -> int | str:

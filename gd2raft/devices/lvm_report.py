@@ -40,6 +40,7 @@ class Volume(msgspec.Struct, frozen=True):
     lv_dm_path: str = ""
     lv_kernel_major: int = -1
     lv_kernel_minor: int = -1
+    lv_uuid: str = ""
 
     @property
     def device(self) -> str:

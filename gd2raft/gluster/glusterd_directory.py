@@ -35,6 +35,11 @@ class GlusterdVolume(msgspec.Struct, frozen=True, kw_only=True):
     quota: bytes = b""
     quota_sum: Values = {}
 
+    def listed_bricks(self) -> list[Values]:
+        """Return the bricks in order, without the thin arbiter or leftover brick files."""
+        names = (self.info[f"brick-{number}"] for number in range(int(self.info["count"])))
+        return [self.bricks[name] for name in names]
+
 
 class GlusterdSnapshot(msgspec.Struct, frozen=True, kw_only=True):
     """The files of one snapshot. `volume` is the hidden volume that serves it."""

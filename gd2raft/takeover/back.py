@@ -25,6 +25,8 @@ from gd2raft.core.glusterd import takeover
 from gd2raft.core.glusterd.workdir import LOGDIR
 from gd2raft.core.kv import Items
 from gd2raft.core.pool.server_quorum import asks
+from gd2raft.core.storage import disk_copies
+from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.durable_files import write_durably
 from gd2raft.features.georep import takeover as georep
 from gd2raft.features.georep.commands.going_back import against_going_back
@@ -32,23 +34,24 @@ from gd2raft.gluster import glusterd_directory as glusterd
 from gd2raft.gluster.glusterd_files import logs, volume_files
 from gd2raft.peers import identity as identities
 from gd2raft.peers.joining import takeover_arrival
+from gd2raft.process import installed
 from gd2raft.process.inherited import DIRECTORY as INHERITED
 from gd2raft.recovery import recover
 from gd2raft.recovery.recover import stopped
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.takeover import (
     glusterd_run,
+    logical_volumes,
     outdated,
     quorum,
     quotad_filter,
     services,
     settings,
-    snapshots,
     snapshots_back,
     way_back,
 )
 from gd2raft.takeover import journal as journals
-from gd2raft.takeover.journal import Journal, TakeoverRefused
+from gd2raft.takeover.journal import Journal, Renaming, TakeoverRefused
 
 DECIDED = "takeover-back.msgpack"
 END_S, POLL_S = 30.0, 0.05
@@ -57,12 +60,15 @@ END_S, POLL_S = 30.0, 0.05
 class Decided(msgspec.Struct, frozen=True):
     """The saved plan for the undo. `quorum` lists the volumes that use server quorum.
 
-    `markers` has the time of each volume's marker.tstamp.
+    `markers` has the time of each volume's marker.tstamp. `unmounted` lists the mount points of the
+    renamed copies that nobody writes to.
     """
 
     files: way_back.Files
     quorum: tuple[str, ...]
     markers: dict[str, float] = {}
+    renamings: tuple[Renaming, ...] = ()
+    unmounted: tuple[str, ...] = ()
 
 
 def undo(config: Config) -> Journal:
@@ -87,7 +93,9 @@ def undo(config: Config) -> Journal:
         try:
             journal = _go_back(config, journal)
         except TakeoverRefused:
-            services.start_gd2raft()
+            # Once the plan is saved, logical volumes may have names that the pool does not know.
+            if not (state / DECIDED).exists():
+                services.start_gd2raft()
             raise
     journal = msgspec.structs.replace(journal, phase="glusterd", checked=False)
     journals.save(state, journal)
@@ -139,20 +147,41 @@ def _write_directory(state: Path, journal: Journal) -> Journal:
     if not kept.exists():
         write_durably(kept, msgspec.msgpack.encode(_decided(state, journal)))
     decided = msgspec.msgpack.decode(kept.read_bytes(), type=Decided)
-    journal = journals.save(state, msgspec.structs.replace(journal, quorum=decided.quorum))
-    write(Path(journal.workdir), decided.files)
-    georep.set_markers(Path(journal.workdir), decided.markers)
+    journal = msgspec.structs.replace(journal, quorum=decided.quorum, renamed=decided.renamings)
+    journals.save(state, journal)
+    workdir = Path(journal.workdir)
+    write(workdir, decided.files)
+    georep.set_markers(workdir, decided.markers)
+    _date_markers_of_snapshots(workdir, decided)
+    logical_volumes.rename({each.uuid: each.theirs for each in decided.renamings})
+    logical_volumes.unmount(decided.unmounted)
     return journal
 
 
-def complete_directory(state: Path, journal: Journal) -> None:
+def _date_markers_of_snapshots(workdir: Path, decided: Decided) -> None:
+    """Give each new snapshot the marker of its volume, whose time a restore copies back."""
+    for marker in (workdir / name for name in decided.files if name.startswith("snaps/")):
+        if marker.name == snapshots_back.MARKER:
+            volume = glusterd.parse(marker.with_name("info").read_text())["parent_volname"]
+            if since := decided.markers.get(volume):
+                os.utime(marker, (since, since))
+
+
+def restore_names(state: Path, journal: Journal) -> Journal:
+    """Give the logical volumes that an undo has renamed the names in the pool's records again."""
+    logical_volumes.rename({each.uuid: each.ours for each in journal.renamed})
+    return journals.save(state, msgspec.structs.replace(journal, renamed=()))
+
+
+def complete_directory(state: Path, journal: Journal) -> Journal:
     """Finish the writes of an interrupted `undo` on a peer that stays with gd2raft after all.
 
     A later `undo` then starts from a consistent directory and computes a new plan.
     """
     if (state / DECIDED).exists():
-        _write_directory(state, journal)
+        journal = _write_directory(state, journal)
         (state / DECIDED).unlink()
+    return journal
 
 
 def _decided(state: Path, journal: Journal) -> Decided:
@@ -165,8 +194,7 @@ def _decided(state: Path, journal: Journal) -> Decided:
         else way_back.of_peer(view, glusterd.read(workdir), journal.quotas, identity.peer_id)
     )
     known = glusterd.read(workdir) if journals.load(state) is not None else None
-    snapshots.activate_own(view, identity.peer_id)
-    files = snapshots_back.added_to(files, view, known, identity.peer_id)
+    files, renamings, unmounted = _with_snapshots(files, view, known, identity.peer_id)
     # `gluster volume quota list` leaves directories behind, and glusterd does not start if one of
     # them is not a volume.
     stray = [path.parent.name for path in workdir.glob("vols/*/quota.conf")]
@@ -174,7 +202,27 @@ def _decided(state: Path, journal: Journal) -> Decided:
     files |= quotad_filter.prepare(view, identity.peer_id, state)
     files |= georep.session_files(view, known)
     asking = tuple(volume.name for volume in view.volumes() if asks(volume))
-    return Decided(files, asking, georep.marker_times(view, identity.peer_id))
+    return Decided(files, asking, georep.marker_times(view, identity.peer_id), renamings, unmounted)
+
+
+def _with_snapshots(
+    files: way_back.Files, view: model.View, known: glusterd.GlusterdDirectory | None, peer_id: str
+) -> tuple[way_back.Files, tuple[Renaming, ...], tuple[str, ...]]:
+    """Add the files of snapshots, and plan what must happen to their logical volumes."""
+    logical_volumes.activate_own(view, peer_id)
+    going = takeover.of(view.reader)
+    if going is not None and going.unchanged:  # glusterd's own description is still right.
+        return files, (), ()
+    is_11 = installed.op_version() >= GLUSTERFS_11
+    own = [copy for copy in disk_copies.of_peer(view, peer_id) if is_11 and copy.location]
+    disks = logical_volumes.own_disks(own)
+    target = snapshots_back.Target(peer_id, is_11, logical_volumes.origins(own, disks))
+    files, names = snapshots_back.added_to(files, view, known, target)
+    started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
+    in_use = {brick.path for volume in started for brick in volume.bricks()}
+    renamed = [c for c in own if c.location and names.get(c.id, c.location.name) != c.location.name]
+    unmounted = tuple(copy.mount for copy in renamed if copy.path not in in_use)
+    return files, logical_volumes.renamings(own, names, disks), unmounted
 
 
 def _last_state(state: Path) -> model.View | None:

@@ -105,6 +105,7 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     pool_copies      the volumes as some of the peers that already run gd2raft describe them
     geo_replication  the volumes with a geo-replication session that cannot be imported
     session_notices  warnings about the other sessions, each with what to do
+    missing_copies   the copies of bricks that LVM does not find here, each with what to do
     rebalancing      the volumes that are being rebalanced
     healing          the volumes with pending heals
     port             the port that glusterd listens on
@@ -121,6 +122,7 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     pool_copies: Copies = {}
     geo_replication: tuple[str, ...] = ()
     session_notices: tuple[tuple[str, str], ...] = ()
+    missing_copies: tuple[tuple[str, str], ...] = ()
     rebalancing: tuple[str, ...] = ()
     healing: tuple[str, ...] = ()
     port: int = 24007
@@ -462,7 +464,7 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
             "upgrade all peers and clients to GlusterFS 10 or later, then run: gluster volume "
             f"set all cluster.op-version {model.OP_VERSION_MIN}",
         )
-    for message, hint in snapshots.obstacles(directory):
+    for message, hint in (*snapshots.obstacles(directory), *facts.missing_copies):
         yield Problem("snapshots", message, hint)
     if facts.geo_replication:
         yield Problem(

@@ -19,7 +19,7 @@ from gd2raft.gluster.glusterd_directory import DirectoryError
 from gd2raft.takeover import back as going_back
 from gd2raft.takeover import check as checks
 from gd2raft.takeover import journal as journals
-from gd2raft.takeover import look, quotad_filter, settings
+from gd2raft.takeover import logical_volumes, look, quotad_filter, settings
 from gd2raft.takeover import run as running
 from gd2raft.takeover import status as states
 
@@ -128,6 +128,12 @@ def undo(config: Config, options: argparse.Namespace) -> Outcome:
         for place in quotad_filter.places()
         if place.exists()
     ]
+    if journal.renamed:
+        lines += [
+            f"Note: glusterd cannot take a snapshot of volume {name} until this peer has rebooted, "
+            "because its brick is mounted under the earlier name of its logical volume."
+            for name in logical_volumes.mounted_under_old_names(Path(journal.workdir))
+        ]
     if journal.quorum:
         lines.append(
             f"The server quorum of {', '.join(journal.quorum)} is still off, because a peer is "

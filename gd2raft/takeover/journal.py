@@ -11,13 +11,22 @@ from typing import Literal
 
 import msgspec
 
+from gd2raft.core.glusterd import takeover
 from gd2raft.durable_files import write_durably
 from gd2raft.gluster import glusterd_guard
 from gd2raft.takeover import services
 
-FILE = "takeover.json"
+FILE = takeover.JOURNAL
 
 Phase = Literal["glusterd", "gd2raft", "finished"]
+
+
+class Renaming(msgspec.Struct, frozen=True):
+    """A logical volume, with the names that it has under gd2raft and under glusterd."""
+
+    uuid: str
+    ours: str
+    theirs: str
 
 
 class Journal(msgspec.Struct, frozen=True, kw_only=True):
@@ -35,6 +44,7 @@ class Journal(msgspec.Struct, frozen=True, kw_only=True):
     order      the ids of the peers, in the order in which glusterd lists them
     quotas     each volume's quota.conf as glusterd left it, because `gluster volume quota list`
                causes that file to be overwritten
+    renamed    the logical volumes that an undo has renamed, which the pool knows by their old names
     """
 
     phase: Phase
@@ -48,6 +58,7 @@ class Journal(msgspec.Struct, frozen=True, kw_only=True):
     own_names: tuple[str, ...] = ()
     order: tuple[str, ...] = ()
     quotas: dict[str, bytes] = {}
+    renamed: tuple[Renaming, ...] = ()
 
     def is_gd2rafts(self) -> bool:
         """Return whether gd2raft manages this peer.

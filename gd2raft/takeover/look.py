@@ -20,6 +20,7 @@ from gd2raft.takeover import (
     services,
     settings,
     site_settings,
+    snapshots,
     stock,
 )
 from gd2raft.takeover.check import HERE, Copies, Facts
@@ -55,6 +56,7 @@ def facts(config: Config) -> Facts:
         pool_copies=_copies([p.name for p in peers or () if p.over][:POOL_ASKED]),
         geo_replication=tuple(georep.unreadable(known)),
         session_notices=tuple(georep.notices(workdir, known)),
+        missing_copies=tuple(snapshots.not_found(known)),
         rebalancing=tuple(filter(stock.rebalances, rebalanced)),
         healing=tuple(v.name for v in known.volumes if any(map(_heals, known.own_bricks(v)))),
         port=settings.port(options),

@@ -43,10 +43,12 @@ def records(
         volume = volume_of(old)
         found[model.volume_key(volume.name)] = volume
         found |= rebalances.records(old, volume)
-        fsids = {(b["uuid"], b["path"]): int(b.get("brick-fsid", "0")) for b in old.bricks.values()}
-        for brick in volume.bricks():
+        for brick, values in zip(volume.bricks(), old.listed_bricks(), strict=True):
             found[model.brick_key(brick.peer_id, brick.path)] = model.BrickClaim(
-                volume=volume.name, brick=brick.id, fsid=fsids[brick.peer_id, brick.path]
+                volume=volume.name,
+                brick=brick.id,
+                fsid=int(values.get("brick-fsid", "0")),
+                mount_dir=values.get("mount_dir", ""),
             )
     return found
 
@@ -93,14 +95,9 @@ def names_in_bricks(directory: GlusterdDirectory) -> Mapping[str, Iterable[str]]
     """Map each peer id to the host names that its bricks use, most frequent first."""
     counts: dict[str, Counter[str]] = {}
     for volume in directory.volumes:
-        for brick in listed_bricks(volume):
+        for brick in volume.listed_bricks():
             counts.setdefault(brick["uuid"], Counter())[brick["hostname"]] += 1
     return {peer: [name for name, _ in names.most_common()] for peer, names in counts.items()}
-
-
-def listed_bricks(old: GlusterdVolume) -> list[Values]:
-    """Return the volume's bricks in order, without the thin arbiter or leftover brick files."""
-    return [old.bricks[old.info[f"brick-{number}"]] for number in range(int(old.info["count"]))]
 
 
 def _thin_arbiter(old: GlusterdVolume) -> model.ThinArbiter | None:
@@ -148,7 +145,7 @@ def layout_of(info: Values) -> Layout:
 
 def _bricks(old: GlusterdVolume) -> Iterator[model.Brick]:
     layout = layout_of(old.info)
-    for number, values in enumerate(listed_bricks(old)):
+    for number, values in enumerate(old.listed_bricks()):
         arbiter = layout.arbiter and number % layout.set_size == layout.set_size - 1
         yield model.Brick(
             id=brick_id(old.info["volume-id"], values),

@@ -127,7 +127,9 @@ def _return_to_glusterd(config: Config, journal: Journal) -> str:
 def _switch(config: Config, journal: Journal) -> bool:
     """Give the peer to gd2raft, and return whether its daemon runs."""
     state = config.state
-    back.complete_directory(state, journal)  # An `undo` may have been interrupted.
+    journal = back.complete_directory(state, journal)  # An `undo` may have been interrupted.
+    if journal.renamed:
+        journal = back.restore_names(state, journal)
     settings.save(state, settings.read())
     known = glusterd.read(Path(journal.workdir))
     inherited.begin(
@@ -187,7 +189,7 @@ def _begin(config: Config, before: Journal | None, code: str) -> Journal:
     )
     config.state.mkdir(parents=True, exist_ok=True, mode=0o700)
     if code:
-        journal = _join(config, journal, known, code)
+        journal = _join(config, journal, known, code, before)
     return journals.save(config.state, msgspec.structs.replace(journal, checked=True))
 
 
@@ -205,13 +207,20 @@ def _resume_glusterd(journal: Journal) -> None:
 
 
 def _join(
-    config: Config, journal: Journal, known: glusterd.GlusterdDirectory, code: str
+    config: Config,
+    journal: Journal,
+    known: glusterd.GlusterdDirectory,
+    code: str,
+    before: Journal | None,
 ) -> Journal:
     """Fetch the pool's keys. A former member of this pool keeps its log, as it may have voted."""
     state = config.state
     found = records.records(known, journal.pool, journal.own_names, config)
     digest = takeover.digest(model.View(records.state_of(found)))
     identity, secret = joining.keys(state, code, known.own["UUID"], digest)
+    journal = msgspec.structs.replace(journal, pool=identity.pool_id)
+    if before is not None and before.pool == identity.pool_id:
+        journal = msgspec.structs.replace(journal, renamed=before.renamed)
     with stopped(state):
         # An identity without a journal would look like that of another pool.
         journals.save(state, journal)
@@ -220,7 +229,7 @@ def _join(
             _forget_pool(state)
             _forget_generations(state, known)
             identities.save(state, identity)
-    return msgspec.structs.replace(journal, pool=identity.pool_id, joins=True)
+    return msgspec.structs.replace(journal, joins=True)
 
 
 def _go_over(config: Config, journal: Journal) -> Journal:

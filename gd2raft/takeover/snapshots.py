@@ -7,19 +7,18 @@ same logical volumes as disk copies, and mounts them at the same paths.
 from __future__ import annotations
 
 import asyncio
-import re
-import uuid
+import contextlib
 from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.storage import disk_copies
-from gd2raft.core.storage.devices import hex_of
-from gd2raft.core.storage.disk_copies import DiskCopy, Location
+from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.devices.run_command import ProvisionFailed, run
+from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.features.snapshot import glusterd_copies
 from gd2raft.features.snapshot import records as stored
+from gd2raft.features.snapshot.glusterd_copies import OwnDisks
 from gd2raft.features.snapshot.records import Limit, Settings, Snapshot
 from gd2raft.gluster.glusterd_directory import (
     GlusterdDirectory,
@@ -27,11 +26,9 @@ from gd2raft.gluster.glusterd_directory import (
     GlusterdVolume,
     Values,
 )
-from gd2raft.takeover.journal import TakeoverRefused
-from gd2raft.takeover.records import listed_bricks, volume_of
+from gd2raft.takeover.records import volume_of
 
-LVM_S = 300.0
-IN_USE, NEVER_TAKEN = "2", "-1"
+IN_USE = "2"
 HARD_LIMIT, SOFT_LIMIT = "snap-max-hard-limit", "snap-max-soft-limit"
 AUTO_DELETE, ACTIVATE = "auto-delete", "snap-activate-on-create"
 
@@ -52,18 +49,36 @@ def records(directory: GlusterdDirectory) -> dict[str, model.Record]:
     return found
 
 
-def own_copies(directory: GlusterdDirectory) -> dict[str, model.Record]:
-    """Return this peer's disk copies with the UUIDs of their groups, which only it can see."""
+def own_copies(directory: GlusterdDirectory) -> dict[str, DiskCopy]:
+    """Return this peer's disk copies with their groups, which only it can see.
+
+    A copy that LVM does not have stays as glusterd describes it, which may be without a group.
+    """
     own = [
-        (copy, copy.location)
+        copy
         for copy in records(directory).values()
-        if isinstance(copy, DiskCopy) and copy.peer_id == directory.own["UUID"] and copy.location
+        if isinstance(copy, DiskCopy) and copy.peer_id == directory.own["UUID"]
     ]
-    groups = _group_uuids() if own else {}
-    return {
-        copy.key: replace(copy, location=replace(location, disk=groups.get(location.group, "")))
-        for copy, location in own
-    }
+    disks = OwnDisks((), ())
+    if own:
+        with contextlib.suppress(ProvisionFailed):
+            disks = asyncio.run(OwnDisks.read())
+    return {copy.key: disks.located(copy) or copy for copy in own}
+
+
+def not_found(directory: GlusterdDirectory) -> Iterator[tuple[str, str]]:
+    """Yield each copy on this peer that gd2raft could never mount, and what to do about it."""
+    try:
+        own = own_copies(directory)
+    except (KeyError, ValueError):  # The other checks report such files.
+        return
+    for copy in own.values():
+        if copy.location and not copy.location.group:
+            yield (
+                f"the logical volume {copy.location.name} of {copy.owner} is missing here, or "
+                "exists in several volume groups",
+                f"reconnect its disk until `lvs` lists it once, or delete {copy.owner}",
+            )
 
 
 def obstacles(directory: GlusterdDirectory) -> Iterator[tuple[str, str]]:
@@ -90,13 +105,15 @@ def obstacles(directory: GlusterdDirectory) -> Iterator[tuple[str, str]]:
                 f"snapshot {each.name} cannot be taken over: {_explained(error)}",
                 f"delete it ({delete}), or keep glusterd",
             )
-    for old in filter(is_from_snapshot, directory.volumes):
+    for old in directory.volumes:
         try:
-            list(_bricks_on_copies(old))
-        except (KeyError, ValueError) as error:
+            glusterd_copies.of_volume(old)
+        except KeyError:
+            continue  # The check of the volume reports incomplete files.
+        except ValueError as error:
             yield (
                 f"volume {old.name} was restored or cloned from a snapshot, and gd2raft could not "
-                f"mount its bricks: {_explained(error)}",
+                f"mount its bricks: {error}",
                 "copy its data to a new volume through mounts of both, or keep glusterd",
             )
 
@@ -115,19 +132,10 @@ def limit_of(info: Values) -> Limit:
     return Limit(hard_limit=int(info.get(HARD_LIMIT, Limit().hard_limit)))
 
 
-def is_from_snapshot(volume: GlusterdVolume) -> bool:
-    """Return whether the volume was restored or cloned. The id stays after the snapshot is gone."""
-    return bool(volume.info.get("restored_from_snap", "").strip("0-"))
-
-
-def _bricks_on_copies(old: GlusterdVolume) -> Iterator[DiskCopy]:
-    if not is_from_snapshot(old):
-        return
-    for brick, values in zip(volume_of(old).bricks(), listed_bricks(old), strict=True):
-        if _was_copied(values):  # A brick that was added later is an ordinary one.
-            copy = _copy(hex_of(brick.id), values, f"volume {old.name}", old.name, brick.path)
-            # As with glusterd, deleting the volume leaves its data on the disk.
-            yield replace(copy, mounted=True, is_brick=True, keep_data=True)
+def _bricks_on_copies(old: GlusterdVolume) -> list[DiskCopy]:
+    copied = glusterd_copies.of_volume(old)
+    bricks = zip(volume_of(old).bricks(), copied, strict=True)
+    return [found.as_brick(old.name, brick) for brick, found in bricks if found]
 
 
 def _snapshot(old: GlusterdSnapshot, parent: model.Volume) -> tuple[Snapshot, list[DiskCopy]]:
@@ -144,11 +152,10 @@ def _snapshot(old: GlusterdSnapshot, parent: model.Volume) -> tuple[Snapshot, li
         job="",
     )
     copies = {}
-    for brick, values in zip(source.bricks(), listed_bricks(old.volume), strict=True):
-        if _was_copied(values):
-            identity = uuid.uuid5(uuid.UUID(hidden.id), values["path"]).hex
-            copy = _copy(identity, values, f"snapshot {old.name}", parent.name, brick.path)
-            copies[brick.id] = replace(copy, mark=hidden.id, mounted=active)
+    for brick, found in zip(source.bricks(), glusterd_copies.of_volume(old.volume), strict=True):
+        if found:
+            copy = found.in_snapshot(old.name, hidden.id, parent.name, brick.path)
+            copies[brick.id] = replace(copy, mounted=active)
     snapshot = Snapshot(
         id=old.info["snap-id"],
         name=old.name,
@@ -163,76 +170,5 @@ def _snapshot(old: GlusterdSnapshot, parent: model.Volume) -> tuple[Snapshot, li
     return snapshot, list(copies.values())
 
 
-def _was_copied(brick: Values) -> bool:
-    return bool(brick.get("device_path")) and brick.get("snap-status") != NEVER_TAKEN
-
-
-def _copy(identity: str, brick: Values, owner: str, volume: str, source: str) -> DiskCopy:
-    if "zfs" in (brick.get("fs-type"), brick.get("snap-type", "").lower()):
-        raise ValueError("its bricks are on ZFS, which gd2raft does not support")
-    group, name = logical_volume(brick["device_path"])
-    path, subdir = brick["path"].rstrip("/"), brick.get("mount_dir", "").strip("/")
-    return DiskCopy(
-        id=identity,
-        peer_id=brick["uuid"],
-        owner=owner,
-        volume=volume,
-        source=source,
-        mount=path.removesuffix(subdir).rstrip("/"),
-        path=path,
-        location=Location(
-            backend="lvm",
-            name=name,
-            group=group,
-            subdir=subdir,
-            fstype=brick.get("fs-type", ""),
-            options=brick.get("mnt-opts", ""),
-        ),
-    )
-
-
-def logical_volume(device: str) -> tuple[str, str]:
-    """Return the group and the name of a logical volume. Raises ValueError.
-
-    >>> logical_volume("/dev/vg1/abc_0"), logical_volume("/dev/mapper/my--vg-abc_0")
-    (('vg1', 'abc_0'), ('my-vg', 'abc_0'))
-    """
-    if found := re.fullmatch(r"/dev/mapper/((?:[^-]|--)+)-(.+)", device):
-        return found[1].replace("--", "-"), found[2].replace("--", "-")
-    if found := re.fullmatch(r"/dev/([^/]+)/([^/]+)", device):
-        return found[1], found[2]
-    raise ValueError(f"{device} is not an LVM logical volume")
-
-
 def _explained(error: Exception) -> str:
     return f"its files lack {error}" if isinstance(error, KeyError) else str(error)
-
-
-def activate_own(view: model.View, peer_id: str) -> None:
-    """Activate this peer's copies now and at every boot, for an undo. Raises TakeoverRefused.
-
-    glusterd neither mounts nor deletes the logical volume of a snapshot if it is inactive.
-    """
-    locations = filter(None, (copy.location for copy in disk_copies.of_peer(view, peer_id)))
-    names = [f"{each.group}/{each.name}" for each in locations]
-    try:
-        for change in ("--setactivationskip=n", "--activate=y") if names else ():
-            _lvm("lvchange", change, *names)
-    except ProvisionFailed as error:
-        raise TakeoverRefused(
-            f"the logical volumes of this peer's snapshots cannot be activated: {error}. Check "
-            "them with `lvs`, delete the snapshots that are lost, and repeat this command"
-        ) from error
-
-
-def _group_uuids() -> dict[str, str]:
-    """Return the UUID of each volume group by name, or nothing if LVM cannot list them."""
-    try:
-        listed = _lvm("vgs", "--noheadings", "-o", "vg_name,vg_uuid")
-    except ProvisionFailed:
-        return {}
-    return {row[0]: row[1] for row in map(str.split, listed.splitlines()) if len(row) == 2}
-
-
-def _lvm(*words: str) -> str:
-    return asyncio.run(run(("lvm", *words), LVM_S, kill=False))

@@ -11,6 +11,7 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.config import Config
+from gd2raft.core.glusterd.takeover import ARCHIVE
 from gd2raft.gluster import glusterd_directory as glusterd
 from gd2raft.peers import identity
 from gd2raft.peers.joining import takeover_arrival
@@ -19,7 +20,6 @@ from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import TakeoverRefused
 from gd2raft.takeover.stock import Owner
 
-ARCHIVE = "glusterd.tar.gz"
 SHARED_STORAGE = "glusterd/ss_brick"
 """The brick of gluster_shared_storage. It is not archived, because clients keep writing to it."""
 

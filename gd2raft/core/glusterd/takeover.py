@@ -24,6 +24,8 @@ from gd2raft.core.volumes.client_addresses import as_glusterfs_reads
 from gd2raft.core.wording import counted
 
 KEY = "takeover"
+JOURNAL, ARCHIVE = "takeover.json", "glusterd.tar.gz"
+"""The files in a peer's state directory with its progress, and with glusterd's final directory."""
 ALLOWED = frozenset({"takeover-back", "takeover-finish", "peer-edit", "cluster-voters"})
 NAMED_MAX = 5
 LINE_BYTES_MAX = 8190

@@ -8,6 +8,7 @@ from gd2raft.features.snapshot import (
     bricks,
     gluster_cli,
     health,
+    missed_copies,
     pool_file,
     records,
     reserve,
@@ -51,5 +52,8 @@ FEATURE = Feature(
     queries=(admission.BRICKS_ONLINE, admission.UNSUITABLE_BRICKS, bricks.REPORT, reserve.QUERY),
     services=(bricks.SERVICE, snapd.SERVICE),
     volfiles=(volfiles.VOLFILES, snapd.VOLFILES),
-    controllers=(bricks.CONTROLLER, scheduler.CONTROLLER, snapd.CONTROLLER, succession.CONTROLLER),
+    controllers=(
+        *(bricks.CONTROLLER, scheduler.CONTROLLER, snapd.CONTROLLER),
+        *(succession.CONTROLLER, missed_copies.CONTROLLER),
+    ),
 )
