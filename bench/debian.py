@@ -84,14 +84,20 @@ def switch(release: int, packages: Sequence[str] = ()) -> list[str]:
     Never run it in the machine's own namespace: see `command` and `Host.install_debian`.
     """
     python = [] if release in CLIENTS_ONLY else [str(environment(release)), sys.prefix]
-    return ["sh", "-c", _SWITCH, "sh", str(root_with(release, packages)), *python]
+    return ["sh", "-c", _SWITCH, "sh", str(_root_for(release, packages)), *python]
+
+
+def _root_for(release: int, packages: Sequence[str]) -> Path:
+    """A process that has already switched to the release keeps the tools that it has there."""
+    has_switched = release == running() and system_root() != Path("/")
+    return system_root() if has_switched and not packages else root_with(release, packages)
 
 
 def command(
     release: int, words: Sequence[str | os.PathLike[str]], packages: Sequence[str] = ()
 ) -> list[str]:
     """Return a command that runs `words` in that release, in a new mount namespace, by exec."""
-    variable = f"{ROOT_VARIABLE}={root_with(release, packages)}"
+    variable = f"{ROOT_VARIABLE}={_root_for(release, packages)}"
     return _after(switch(release, packages), ["env", variable, *words])
 
 

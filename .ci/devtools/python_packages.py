@@ -236,7 +236,10 @@ def compile_sources() -> None:
 
 def ensure_tool(venv: Path, lock: Path) -> None:
     """Install a locked tool, such as Ansible, into a separate environment."""
-    stamp, want = venv / "stamp", digest(str(ROOT).encode(), lock.read_bytes())
+    python = str(
+        SYSTEM_PYTHON.resolve()
+    ).encode()  # `--debian 13` changes it under the same checkout.
+    stamp, want = venv / "stamp", digest(str(ROOT).encode(), lock.read_bytes(), python)
     if stamp.exists() and stamp.read_text() == want:
         return
     say(f"installing {lock.relative_to(ROOT)} into {venv.relative_to(ROOT)} (once)")

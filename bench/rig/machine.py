@@ -54,12 +54,14 @@ mkdir /run/lock /run/gluster
 def furnish(host: Host, release: int | None = None) -> None:
     """Prepare the host like a newly installed server, by default of this machine's Debian release."""
     as_installed(host, "groups", "hooks")
-    _make_private(host, "/etc")
-    if release is not None and release != debian.running():
+    _make_private(host, "/etc", "/var", "/root", "/home")
+    release = release or debian.running()
+    # Those overlays also hide the mounts with which this process has changed its own release.
+    if release != debian.running() or debian.system_root() != Path("/"):
         host.install_debian(release)
         _make_private(host, "/etc/glusterfs")
     # The overlay on GlusterFS's programs also uncovers gsyncd, which the tests usually hide.
-    _make_private(host, "/var", "/root", "/home", str(libexec()))
+    _make_private(host, str(libexec()))
     host.run(["sh", "-ec", _FURNISH, "furnish", host.directory, BRICKS])
 
 
