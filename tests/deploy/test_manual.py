@@ -111,7 +111,7 @@ def test_tab_completes_commands_and_their_arguments(
 
 @pytest.mark.fast
 def test_the_bundle_has_the_daemons_dependencies_and_no_development_tools() -> None:
-    names = bundle.needed("gd2raft", set())
+    names = bundle.needed((3, 11), extra="")
     assert {"aiohttp", "pysyncobj", "click", "yarl"} <= names
     assert not {"pytest", "ruff", "hatchling", "hypothesis"} & names
     entries = [line for line in bundle.locked(names).splitlines() if not line.startswith(" ")]

@@ -46,6 +46,9 @@ PIP = [
 ]
 BUILD_S = 900.0
 POLL_S = 0.1
+Python = tuple[int, int]
+PYTHONS = ((3, 11), (3, 12), (3, 13), (3, 14), (3, 15))
+"""The versions of Debian 12, Ubuntu 24.04, Debian 13 and later ones. RHEL 9 offers the first two."""
 
 
 def normal(name: str) -> str:
@@ -57,16 +60,38 @@ def normal(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
-def needed(name: str, found: set[str], extra: str = "") -> set[str]:
-    """Collect the dependencies of `name` from the metadata in this environment."""
-    for line in distribution(name).requires or []:
-        wanted = Requirement(line)
-        if (wanted.marker is None or wanted.marker.evaluate({"extra": extra})) and normal(
-            wanted.name
-        ) not in found:
-            found.add(normal(wanted.name))
-            needed(wanted.name, found)
-    return found
+def markers_of(python: Python) -> list[dict[str, str]]:
+    """Return the values of environment markers for an early and a late release of that Python."""
+    minor = f"{python[0]}.{python[1]}"
+    return [
+        {"python_version": minor, "python_full_version": full, "implementation_version": full}
+        for full in (f"{minor}.0", f"{minor}.99")
+    ]
+
+
+def needed(python: Python, extra: str = "csi") -> set[str]:
+    """Return what gd2raft depends on with that Python, which need not be installed.
+
+    The metadata comes from this environment, which has every locked package. Raises SystemExit if
+    the lock file lacks a dependency.
+    """
+    versions = dict(re.findall(r"^([\w.-]+)==(\S+)", LOCK.read_text(), re.M))
+    waiting, seen = [("gd2raft", extra)], set()
+    while waiting:
+        name, wanted_extra = waiting.pop()
+        seen.add((name, wanted_extra))
+        environments = [{**markers, "extra": wanted_extra} for markers in markers_of(python)]
+        for wanted in map(Requirement, distribution(name).requires or []):
+            if wanted.marker and not any(map(wanted.marker.evaluate, environments)):
+                continue
+            other = normal(wanted.name)
+            if other not in versions or versions[other] not in wanted.specifier:
+                raise SystemExit(
+                    f"bundle: with Python {python[0]}.{python[1]}, {name} needs {wanted}, which "
+                    f"{LOCK.name} lacks. Add it to pyproject.toml, and run ./dev lock"
+                )
+            waiting += {(other, each) for each in ("", *wanted.extras)} - seen
+    return {name for name, _ in seen} - {"gd2raft"}
 
 
 def locked(names: set[str]) -> str:
@@ -79,7 +104,7 @@ def locked(names: set[str]) -> str:
 
 def bundled_requirements() -> str:
     """Return the lock file's entries for everything that the bundle and the packages contain."""
-    return locked(needed("gd2raft", set(), "csi"))
+    return locked({name for python in PYTHONS for name in needed(python)})
 
 
 def dependencies() -> list[Path]:

@@ -19,7 +19,8 @@ from pathlib import Path
 
 import bundle
 import file_tree
-from file_tree import PYTHONS, committed, names, packed, write
+from bundle import PYTHONS
+from file_tree import committed, names, packed, write
 
 PARTS = bundle.ROOT / "docs/deploy/package/debian"
 COMPRESSION = {"DPKG_DEB_COMPRESSOR_TYPE": "xz", "DPKG_DEB_COMPRESSOR_LEVEL": "2"}

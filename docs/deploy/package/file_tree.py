@@ -3,7 +3,7 @@
 The packages include all Python dependencies in their locked versions, so they install offline.
 /usr/lib/gd2raft is a virtual environment like that of `python3 -m venv`, but it has site-packages
 for several Python versions. The system's Python therefore finds matching packages even after an
-upgrade. Files that are the same for all versions are stored once, in `shared`.
+upgrade. Files that are the same for several versions are stored once, in `shared`.
 
     /usr/lib/gd2raft/bin/                           python3, and the commands that /usr/bin links to
     /usr/lib/gd2raft/shared/                        gd2raft, and packages for any Python
@@ -14,23 +14,25 @@ from __future__ import annotations
 
 import gzip
 import os
+import platform
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
 import zipfile
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import bill_of_materials
 import bundle
 import documents
-from packaging.tags import Tag, compatible_tags, cpython_tags, platform_tags
-from packaging.utils import parse_wheel_filename
+from bundle import PYTHONS
 
-PYTHONS = ((3, 11), (3, 12), (3, 13), (3, 14))
-"""The versions of Debian 12, Ubuntu 24.04, Debian 13 and later ones. RHEL 9 offers the first two."""
+GLIBC_MINOR_MAX = 34
+"""RHEL 9 has glibc 2.34, the oldest among the supported systems. No wheel may need a later one."""
 HOME = Path("usr/lib/gd2raft")
 SHARED = HOME / "shared"
 PROGRAMS = {
@@ -46,37 +48,35 @@ def names(python: tuple[int, int]) -> str:
     return f"{python[0]}.{python[1]}"
 
 
-def tags_of(python: tuple[int, int]) -> set[Tag]:
-    """Return the wheel tags that this Python version supports on this platform."""
-    platforms = list(platform_tags())
-    return {
-        *cpython_tags(python, platforms=platforms),
-        *compatible_tags(python, platforms=platforms),
-    }
+def platforms() -> list[str]:
+    """Return the wheel platforms for this processor, best first, whichever glibc runs here."""
+    machine = platform.machine()
+    current = [f"manylinux_2_{minor}_{machine}" for minor in range(GLIBC_MINOR_MAX, 4, -1)]
+    return [*current, *(f"manylinux{year}_{machine}" for year in (2014, 2010, 1))]
 
 
-def fits(wheel: Path, python: tuple[int, int]) -> bool:
-    return not parse_wheel_filename(wheel.name)[3].isdisjoint(tags_of(python))
+def is_universal(name: str) -> bool:
+    """Return whether a locked package has no files but its source and one wheel for every Python."""
+    return bundle.locked({name}).count("--hash=") <= 2
 
 
 def wheels_for(python: tuple[int, int], here: list[Path]) -> list[Path]:
-    """Return the wheels for another Python, given the wheels `here` for the running one.
+    """Return the wheels that this Python needs. The Python that runs has no influence on them.
 
-    Compiled wheels are downloaded once for each lock file.
+    The universal ones are taken from `here`. The others are downloaded once for each lock file.
     """
-    if python == sys.version_info[:2]:
-        return here
-    same = [wheel for wheel in here if fits(wheel, python)]
-    absent = {bundle.normal(wheel.name.split("-")[0]) for wheel in here if wheel not in same}
-    directory = here[0].parent.with_name(f"{here[0].parent.name}-{names(python)}")
-    if absent and not directory.exists():
+    needed = bundle.needed(python)
+    universal = set(filter(is_universal, needed))
+    same = [wheel for wheel in here if bundle.normal(wheel.name.split("-")[0]) in universal]
+    directory = here[0].parent.with_name(f"{here[0].parent.name}-for-{names(python)}")
+    if not directory.exists():
         print(f"package: fetching wheels for Python {names(python)} (once)", file=sys.stderr)
-        download(bundle.locked(absent), python, directory)
+        download(bundle.locked(needed - universal), python, directory)
     return sorted([*same, *directory.glob("*.whl")])
 
 
 def download(requirements: str, python: tuple[int, int], directory: Path) -> None:
-    new = directory.with_suffix(".new")
+    new = directory.with_name(f"{directory.name}.new")
     shutil.rmtree(new, ignore_errors=True)
     with tempfile.NamedTemporaryFile("w", suffix=".txt") as file:
         file.write(requirements)
@@ -85,7 +85,7 @@ def download(requirements: str, python: tuple[int, int], directory: Path) -> Non
         words += ["--no-deps", "--require-hashes", "--only-binary=:all:", "--dest", str(new)]
         words += [f"--python-version={names(python)}", "--implementation=cp"]
         words += [f"--abi=cp{python[0]}{python[1]}", "--abi=abi3", "--abi=none"]
-        words += [f"--platform={platform}" for platform in platform_tags()]
+        words += [f"--platform={each}" for each in platforms()]
         bundle.run([*words, "-r", file.name])
     new.rename(directory)
 
@@ -100,17 +100,37 @@ def unpack(wheel: Path, target: Path) -> None:
         archive.extractall(target, [name for name in members if not name.endswith(".mo")])
 
 
+def wheels_by_python(here: list[Path]) -> dict[tuple[int, int], list[Path]]:
+    """Return the wheels of every Python. Downloads mostly wait for the index, so they overlap."""
+    with ThreadPoolExecutor(len(PYTHONS)) as threads:
+        return dict(zip(PYTHONS, threads.map(lambda p: wheels_for(p, here), PYTHONS), strict=True))
+
+
+def to_share(sets: Iterable[list[Path]]) -> dict[str, Path]:
+    """Choose, by file name, each package's most used wheel, if several Pythons use it.
+
+    A Python that needs another wheel finds it first, in its own site-packages.
+    """
+    wheels = [wheel for each in sets for wheel in each]
+    uses = Counter(wheel.name for wheel in wheels)
+    by_package: dict[str, Path] = {}
+    for wheel in sorted(wheels, key=lambda wheel: (-uses[wheel.name], wheel.name)):
+        if uses[wheel.name] > 1:
+            by_package.setdefault(wheel.name.split("-")[0], wheel)
+    return {wheel.name: wheel for wheel in by_package.values()}
+
+
 def lay_out(root: Path, own: Path, here: list[Path]) -> None:
-    sets = {python: wheels_for(python, here) for python in PYTHONS}
-    shared = set.intersection(*(set(wheels) for wheels in sets.values()))
-    for wheel in (own, *sorted(shared)):
+    sets = wheels_by_python(here)
+    shared = to_share(sets.values())
+    for wheel in (own, *shared.values()):
         unpack(wheel, root / SHARED)
     for python, wheels in sets.items():
         packages = root / HOME / "lib" / f"python{names(python)}" / "site-packages"
         packages.mkdir(parents=True)
         (packages / "shared.pth").write_text(f"/{SHARED}\n")
         for wheel in wheels:
-            if wheel not in shared:
+            if wheel.name not in shared:
                 unpack(wheel, packages)
     (root / HOME / "pyvenv.cfg").write_text(
         "home = /usr/bin\ninclude-system-site-packages = false\n"
@@ -180,7 +200,7 @@ def tidy(root: Path) -> None:
 
 def libc_needed(wheels: list[Path]) -> str:
     """Return the oldest version of glibc on which the wheels for every Python work."""
-    every = (wheel for python in PYTHONS for wheel in wheels_for(python, wheels))
+    every = (wheel for each in wheels_by_python(wheels).values() for wheel in each)
     return f"2.{max(min(map(int, LIBC.findall(wheel.name)), default=0) for wheel in every)}"
 
 

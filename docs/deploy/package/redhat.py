@@ -17,12 +17,13 @@ from pathlib import Path
 
 import bundle
 import file_tree
+from bundle import PYTHONS
 
 SPEC = bundle.ROOT / "docs/deploy/package/rpm/gd2raft.spec"
 
 
 def macros(directory: Path, wheels: list[Path]) -> dict[str, str]:
-    pythons = [f"python{file_tree.names(python)}" for python in reversed(file_tree.PYTHONS)]
+    pythons = [f"python{file_tree.names(python)}" for python in reversed(PYTHONS)]
     return {
         "_topdir": str(directory),
         "_dbpath": str(directory / "database"),
