@@ -5,6 +5,7 @@ This module performs no I/O. It works on the `Facts` that look.py collects on th
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Callable, Iterator
 
@@ -12,12 +13,15 @@ import msgspec
 
 from gd2raft.config import Config
 from gd2raft.core import model
+from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.monitoring import two_servers
 from gd2raft.core.pool import server_quorum
+from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.features.quota import records as quotas
 from gd2raft.gluster.glusterd_directory import GlusterdDirectory, GlusterdVolume
 from gd2raft.takeover import snapshots
 from gd2raft.takeover.records import TYPES, volume_of
+from gd2raft.takeover.way_back import NOT_IN_11
 
 IN_CLUSTER = "Peer in Cluster"
 ON = ("on", "enable", "yes", "true", "1")
@@ -33,7 +37,7 @@ HERE = "this peer"
 BEFORE_GD2RAFT = frozenset({"network.target", "network-online.target", "local-fs.target"})
 STARTED, QUOTAD = "1", "gluster/quotad"
 ALLOW = "auth.allow "
-NOT_STORED = ("nfs.", f"old.{ALLOW}")
+NOT_STORED = (*NOT_IN_11, f"old.{ALLOW}")
 """glusterd 11 shows these only until it restarts, so peers that agree may differ in them."""
 NOT_COMPARED = (
     *NOT_STORED,
@@ -100,6 +104,7 @@ class OtherPeer(msgspec.Struct, frozen=True):
 class Facts(msgspec.Struct, frozen=True, kw_only=True):
     """What is known about this machine and its cluster before a takeover.
 
+    workdir          the path of `directory`
     peers            the other peers, or None if glusterd is not running
     copies           the volumes as each glusterd describes them
     pool_copies      the volumes as some of the peers that already run gd2raft describe them
@@ -118,6 +123,7 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
 
     directory: GlusterdDirectory
     peers: tuple[OtherPeer, ...] | None
+    workdir: str = WORKDIR
     copies: Copies = {}
     pool_copies: Copies = {}
     geo_replication: tuple[str, ...] = ()
@@ -441,9 +447,7 @@ def _of_peers(facts: Facts) -> Iterator[Problem]:
             yield Problem(
                 "peer-rejected",
                 f"{peer.name} is not a full member of the cluster: {peer.state or 'unknown state'}",
-                "its volumes may differ from those here: compare `gluster volume info` on both "
-                "peers and fix the difference first. To remove the peer instead, "
-                f"{DETACH.format(peer.name)}",
+                _against_rejection(facts, peer),
             )
         elif not peer.connected:
             yield Problem(
@@ -452,6 +456,31 @@ def _of_peers(facts: Facts) -> Iterator[Problem]:
                 "start its daemon: gd2raft if it was taken over, otherwise glusterd. If the peer "
                 f"is permanently lost, {DETACH.format(peer.name)}",
             )
+
+
+def _against_rejection(facts: Facts, peer: OtherPeer) -> str:
+    """Return the remedy for a rejected peer, beginning with the usual cause after an upgrade."""
+    general = (
+        "compare `gluster volume info` on both peers and fix the difference first. To remove the "
+        f"peer instead, {DETACH.format(peer.name)}"
+    )
+    if facts.directory.op_version_max < GLUSTERFS_11:
+        return f"its volumes may differ from those here: {general}"
+    infos = (volume.info for volume in facts.directory.volumes)
+    if not (
+        dropped := sorted({key for info in infos for key in info if key.startswith(NOT_IN_11)})
+    ):
+        return (
+            f"run `gd2 takeover check` on {peer.name} too, because its files may have options that "
+            f"GlusterFS 11 no longer knows. If they have none, {general}"
+        )
+    script = "; ".join(f"/^{re.escape(key)}=/d".replace("\\-", "-") for key in dropped)
+    return (
+        f"this peer's files have options that GlusterFS 11 no longer knows ({', '.join(dropped)}), "
+        "and peers that have already dropped them reject it. Remove them: sed -i "
+        f"{shlex.quote(script)} {shlex.quote(facts.workdir)}/vols/*/info\n  then {RESTART}. Run "
+        "`gd2 takeover check` on the other peers too"
+    )
 
 
 def _of_machine(facts: Facts) -> Iterator[Problem]:

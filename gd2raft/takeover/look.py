@@ -50,6 +50,7 @@ def facts(config: Config) -> Facts:
     return Facts(
         directory=known,
         peers=peers,
+        workdir=str(workdir),
         copies=_copies(["", *(p.name for p in peers if p.connected and not p.over)])
         if peers
         else {},

@@ -56,7 +56,7 @@ NEW_BRICK: Values = {
     "decommissioned": "0",
     "snap-status": "0",
 }
-NOT_IN_11 = ("nfs.",)
+NOT_IN_11 = ("nfs.", "cluster.readdir-failover")
 """Options that glusterd 11 drops when it rewrites a volume shortly after starting.
 
 That changes the checksum, and a glusterd that has dropped them rejects one that has not.

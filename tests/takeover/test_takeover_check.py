@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -189,3 +190,24 @@ def test_units_that_would_break_the_next_boot_are_obstacles(site: check.Site, na
     facts = check.Facts(directory=glusterd_directory.read(RECORDED), peers=(), site=site)
     (problem,) = check.problems(facts)
     assert named in problem.message
+
+
+def test_the_advice_for_a_rejected_peer_removes_the_options_that_11_has_dropped(
+    tmp_path: Path,
+) -> None:
+    workdir = shutil.copytree(RECORDED, tmp_path / "glusterd")
+    (workdir / glusterd_directory.UPGRADE).write_text("maximum-operating-version=110000\n")
+    info = workdir / "vols/rep/info"
+    kept = info.read_text().replace("nfs.disable=on\n", "")
+    info.write_text(f"{info.read_text()}cluster.readdir-failover=off\n")
+
+    def hint() -> str:
+        rejected = check.OtherPeer("id", "peer3", True, "Peer Rejected")
+        known = glusterd_directory.read(workdir)
+        facts = check.Facts(directory=known, workdir=str(workdir), peers=(rejected,))
+        (problem,) = check.problems(facts)
+        return problem.hint
+
+    subprocess.run(hint().partition("Remove them: ")[2].splitlines()[0], shell=True, check=True)
+    assert info.read_text() == kept
+    assert hint().startswith("run `gd2 takeover check` on peer3 too")
