@@ -20,6 +20,7 @@ import structlog
 from gd2raft.config import Config, ConfigError, default_of, of_daemon
 from gd2raft.gluster import glusterd_guard
 from gd2raft.peers import identity
+from gd2raft.process import procfs
 from gd2raft.takeover import first_start, services
 
 PID_FILE = "/run/glusterd.pid"
@@ -48,6 +49,7 @@ def take(config: Config, pid_file: Path | None, until_exit: contextlib.ExitStack
         until_exit.enter_context(_restoring_markers(workdirs))
         if is_service:
             glusterd_guard.replace_unit()
+            _adopt_control_group()
         glusterd_guard.mark(workdirs)
         if pid_file is None and (is_service or has_usual_state):
             until_exit.enter_context(_holding(Path(PID_FILE)))
@@ -87,6 +89,23 @@ def _is_service() -> bool:
         groups = Path("/proc/self/cgroup").read_text().splitlines()
         return services.has_systemd() and any(g.endswith("/gd2raft.service") for g in groups)
     return False
+
+
+def _adopt_control_group() -> None:
+    """Move the GlusterFS processes that glusterd started into this service's control groups.
+
+    systemd 257 ignores KillMode=process once glusterd.service is masked, and would kill them.
+    """
+    pids = {str(pid) for pid, _ in procfs.running()}
+    for line in Path("/proc/self/cgroup").read_text().splitlines():
+        _, controllers, group = line.split(":", 2)
+        for hierarchy in {controllers.removeprefix("name="), controllers or "unified"}:
+            own = Path(f"/sys/fs/cgroup/{hierarchy}{group}")
+            with contextlib.suppress(OSError):  # Usually glusterd.service has no group.
+                theirs = (own.with_name("glusterd.service") / "cgroup.procs").read_text().split()
+                for pid in pids.intersection(theirs):
+                    with contextlib.suppress(ProcessLookupError):
+                        (own / "cgroup.procs").write_text(pid)
 
 
 @contextlib.contextmanager

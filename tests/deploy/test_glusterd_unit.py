@@ -173,7 +173,7 @@ def test_a_takeover_names_the_sites_settings_and_returns_to_glusterd_if_it_fails
     assert "gd2 cluster export" in machine.done("gd2 -y takeover run")
     assert (machine.done(BRICKS), machine.done(f"cat {VOLFILE}")) == (brick, volfile)
     assert_monitors_are_right(machine)
-    # The brick that glusterd started is still in the control group of glusterd.service.
+    # glusterd started this brick, in the control group of glusterd.service.
     for verb in ("restart", "disable --now", "enable --now", "mask --now", "unmask", "start"):
         machine.done(f"systemctl {verb} glusterd")
         assert machine.type(BRICKS).out.strip() == brick, verb
