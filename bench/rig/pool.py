@@ -159,7 +159,11 @@ class Pool:
         """Return the ends of the logs of the daemons, sshd and gsyncd."""
         patterns = ("*.log", "log/glusterd.log", "log/gd2raft/gd2raft.log", "log/**/gsyncd*.log")
         files = [file for host in self.hosts for p in patterns for file in host.directory.glob(p)]
-        texts = {file: file.read_text(errors="replace")[-LOG_TAIL_CHARS:] for file in files}
+        texts = {
+            file: file.read_text(errors="replace")[-LOG_TAIL_CHARS:]
+            for file in files
+            if file.exists()
+        }
         return "\n".join(f"--- {file}\n{text}" for file, text in texts.items() if text)
 
     def _connected(self, at: int) -> int:

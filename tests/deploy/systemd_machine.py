@@ -68,7 +68,7 @@ mount -t tmpfs tmpfs "$root/dev/shm"
 for unit in systemd-sysctl.service systemd-modules-load.service systemd-random-seed.service systemd-update-utmp.service systemd-tmpfiles-setup.service \
     systemd-tmpfiles-setup-dev.service systemd-udevd.service systemd-udev-trigger.service systemd-udevd-control.socket systemd-udevd-kernel.socket \
     systemd-journald-audit.socket sys-kernel-config.mount sys-kernel-debug.mount sys-kernel-tracing.mount sys-fs-fuse-connections.mount \
-    dev-hugepages.mount dev-mqueue.mount proc-sys-fs-binfmt_misc.automount timers.target getty.target swap.target; do
+    dev-hugepages.mount dev-mqueue.mount proc-sys-fs-binfmt_misc.automount timers.target getty.target swap.target tmp.mount; do
   ln -sf /dev/null "$root/etc/systemd/system/$unit"
 done
 printf "[Unit]\nDescription=nothing but what is started\nDefaultDependencies=no\n" > "$root/etc/systemd/system/quiet.target"

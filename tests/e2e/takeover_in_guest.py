@@ -1,19 +1,29 @@
 """Two real glusterds with snapshots on LVM are taken over and handed back.
 
-This test runs only in a guest, started by test_e2e_lvm.py.
+Each test needs a guest of its own, which test_e2e_lvm.py starts.
 """
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+import json
+import re
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
 from kit.waiting import until
+from releases import Release
 
+from bench.georep import trees
+from bench.georep.sessions import StockSession
+from bench.rig import machine
 from bench.rig.namespaces import Host
-from bench.takeover.cluster import BRICKS, Cluster
+from bench.rig.pool import GLUSTERD, PROGRAMS, Pool, pools
+from bench.takeover.cluster import BRICKS, Cluster, config
+from gd2raft.gluster import glusterd_directory
+from gd2raft.gluster.glusterd_directory import GlusterdVolume
+from gd2raft.process import installed
 
 WAIT_S = 120.0
 
@@ -24,16 +34,21 @@ def sh(host: Host, script: str) -> str:
     return host.run(["sh", "-ec", script], timeout_s=WAIT_S).stdout.strip()
 
 
+def add_disks(peers: Sequence[Host], bricks: str, names: str) -> None:
+    """Give each peer a thin pool, and mount one logical volume for each letter of `names`."""
+    for peer, disk in zip(peers, ("/dev/ubdb", "/dev/ubdc"), strict=False):
+        group = f"vg-{peer.name}"
+        sh(peer, f"vgcreate -q {group} {disk}; lvcreate -Zn -L 2G -T {group}/pool")
+        for name in names:
+            device = f"/dev/{group}/{name}"
+            sh(peer, f"lvcreate -T {group}/pool -V 1G -n {name}; mkfs.xfs -qK {device}")
+            sh(peer, f"mount --mkdir {device} {bricks}/{name}")
+
+
 @pytest.fixture
 def cluster(tmp_path: Path) -> Iterator[Cluster]:
     with Cluster(2, tmp_path) as made:
-        for peer, disk in zip(made.peers, ("/dev/ubdb", "/dev/ubdc"), strict=True):
-            group = f"vg-{peer.name}"
-            sh(
-                peer,
-                f"vgcreate -q {group} {disk}; lvcreate -Zn -L 2G -T {group}/pool -V 1G -n v; "
-                f"mkfs.xfs -qK /dev/{group}/v; mount --mkdir /dev/{group}/v {BRICKS}/v",
-            )
+        add_disks(made.peers, BRICKS, "vw")
         yield made
         for log in sorted(tmp_path.glob("*/peer*/log/g[dl]*.log")):
             lines = log.read_text(errors="replace").splitlines()
@@ -75,7 +90,7 @@ def power_off(peer: Host) -> None:
         peer,
         "cut -d ' ' -f 2 /proc/mounts | grep /gluster/snaps/ | xargs -r umount; "
         "rm -rf /run/gluster /run/gd2raft; "
-        f"lvchange -an -S 'vg_name=vg-{peer.name} && lv_name!=v && lv_name!=pool && lv_layout=thin'",
+        f"lvchange -an -S 'vg_name=vg-{peer.name} && lv_name!=v && lv_name!=w && lv_name!=pool && lv_layout=thin'",
     )
 
 
@@ -147,6 +162,268 @@ def test_snapshots_clones_and_restored_volumes_are_taken_over_and_handed_back(
     gluster("snapshot activate ours")
     holds(cluster, "v", "ours", ".snaps/ours")
     gluster("snapshot delete all")
-    assert len(sh(first, f"lvs --noheadings vg-{first.name}").splitlines()) == 4, (
-        "only the pool, the original brick, the restored brick and the clone are left"
+    assert len(sh(first, f"lvs --noheadings vg-{first.name}").splitlines()) == 5, (
+        "only the pool, the two original volumes, the restored brick and the clone are left"
     )
+
+
+OF_ONE_VOLUME = {
+    *("volume-id", "username", "password", "version", "restored_from_snap"),
+    *("listen-port", "brick-fsid"),
+}
+"""These keys must be there, but their values differ even between two volumes of glusterd."""
+OF_ITS_LAST_START = {"real_path", "fs-type", "mnt-opts"}
+"""glusterd finds these by itself for the brick of an ordinary volume, when it needs them."""
+OUR_DEFAULTS = ("cluster.", "features.", "network.", "performance.", "server.", "client.", "nfs.")
+"""Options are compared with glusterd's elsewhere, and some of our defaults differ on purpose."""
+
+
+def comparable(old: GlusterdVolume, letter: str, *, is_copy: bool) -> dict[str, str]:
+    """Return the keys of a volume and its bricks, without what names that particular volume."""
+    found = {key: value for key, value in old.info.items() if not key.startswith(OUR_DEFAULTS)}
+    left_out = {"real_path"} if is_copy else OF_ITS_LAST_START
+    for number, brick in enumerate(old.listed_bricks()):
+        found |= {f"{number} {key}": value for key, value in brick.items() if key not in left_out}
+    for key, value in found.items():
+        value = re.sub(r"[0-9a-f]{32}(_\d)?|gd2_\w+", "ID", value)
+        value = re.sub(rf"\b{letter}(clone)?\b", "NAME", value)
+        value = re.sub(r"[/-]var(?=[/-]run)", "", value)
+        value = ",".join(sorted(value.split(","))) if key.endswith("mnt-opts") else value
+        found[key] = "" if key.split()[-1] in OF_ONE_VOLUME else value
+    return found
+
+
+def differences(workdir: Path) -> list[str]:
+    """Compare glusterd's volume v, its snapshot and its clone with those of gd2raft's volume w."""
+    known = glusterd_directory.read(workdir)
+    every = {v.name: v for v in known.volumes} | {s.name: s.volume for s in known.snapshots}
+    found = []
+    for kind in ("", "snap", "clone"):
+        theirs, ours = (comparable(every[n + kind], n, is_copy=bool(kind)) for n in "vw")
+        keys = sorted(key for key in theirs | ours if theirs.get(key) != ours.get(key))
+        found += [f"w{kind}: {key} is {ours.get(key)}, not {theirs.get(key)}" for key in keys]
+    assert len({frozenset(snapshot.info) for snapshot in known.snapshots}) == 1
+    return found
+
+
+def test_an_undo_writes_the_same_files_as_glusterd(cluster: Cluster) -> None:
+    first, second = cluster.peers
+
+    def create(name: str) -> None:
+        bricks = " ".join(f"{peer.name}:{BRICKS}/{name}/b" for peer in cluster.peers)
+        for words in (
+            f"volume create {name} {bricks}",
+            f"volume start {name}",
+            f"snapshot create {name}snap {name} no-timestamp",
+            f"snapshot activate {name}snap",
+            f"snapshot clone {name}clone {name}snap",
+        ):
+            cluster.gluster(*words.split())
+
+    create("v")
+    cluster.take_over(second, cluster.take_over(first))
+    until(lambda: "Started" in cluster.gluster("volume", "info", check=False), "an answer", WAIT_S)
+    cluster.until_adopted(first, "v")
+    create("w")
+
+    # A peer that changes its mind must find its logical volumes by the names in the pool's records.
+    volumes = f"lvs --noheadings -o lv_name vg-{second.name}"
+    before = sh(second, volumes)
+    cluster.go_back(second)
+    cluster.take_over(second, cluster.take_over(first))
+    assert sh(second, volumes) == before
+    cluster.until_adopted(second, "w")
+    until(
+        lambda: "glusterd" not in cluster.takeover(first, "status"), "it is back", WAIT_S, every=2
+    )
+
+    for peer in cluster.peers:
+        cluster.go_back(peer)
+    cluster.until_connected()
+    found = [differences(peer.directory / "lib") for peer in cluster.peers]
+    for words in (  # All of this must work without a reboot.
+        "snapshot clone other wsnap",
+        "volume start wclone",
+        "snapshot create ofclone wclone no-timestamp",
+        "snapshot activate ofclone",
+        "snapshot create later w no-timestamp",
+        "volume stop w",
+        "snapshot restore later",
+        "volume start w",
+    ):
+        cluster.gluster(*words.split())
+    assert found == [[], []], "\n".join(map("\n".join, found))
+
+
+def test_what_an_earlier_release_left_out_comes_back_with_the_upgrade(tmp_path: Path) -> None:
+    if installed.op_version() < 110000:
+        pytest.skip("release 1.3.0 keeps the copies of GlusterFS 10")
+    old = ["env", "--chdir=/", *map("=".join, Release("1.3.0").sources(tmp_path / "old").items())]
+    with Cluster(1, tmp_path) as cluster:
+        (peer,) = cluster.peers
+        add_disks([peer], BRICKS, "vw")
+        cluster.gluster("volume", "create", "v", *(f"{peer.name}:{BRICKS}/{n}/b" for n in "vw"))
+        cluster.gluster("volume", "start", "v")
+        for name in ("used", "kept"):
+            write(cluster, name)
+            cluster.gluster("snapshot", "create", name, "v", "no-timestamp")
+        for words in (
+            *("snapshot activate kept", "snapshot clone twin kept", "volume start twin"),
+            *("volume stop v", "snapshot restore used", "volume start v"),
+        ):
+            cluster.gluster(*words.split())
+        write(cluster, "after the restore")
+
+        def old_takeover(work: str) -> None:
+            words = cluster.command(peer, "takeover", work, "config", str(config(peer)))
+            peer.run([*old, *words], timeout_s=WAIT_S)
+
+        old_takeover("run")
+        peer.popen([*old, PROGRAMS / "gd2raft", "--config", config(peer)])
+        is_lost = lambda: "SNAPSHOT_LOST" in cluster.gd2(peer, "health", check=False)  # noqa: E731
+        until(is_lost, "the old release has lost the snapshot", WAIT_S, every=2)
+        old_takeover("finish")
+
+        power_off(peer)
+        cluster.start_gd2raft(peer)
+        cluster.until_adopted(peer, "v", "twin")
+        holds(cluster, "v", "after the restore")
+        holds(cluster, "twin", "kept")
+        holds(cluster, "snaps/kept/v", "kept")
+        assert not is_lost()
+        cluster.gluster("snapshot", "delete", "kept")
+        count = lambda: len(sh(peer, f"lvs --noheadings vg-{peer.name}").splitlines())  # noqa: E731
+        until(lambda: count() == 7, "only the pool and six bricks are left", WAIT_S, every=2)
+
+
+def reboot(site: Pool) -> None:
+    """Cut the power of all peers, and start them as a boot would, with their own disks mounted."""
+    for at, peer in enumerate(site.peers):
+        power_off(peer)
+        site.power_off(at)
+        sh(peer, f"vgchange -ay vg-{peer.name}")
+    for at, peer in enumerate(site.peers):
+        machine.start_sshd(peer)
+        site.start_daemon(at)
+    site.until_connected()
+
+
+@contextlib.contextmanager
+def new_mount(site: Pool, source: str) -> Iterator[Path]:
+    point = "/run/judged"
+    command = ["mount", "--mkdir", "-t", "glusterfs", f"{site.peers[0].name}:/{source}", point]
+    is_mounted = lambda: not site.client.run(command, timeout_s=WAIT_S, check=False).returncode  # noqa: E731
+    until(is_mounted, f"{source} is mounted", 3 * WAIT_S, every=2)
+    try:
+        yield site.client.path(point)
+    finally:
+        site.client.run(["umount", point])
+
+
+class Contents:
+    """Remembers what each volume and snapshot must hold, and judges them through new mounts."""
+
+    def __init__(self, site: Pool) -> None:
+        self._site = site
+        self.expected: dict[str, dict[str, str]] = {}
+
+    def add(self, volume: str, stem: str) -> None:
+        """Write six files, which are spread over both bricks."""
+        self.judge(volume)
+        files = {f"{stem}{number}": f"{stem} {number}" * 500 for number in range(6)}
+        with new_mount(self._site, volume) as root:
+            (root / "d").mkdir(exist_ok=True)
+            for name, text in files.items():
+                (root / "d" / name).write_text(text)
+        self.expected[volume] = self.expected.get(volume, {}) | files
+
+    def judge(self, *sources: str) -> None:
+        for source in sources or list(self.expected):
+            with new_mount(self._site, source) as root:
+                expected = self.expected.get(source, {})
+                until(lambda: _files(root) == expected, f"{source} is right", WAIT_S, every=2)  # noqa: B023
+
+
+def _files(root: Path) -> dict[str, str] | None:
+    try:
+        return {file.name: file.read_text() for file in root.glob("d/*")}
+    except OSError:
+        return None
+
+
+def test_a_cluster_with_every_kind_of_copy_quota_and_a_second_site_moves_both_ways() -> None:
+    with pools(GLUSTERD, GLUSTERD, peers=[2, 1]) as (site, far):
+        site.command_s = far.command_s = 600.0
+        add_disks(site.peers, machine.BRICKS, "vw")
+        contents = Contents(site)
+        expected = contents.expected
+
+        def gluster(*commands: str) -> None:
+            for command in commands:
+                site.gluster(*command.split())
+
+        def create(name: str) -> None:
+            bricks = " ".join(site.brick(f"{name}/b", at) for at in (0, 1))
+            gluster(f"volume create {name} {bricks}", f"volume start {name}")
+            contents.add(name, "first")
+
+        def copy(volume: str, snapshot: str, clone: str) -> None:
+            gluster(f"snapshot create {snapshot} {volume} no-timestamp")
+            gluster(f"snapshot activate {snapshot}", f"snapshot clone {clone} {snapshot}")
+            gluster(f"volume start {clone}")
+            expected[f"snaps/{snapshot}/{volume}"] = expected[clone] = expected[volume]
+            contents.add(clone, clone)
+
+        def snapshot_and_restore(volume: str) -> None:
+            gluster(f"snapshot create before-{volume} {volume} no-timestamp")
+            before = expected[volume]
+            contents.add(volume, "discarded")
+            gluster(f"volume stop {volume}", f"snapshot restore before-{volume}")
+            gluster(f"volume start {volume}")
+            expected[volume] = before
+
+        def judge(step: str) -> None:
+            """Change the replicated volume, and check every copy, the limit and the second site."""
+            print(step, flush=True)
+            contents.add("v", step)
+            contents.judge()
+            assert "10.0MB" in site.gluster("volume", "quota", "v", "list").stdout
+            with new_mount(site, "v") as root:
+                trees.until_equal(root / "d", far.mount("far") / "d", 5 * WAIT_S)
+
+        create("v")
+        copy("v", "theirs", "twin")
+        snapshot_and_restore("v")
+        gluster("volume quota v enable", "volume quota v limit-usage /d 10MB")
+        far.volume("far")
+        machine.allow_login(site.hosts[0], far.hosts[0])
+        session = StockSession(site, far, "v", "far")
+        session.create()
+        session.cure_rsync()
+        session.gluster("start")
+        judge("glusterd")
+
+        assert json.loads(site.gd2("--json", "takeover", "check").stdout)["ready"]
+        site.take_over()
+        judge("taken-over")
+        reboot(site)
+        judge("rebooted")
+
+        create("w")
+        copy("w", "ours", "double")
+        gluster("snapshot create replicated v no-timestamp")
+        at_snapshot = expected["v"]
+        judge("changed")
+        site.go_back()
+        judge("handed-back")
+        reboot(site)
+        judge("rebooted-again")
+
+        session.gluster("stop")
+        for volume in ("w", "twin", "double", "v"):
+            snapshot_and_restore(volume)
+        contents.judge("w", "twin", "double", "v")
+        gluster("volume stop v", "snapshot restore replicated", "volume start v")
+        expected["v"] = at_snapshot
+        contents.judge("v")
+        assert "Stopped" in session.gluster("status"), "the restored volume still has its session"

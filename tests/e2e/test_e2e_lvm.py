@@ -48,8 +48,9 @@ def test_an_interruption_at_any_point_leaves_nothing_behind(tmp_path: Path, how:
 
 
 @pytest.mark.long
-def test_snapshots_are_taken_over_from_glusterd_and_handed_back(tmp_path: Path) -> None:
-    run_cases(tmp_path, CASES.with_name("takeover_in_guest.py"), disks=2)
+@pytest.mark.parametrize("case", ["handed_back", "same_files", "second_site", "earlier_release"])
+def test_snapshots_are_taken_over_from_glusterd_and_handed_back(tmp_path: Path, case: str) -> None:
+    run_cases(tmp_path, CASES.with_name("takeover_in_guest.py"), case, disks=2)
 
 
 @pytest.mark.long

@@ -21,7 +21,10 @@ from bench.rig.namespaces import Host
 from bench.rig.theirs import RealGlusterd
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
+from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.gluster.volgen_input import Describer
+from gd2raft.gluster_cli.option_order import GONE_IN_11
+from gd2raft.process import installed
 
 sys.path.append(str(Path(__file__).parents[1] / "commands"))
 from pool_kit import Pool, peer_id
@@ -167,7 +170,9 @@ def differing(host: Host, pool: Pool, name: str) -> Iterator[str]:
         )
     )
     options = {key: value for key, value in theirs.items() if "." in key}
-    if options != volume.options or theirs["quota-version"] != str(volume.quota_version):
+    dropped = GONE_IN_11 if installed.op_version() >= GLUSTERFS_11 else ()
+    stored = {key: value for key, value in volume.options.items() if key not in dropped}
+    if options != stored or theirs["quota-version"] != str(volume.quota_version):
         yield f"wanted {theirs}, got {volume.options} with quota version {volume.quota_version}"
     known = {
         "id": theirs["volume-id"],
@@ -176,7 +181,7 @@ def differing(host: Host, pool: Pool, name: str) -> Iterator[str]:
     }
     describer = Describer(pool.view(), peer_id(1), "/var/lib/glusterd")
     for file, text in gd2volgen.all_volfiles(
-        [describer.describe(msgspec.structs.replace(volume, **known))]
+        [describer.describe(msgspec.structs.replace(volume, **known), installed.op_version())]
     ).items():
         service = file in ("quotad.vol", "bitd-server.vol", "scrub-server.vol")
         if service and volume.state is not model.VolumeState.STARTED:

@@ -65,15 +65,18 @@ def glusterds_files(state: Path) -> GlusterdDirectory | None:
         if journal.phase != "finished":
             return glusterd_directory.read(Path(journal.workdir))
         with tarfile.open(state / takeover.ARCHIVE) as tar, tempfile.TemporaryDirectory() as copy:
-            for member in tar:
-                is_wanted = _DESCRIPTION.fullmatch(member.name) and ".." not in member.name.split(
-                    "/"
-                )
-                if is_wanted and member.isfile():
-                    tar.extract(member, copy, set_attrs=False)
+            _extract_descriptions(tar, Path(copy))
             return glusterd_directory.read(Path(copy, "glusterd"))
     except FileNotFoundError:
         return None
+
+
+def _extract_descriptions(tar: tarfile.TarFile, target: Path) -> None:
+    for member in tar:
+        is_wanted = _DESCRIPTION.fullmatch(member.name) and ".." not in member.name.split("/")
+        if is_wanted and member.isfile() and (content := tar.extractfile(member)):
+            (target / member.name).parent.mkdir(parents=True, exist_ok=True)
+            (target / member.name).write_bytes(content.read())
 
 
 def missed(view: model.View, known: GlusterdDirectory, peer_id: str) -> Iterator[Missed]:
