@@ -70,6 +70,16 @@ def ensure_debian_13() -> None:
         run(PYTHON, "-c", with_samba, env=environment())
 
 
+def debian_option(words: list[str]) -> list[str]:
+    """Return the arguments that choose a Debian release, if there are any."""
+    for number, word in enumerate(words):
+        if word == "--debian":
+            return words[number : number + 2]
+        if word.startswith("--debian="):
+            return [word]
+    return []
+
+
 def names_later_tiers(words: list[str]) -> bool:
     """Return whether these arguments of pytest name tests beyond the first tier."""
     if not any((ROOT / word.partition("::")[0]).exists() for word in words):
@@ -93,7 +103,7 @@ def run_system_tier(words: list[str]) -> int:
             return code
         RERUN_RECORD.write_text("".join(f"{name}\n" for name in failed))
         say("running the failed tests again in a new process")
-        code = run_to_its_end(*pytest_words(0), *options, *failed)
+        code = run_to_its_end(*pytest_words(0), *options, *debian_option(words), *failed)
         again = Path(listing.name).read_text().splitlines()
     for name in failed:
         second = "FAILED AGAIN" if name in again or code not in (0, 1) else "passed"

@@ -18,6 +18,8 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+from bench import debian
+
 PROGRAMS = {
     "linux.uml": "user-mode-linux",
     "lvm": "lvm2",
@@ -44,6 +46,7 @@ def run_in_guest(
     timeout_s: float = 240.0,
     pinned: bool = False,
     network: int = 0,
+    release: int | None = None,
 ) -> subprocess.CompletedProcess[str]:
     """Boot a guest, run the command as root in the current directory, and cut the power.
 
@@ -54,10 +57,13 @@ def run_in_guest(
     `pinned` guest keeps them on one CPU, which makes programs start two to three times faster.
 
     With a `network` from `Rig.add_tap`, the guest has the interface vec0 on that rig's bridge.
+    `release` selects another Debian release, with its kernel and its programs.
     """
     pinning = ["taskset", "--cpu-list", str(_current_cpu())] if pinned else []
     exchange = prepare_exchange(directory, command)
     boot = [*pinning, *_boot_command(exchange, _images(directory, disks), network)]
+    if release and release != debian.running():
+        boot = debian.command(release, boot, debian.tools())
     return run_kernel(boot, exchange, command, timeout_s)
 
 

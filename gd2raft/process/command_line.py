@@ -303,6 +303,7 @@ def parse_command_line(words: Sequence[str]) -> CommandLine | None:
     """
     if not words or PurePosixPath(words[0]).name not in ("glusterfs", "glusterfsd"):
         return None
+    words = [_bare(word) if flag == "-s" else word for flag, word in pairwise(("", *words))]
     port = _after(words, "--brick-port")
     return CommandLine(
         _after(words, "-p"),
@@ -317,6 +318,16 @@ def parse_command_line(words: Sequence[str]) -> CommandLine | None:
 
 def _server(host: str, port: int) -> tuple[str, ...]:
     return ("-s", host, "--volfile-server-port", str(port))
+
+
+def _bare(server: str) -> str:
+    """Undo `installed.volfile_server`, so that a process matches its spec under any GlusterFS.
+
+    >>> [_bare(server) for server in ("fd00::3:", "fd00:::", "fd00::", "localhost")]
+    ['fd00::3', 'fd00::', 'fd00::', 'localhost']
+    """
+    is_whole = server.endswith("::") and not server.endswith(":::")
+    return server if is_whole else server.removesuffix(":")
 
 
 def _after(words: Sequence[str], flag: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import os
 import re
+import shutil
 import subprocess
 from collections.abc import Iterable
 from glob import glob
@@ -12,17 +13,24 @@ from pathlib import Path
 
 from gd2raft.core import model
 from gd2raft.core.volumes import gluster_versions
-from gd2raft.process.spawn import find_program
+from gd2raft.process.packages import install_hint
 from gd2raft.process.specs import Refusal
 
 _VERSION = re.compile(rb"glusterfs ((\d+)\S*)\nRepository revision")
 """Matches the text of `glusterfsd --version`. Searching the binary saves a process at startup."""
+_SYSTEM_PATH = "/usr/sbin:/usr/local/sbin"
 LIBEXEC_PLACES = (
     "/usr/lib/*/glusterfs",
     "/usr/libexec/glusterfs",
     "/usr/lib/glusterfs",
     "/usr/local/libexec/glusterfs",
 )
+
+
+def find_program(name: str) -> str:
+    if found := shutil.which(name, path=f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}"):
+        return found
+    raise Refusal(f"{name} was not found in PATH or in {_SYSTEM_PATH}", install_hint(name))
 
 
 def libexec() -> Path:
@@ -55,6 +63,17 @@ def _installed() -> re.Match[bytes] | None:
 def version() -> str:
     """Return the version of the installed GlusterFS, such as "10.3", or "". Blocks."""
     return found[1].decode() if (found := _installed()) else ""
+
+
+def volfile_server(host: str) -> str:
+    """Return a volfile server's address in the form that the installed GlusterFS can read. Blocks.
+
+    GlusterFS 11 cuts the address at its last colon to find a port, and GlusterFS 10 does not. The
+    version is read each time, because GlusterFS may have been upgraded under the running daemon.
+    """
+    if ":" not in host or (found := _installed()) is None:
+        return host
+    return f"{host}:" if int(found[2]) >= 11 else host
 
 
 @functools.cache

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shutil
 import signal
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
@@ -28,14 +27,13 @@ from gd2raft.process.command_line import (
     parse_command_line,
 )
 from gd2raft.process.handle import open_verified
-from gd2raft.process.packages import install_hint
+from gd2raft.process.installed import find_program, volfile_server
 from gd2raft.process.pidfd import pidfd_open
 from gd2raft.process.ports import PortRange
 from gd2raft.process.specs import Refusal
 
 KEEPS_PID_FILE = "gluster/quotad"
 """The service whose pid file must exist even while it is not running."""
-_SYSTEM_PATH = "/usr/sbin:/usr/local/sbin"
 # Signals to reset in the child. Python ignores the first two.
 _SIGNALS = (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
 _SMALL_HEAP = {"MALLOC_MMAP_THRESHOLD_": str(1 << 20)}
@@ -78,6 +76,8 @@ def spawn(
     _make_directories(launch, places)
     port = ports.choose(launch.bind_address, preferred_port, taken) if launch.sign_in_name else 0
     words = [program, *launch.command_line(port, logs=log_errors.can_log(launch.log_file))]
+    server = words.index("-s") + 1
+    words[server] = volfile_server(words[server])
     offset = log_errors.size_of(launch.log_file)
     pid = _execute(words, variables=_SMALL_HEAP if SELF_HEAL in words else None)
     line = parse_command_line(words)
@@ -161,12 +161,6 @@ def _execute(
             f"a path or argument of the process contains a NUL byte: {error}",
             "remove the NUL byte from the path or name",
         ) from error
-
-
-def find_program(name: str) -> str:
-    if found := shutil.which(name, path=f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}"):
-        return found
-    raise Refusal(f"{name} was not found in PATH or in {_SYSTEM_PATH}", install_hint(name))
 
 
 def check_brick(path: str) -> None:

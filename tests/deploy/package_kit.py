@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import runpy
+import shutil
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 from deploy_machines import ROOT
 from kit.waiting import until
 from playbook_kit import INSTALL_S
-from systemd_machine import SystemdMachine
+from systemd_machine import SystemdMachine, systemd_machine
 
 DISK_BYTES, WAIT_S = 1 << 30, 60.0
 PEERS = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
@@ -26,6 +29,18 @@ def install_tools() -> None:
     """Install what `./dev test --long` does, for a long test that was named without that option."""
     dev = runpy.run_path(str(ROOT / "dev"))
     dev["set_up"](dev["LONG_TOOLS"], required=True)
+
+
+@contextlib.contextmanager
+def machine_with(package: Path, system: Path | None = None) -> Iterator[SystemdMachine]:
+    """Boot a machine that has the Debian package as now.deb, and a disk at /bricks."""
+    with systemd_machine(DISK_BYTES, system) as made:
+        shutil.copyfile(package, made.path("/root/here/now.deb"))
+        made.done("rm -f /usr/sbin/policy-rc.d")  # In containers, it forbids starting services.
+        made.done("rm -f /var/lib/man-db/auto-update")  # It would index all pages three times.
+        made.done("rm -f /etc/apt/apt.conf.d/70debconf")  # It would unpack each package again.
+        made.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount /dev/sdb /bricks")
+        yield made
 
 
 def main_job(machine: SystemdMachine, install: str) -> None:

@@ -118,6 +118,23 @@ def test_the_bundle_has_the_daemons_dependencies_and_no_development_tools() -> N
     assert sorted(re.split("==", line)[0] for line in entries) == sorted(names)
 
 
+@pytest.mark.fast
+def test_each_python_gets_its_own_dependencies_whichever_one_builds() -> None:
+    assert "typing-extensions" in bundle.needed((3, 11)) - bundle.needed((3, 14))
+    assert "\ntyping-extensions==" in bundle.bundled_requirements()
+
+
+@pytest.mark.fast
+def test_the_build_fails_if_the_lock_file_lacks_a_dependency_of_one_python(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lacking = tmp_path / "requirements.lock"
+    lacking.write_text(bundle.LOCK.read_text().replace("\ntyping-extensions==", "\nother=="))
+    monkeypatch.setattr(bundle, "LOCK", lacking)
+    with pytest.raises(SystemExit, match=r"with Python 3\.11, \S+ needs typing.extensions"):
+        bundle.bundled_requirements()
+
+
 def test_the_wheel_has_all_package_files_and_the_system_files(tmp_path: Path) -> None:
     with zipfile.ZipFile(bundle.own_wheel(tmp_path / "wheel")) as wheel:
         names = set(wheel.namelist())

@@ -10,8 +10,16 @@ from pathlib import Path
 import pytest
 from deploy_machines import ROOT
 from kit.waiting import until
-from package_kit import BRICKS, DISK_BYTES, LINKS, WAIT_S, main_job, run, without_a_daemon
-from systemd_machine import SystemdMachine, systemd_machine, why_not
+from package_kit import (
+    BRICKS,
+    LINKS,
+    WAIT_S,
+    machine_with,
+    main_job,
+    run,
+    without_a_daemon,
+)
+from systemd_machine import SystemdMachine, why_not
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -48,12 +56,7 @@ def add_newer_package(package: Path, machine: SystemdMachine) -> None:
 def machine(package: Path) -> Iterator[SystemdMachine]:
     if why := why_not():
         pytest.skip(why)
-    with systemd_machine(DISK_BYTES) as made:
-        shutil.copyfile(package, made.path("/root/here") / package.name)
-        made.done("rm -f /usr/sbin/policy-rc.d")  # In containers, it forbids starting services.
-        made.done("rm -f /var/lib/man-db/auto-update")  # It would index all pages three times.
-        made.done("rm -f /etc/apt/apt.conf.d/70debconf")  # It would unpack each package again.
-        made.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount /dev/sdb /bricks")
+    with machine_with(package) as made:
         yield made
 
 

@@ -23,7 +23,6 @@ from bench.rig.pool import GLUSTERD, PROGRAMS, Pool, pools
 from bench.takeover.cluster import BRICKS, Cluster, config
 from gd2raft.gluster import glusterd_directory
 from gd2raft.gluster.glusterd_directory import GlusterdVolume
-from gd2raft.process import installed
 
 WAIT_S = 120.0
 
@@ -222,8 +221,8 @@ def test_an_undo_writes_the_same_files_as_glusterd(cluster: Cluster) -> None:
 
     create("v")
     cluster.take_over(second, cluster.take_over(first))
-    until(lambda: "Started" in cluster.gluster("volume", "info", check=False), "an answer", WAIT_S)
-    cluster.until_adopted(first, "v")
+    cluster.until_adopted(second, "v")
+    cluster.take_over(second)  # This returns when the pool has recorded it.
     create("w")
 
     # A peer that changes its mind must find its logical volumes by the names in the pool's records.
@@ -233,9 +232,7 @@ def test_an_undo_writes_the_same_files_as_glusterd(cluster: Cluster) -> None:
     cluster.take_over(second, cluster.take_over(first))
     assert sh(second, volumes) == before
     cluster.until_adopted(second, "w")
-    until(
-        lambda: "glusterd" not in cluster.takeover(first, "status"), "it is back", WAIT_S, every=2
-    )
+    cluster.take_over(second)
 
     for peer in cluster.peers:
         cluster.go_back(peer)
@@ -256,8 +253,6 @@ def test_an_undo_writes_the_same_files_as_glusterd(cluster: Cluster) -> None:
 
 
 def test_what_an_earlier_release_left_out_comes_back_with_the_upgrade(tmp_path: Path) -> None:
-    if installed.op_version() < 110000:
-        pytest.skip("release 1.3.0 keeps the copies of GlusterFS 10")
     old = ["env", "--chdir=/", *map("=".join, Release("1.3.0").sources(tmp_path / "old").items())]
     with Cluster(1, tmp_path) as cluster:
         (peer,) = cluster.peers

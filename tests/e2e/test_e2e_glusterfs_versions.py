@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 from kit.machine import Machine, run_well
-from kit.network import health_says
-from kit.peer import Peer, PeerResponse
+from kit.network import brick, health_says, ip, knows, reaches_all
+from kit.network import mounted as mounted_as
+from kit.peer import BIN, Peer, PeerResponse
 from kit.pool import MakePool
 from kit.traffic import Writer
 from kit.waiting import until
@@ -171,3 +172,48 @@ def test_a_pool_is_upgraded_from_glusterfs_10_to_11_under_an_old_client(
     new.must("DELETE", "/v1/volumes/v/options", {"options": [OPTION_OF_11]})
     assert mounted(client, new)
     assert "was refused" not in str(old.get("/v1/health"))
+
+
+def test_a_daemon_that_listens_on_an_ipv6_address_works_across_the_upgrade_to_11(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1, "namespaces")
+    (peer,), address = pool.peers, "fd00:61::3"
+    debian_12(peer.machine)
+    ip(peer.machine, f"address add {address}/64 dev eth0 nodad")
+    knows(peer.machine, f"{address} six")
+    run_well(peer.machine, ["hostname", "six"])
+    peer.configure(clientaddress=f"[{address}]:24007", peeraddress=f"[{address}]:24008")
+    peer.address = address
+
+    def gd2(words: str) -> str:
+        options = ["--endpoints", f"http://[{address}]:24007", "--secret-file", peer.state / "auth"]
+        done = peer.machine.run([BIN / "gd2", *options, "-y", *words.split()])
+        assert done.returncode == 0, f"{words}: {done.stderr}"
+        return done.stdout
+
+    def start_daemon(starts: int) -> None:
+        peer.start()
+        until(lambda: peer.log.read_text().count("the daemon is ready") == starts, "it is up")
+
+    def start_volume(name: str) -> None:
+        bricks = " ".join(brick(peer, "six", f"{name}{number}") for number in (1, 2))
+        gd2(f"volume create {name} replica 2 {bricks} force")
+        gd2(f"volume start {name}")
+        gd2(f"volume quota {name} enable")
+        gd2(f"volume quota {name} limit-usage / 1GB")  # The daemon mounts the volume for this.
+        until(lambda: " N " not in gd2(f"volume status {name}"), "every process is online", every=1)
+
+    start_daemon(1)
+    start_volume("old")
+    pids = set(peer.brick_pids())
+    peer.machine.install_debian(13)
+    start_volume("new")
+    pids_after = set(peer.brick_pids())
+    assert len(pids) == 2 and pids < pids_after
+    peer.kill()
+    start_daemon(2)
+    source = f"{address}:24007:/new"
+    with mounted_as(peer.machine, source, "xlator-option=*.address-family=inet6") as path:
+        reaches_all(path, "file", [peer.brick_directory(f"new{number}") for number in (1, 2)])
+    assert set(peer.brick_pids()) == pids_after, "the daemon adopts the bricks of both versions"

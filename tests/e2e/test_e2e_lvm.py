@@ -16,6 +16,7 @@ GUEST_S = 3600 if LONG else 860
 pytestmark = [pytest.mark.real, pytest.mark.timeout(GUEST_S + 40)]
 
 CASES = Path(__file__).with_name("lvm_in_guest.py")
+TAKEOVER = CASES.with_name("takeover_in_guest.py")
 
 
 @pytest.fixture(autouse=True)
@@ -27,12 +28,16 @@ def guest_is_installed() -> None:
         pytest.skip(reason)
 
 
-def run_cases(tmp_path: Path, cases: Path, chosen: str = "", disks: int = 0) -> None:
+def run_cases(
+    tmp_path: Path, cases: Path, chosen: str = "", disks: int = 0, release: int | None = None
+) -> None:
     without_plugins = ["PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", sys.executable, "-m", "pytest"]
     options = ["--noconftest", "-pno:cacheprovider", "--basetemp=/tmp/lvm", "--tb=short", "-vv"]
     options += ["--durations=0", "-rP"]
     command = [f"GD2_LONG={LONG}", *without_plugins, *options, "-k", chosen, cases]
-    done = run_in_guest(tmp_path, command, disks=disks, timeout_s=GUEST_S, pinned=True)
+    done = run_in_guest(
+        tmp_path, command, disks=disks, timeout_s=GUEST_S, pinned=True, release=release
+    )
     print(done.stdout)
     assert done.returncode == 0, "tests failed in the guest: see the captured output"
 
@@ -48,9 +53,17 @@ def test_an_interruption_at_any_point_leaves_nothing_behind(tmp_path: Path, how:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("case", ["handed_back", "same_files", "second_site", "earlier_release"])
-def test_snapshots_are_taken_over_from_glusterd_and_handed_back(tmp_path: Path, case: str) -> None:
-    run_cases(tmp_path, CASES.with_name("takeover_in_guest.py"), case, disks=2)
+@pytest.mark.parametrize("release", [12, 13])
+@pytest.mark.parametrize("case", ["handed_back", "same_files", "second_site"])
+def test_snapshots_are_taken_over_from_glusterd_and_handed_back(
+    tmp_path: Path, case: str, release: int
+) -> None:
+    run_cases(tmp_path, TAKEOVER, case, disks=2, release=release)
+
+
+@pytest.mark.long
+def test_an_upgrade_finds_the_copies_of_glusterd_11_that_were_left_out(tmp_path: Path) -> None:
+    run_cases(tmp_path, TAKEOVER, "earlier_release", disks=1, release=13)
 
 
 @pytest.mark.long
