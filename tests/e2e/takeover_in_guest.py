@@ -15,6 +15,7 @@ import pytest
 from kit.waiting import until
 from releases import Release
 
+from bench import debian
 from bench.georep import trees
 from bench.georep.sessions import StockSession
 from bench.rig import machine
@@ -346,6 +347,26 @@ def _files(root: Path) -> dict[str, str] | None:
         return None
 
 
+def stock_session(site: Pool, far: Pool) -> StockSession:
+    """Create a session with the remedies that glusterd's gsyncd needs on Debian 13.
+
+    It calls a function that Python 3.12 has removed, and its forced command rejects OpenSSH 10.
+    """
+    for host in (*site.hosts, *far.hosts):
+        sh(
+            host,
+            f"sed -i s/readfp/read_file/ {machine.libexec()}/python/syncdaemon/gsyncdconfig.py",
+        )
+    machine.allow_login(site.hosts[0], far.hosts[0])
+    session = StockSession(site, far, "v", "far")
+    session.create()
+    session.cure_rsync()
+    if debian.running() >= 13:
+        sh(far.hosts[0], r"""sed -i 's/^command="[^"]*" *//' /root/.ssh/authorized_keys""")
+        sh(far.hosts[0], f"mkdir -p /nonexistent; ln -s {machine.libexec()}/gsyncd /nonexistent")
+    return session
+
+
 def test_a_cluster_with_every_kind_of_copy_quota_and_a_second_site_moves_both_ways() -> None:
     with pools(GLUSTERD, GLUSTERD, peers=[2, 1]) as (site, far):
         site.command_s = far.command_s = 600.0
@@ -391,10 +412,7 @@ def test_a_cluster_with_every_kind_of_copy_quota_and_a_second_site_moves_both_wa
         snapshot_and_restore("v")
         gluster("volume quota v enable", "volume quota v limit-usage /d 10MB")
         far.volume("far")
-        machine.allow_login(site.hosts[0], far.hosts[0])
-        session = StockSession(site, far, "v", "far")
-        session.create()
-        session.cure_rsync()
+        session = stock_session(site, far)
         session.gluster("start")
         judge("glusterd")
 
