@@ -11,6 +11,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from gd2raft.mount_table import Mount
+from gd2raft.process import installed
 
 Words = tuple[str, ...]
 
@@ -38,7 +39,7 @@ def of_volume(
     """
     return (
         program,
-        f"--volfile-server={host}",
+        f"--volfile-server={installed.volfile_server(host)}",
         f"--volfile-server-port={port}",
         f"--volfile-id={volfile_id}",
         f"--log-file={log_file}",

@@ -13,6 +13,7 @@ import msgspec
 
 from gd2raft.config import Config
 from gd2raft.core import model
+from gd2raft.core.glusterd.takeover import NOT_IN_11
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.monitoring import two_servers
 from gd2raft.core.pool import server_quorum
@@ -21,7 +22,6 @@ from gd2raft.features.quota import records as quotas
 from gd2raft.gluster.glusterd_directory import GlusterdDirectory, GlusterdVolume
 from gd2raft.takeover import snapshots
 from gd2raft.takeover.records import TYPES, volume_of
-from gd2raft.takeover.way_back import NOT_IN_11
 
 IN_CLUSTER = "Peer in Cluster"
 ON = ("on", "enable", "yes", "true", "1")

@@ -56,11 +56,6 @@ NEW_BRICK: Values = {
     "decommissioned": "0",
     "snap-status": "0",
 }
-NOT_IN_11 = ("nfs.", "cluster.readdir-failover")
-"""Options that glusterd 11 drops when it rewrites a volume shortly after starting.
-
-That changes the checksum, and a glusterd that has dropped them rejects one that has not.
-"""
 
 
 def files(view: model.View, known: GlusterdDirectory, left: Mapping[str, bytes]) -> Files:
@@ -92,7 +87,7 @@ def files(view: model.View, known: GlusterdDirectory, left: Mapping[str, bytes])
     before = {old.name: old for old in known.volumes}
     found |= {f"vols/{name}": None for name in before.keys() - volumes.keys()}
     me = view.peer(known.own["UUID"])
-    discarded = NOT_IN_11 if me is not None and me.op_version_max >= GLUSTERFS_11 else ()
+    discarded = takeover.NOT_IN_11 if me is not None and me.op_version_max >= GLUSTERFS_11 else ()
     for volume in volumes.values():
         old = before.get(volume.name)
         directory = f"vols/{volume.name}"

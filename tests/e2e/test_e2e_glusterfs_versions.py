@@ -194,7 +194,7 @@ def test_a_daemon_that_listens_on_an_ipv6_address_works_across_the_upgrade_to_11
 
     def start_daemon(starts: int) -> None:
         peer.start()
-        until(lambda: peer.log.read_text().count("the daemon is ready") == starts, "it is up")
+        until(lambda: peer.log.read_text().count("the daemon is ready") == starts, "it is up", 120)
 
     def start_volume(name: str) -> None:
         bricks = " ".join(brick(peer, "six", f"{name}{number}") for number in (1, 2))

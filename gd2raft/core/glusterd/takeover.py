@@ -30,6 +30,11 @@ ALLOWED = frozenset({"takeover-back", "takeover-finish", "peer-edit", "cluster-v
 NAMED_MAX = 5
 LINE_BYTES_MAX = 8190
 """The maximum length of a NAME=VALUE line in glusterd's files."""
+NOT_IN_11 = ("nfs.", "cluster.readdir-failover")
+"""Options that glusterd 11 drops when it rewrites a volume shortly after starting.
+
+That changes the checksum, and a glusterd that has dropped them rejects one that has not.
+"""
 
 
 class Takeover(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -92,17 +97,19 @@ def named(view: model.View, found: Takeover) -> str:
     return f": {', '.join(names)}" if names else ""
 
 
-def digest(view: model.View) -> str:
+def digest(view: model.View, without: tuple[str, ...] = ()) -> str:
     """Return a digest of the configuration that all peers share, whichever daemon they run.
 
     Only peers can compute it, because it covers the volumes' passwords. The server quorum type is
-    excluded because it differs between peers during a takeover.
+    excluded because it differs between peers during a takeover, and so are the options that begin
+    as one of `without` does.
     """
+    ignored = (server_quorum.TYPE, *without)
     volumes = {
         v.name: (
             (v.id, v.password, v.state.value),
             [(brick.peer_id, brick.path) for brick in v.bricks()],
-            {name: value for name, value in v.options.items() if name != server_quorum.TYPE},
+            {name: value for name, value in v.options.items() if not name.startswith(ignored)},
         )
         for v in view.volumes()
     }

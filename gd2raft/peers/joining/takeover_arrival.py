@@ -117,7 +117,8 @@ class Arrivals:
             raise RpcRefusal(
                 "token-used", f"peer {peer.name} already runs gd2raft, so it needs no takeover"
             )
-        if not hmac.compare_digest(digest.encode(), takeover.digest(view).encode()):
+        accepted = (takeover.digest(view), takeover.digest(view, takeover.NOT_IN_11))
+        if not any(hmac.compare_digest(digest.encode(), each.encode()) for each in accepted):
             raise RpcRefusal(
                 "differs",
                 "the volumes, global options or peers of this glusterd differ from those of the "
