@@ -216,7 +216,9 @@ def _with_snapshots(
     is_11 = installed.op_version() >= GLUSTERFS_11
     own = [copy for copy in disk_copies.of_peer(view, peer_id) if is_11 and copy.location]
     disks = logical_volumes.own_disks(own)
-    target = snapshots_back.Target(peer_id, is_11, logical_volumes.origins(own, disks))
+    target = snapshots_back.Target(
+        peer_id, is_11, logical_volumes.origins(own, disks), disks.mounts
+    )
     files, names = snapshots_back.added_to(files, view, known, target)
     started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
     in_use = {brick.path for volume in started for brick in volume.bricks()}

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 import gd2volgen
+from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.glusterd import workdir
 from gd2raft.core.storage import disk_copies
@@ -43,11 +44,13 @@ class Target(NamedTuple):
     """The peer that returns, and the version of its glusterd.
 
     `points` has, for each copy on that peer by id, the mount points in the copy's volume group.
+    `mounts` is that peer's mount table.
     """
 
     peer_id: str
     is_11: bool = False
     points: Mapping[str, Sequence[str]] = {}
+    mounts: Sequence[mount_table.Mount] = ()
 
 
 class Handed(NamedTuple):
@@ -208,11 +211,10 @@ def _origin(view: model.View, copy: DiskCopy, before: str, target: Target) -> st
     points = target.points.get(copy.id)
     if not points:
         return original
-    is_brick = original in view.brick_claims(copy.peer_id)
-    above = [point for point in points if f"{original}/".startswith(f"{point.rstrip('/')}/")]
-    if is_brick and above and max(above, key=len) != "/":
-        return original
-    return max(above, key=len, default=points[0])
+    point = mount_table.holding(target.mounts, original).point
+    if point not in points:
+        return points[0]
+    return original if original in view.brick_claims(copy.peer_id) else point
 
 
 def _new_snapshot(view: model.View, snapshot: Snapshot, volume_info: Values, peer_id: str) -> Files:

@@ -216,7 +216,8 @@ def test_a_copy_is_found_by_its_mount_its_name_or_its_origin_and_is_never_guesse
 def test_an_undo_converts_the_files_of_10_if_11_is_installed_by_then(workdir: Path) -> None:
     view, known = view_of(taken_over(workdir)), glusterd_directory.read(workdir)
     points = {copy.id: ["/bricks"] for copy in own_copies(workdir)}
-    target = snapshots_back.Target(known.own["UUID"], is_11=True, points=points)
+    mounts = [mount("/", 9), mount("/bricks", 1)]
+    target = snapshots_back.Target(known.own["UUID"], is_11=True, points=points, mounts=mounts)
     files, names = snapshots_back.added_to({}, view, known, target)
     back.write(workdir, files)
 
