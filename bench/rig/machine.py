@@ -103,14 +103,17 @@ def kill(host: Host, pids: list[int]) -> None:
 
 def power_off(host: Host) -> None:
     """Kill every process of the host, and drop its GlusterFS mounts and the contents of /run."""
+    kill_everything(host)
+    host.run(["sh", "-ec", _RESET_RUN])
 
+
+def kill_everything(host: Host) -> None:
     def all_gone() -> bool:
         left = [pid for pid in host.processes() if pid != 1]
         kill(host, left)
         return not left
 
     wait_for(f"no process is left on {host.name}", all_gone, every=0.05)
-    host.run(["sh", "-ec", _RESET_RUN])
 
 
 def _make_private(host: Host, *directories: str) -> None:

@@ -84,10 +84,10 @@ def holds(cluster: Cluster, source: str, text: str, directory: str = "") -> None
 
 def power_off(peer: Host) -> None:
     """Kill everything, and undo the mounts and activations that a daemon has to repeat."""
-    peer.run(["kill", "-9", *(str(pid) for pid in peer.processes() if pid != 1)], check=False)
-    until(lambda: set(peer.processes()) == {1}, "all processes exit", WAIT_S, every=0.5)
+    machine.kill_everything(peer)
     sh(
         peer,
+        "grep fuse.glusterfs /proc/mounts | cut -d ' ' -f 2 | xargs -r umount -lc; "
         "cut -d ' ' -f 2 /proc/mounts | grep /gluster/snaps/ | xargs -r umount; "
         "rm -rf /run/gluster /run/gd2raft; "
         f"lvchange -an -S 'vg_name=vg-{peer.name} && lv_name!=v && lv_name!=w && lv_name!=pool && lv_layout=thin'",
