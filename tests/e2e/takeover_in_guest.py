@@ -239,6 +239,9 @@ def test_an_undo_writes_the_same_files_as_glusterd(cluster: Cluster) -> None:
         cluster.go_back(peer)
     cluster.until_connected()
     found = [differences(peer.directory / "lib") for peer in cluster.peers]
+    print("\n".join(map("\n".join, found)))
+    is_served = lambda: cluster.gluster("snapshot", "status", "wsnap").count(":   Yes") == 2  # noqa: E731
+    until(is_served, "glusterd has started the snapshot's bricks", WAIT_S, every=2)
     for words in (  # All of this must work without a reboot.
         "snapshot clone other wsnap",
         "volume start wclone",
@@ -250,7 +253,7 @@ def test_an_undo_writes_the_same_files_as_glusterd(cluster: Cluster) -> None:
         "volume start w",
     ):
         cluster.gluster(*words.split())
-    assert found == [[], []], "\n".join(map("\n".join, found))
+    assert found == [[], []]
 
 
 def test_what_an_earlier_release_left_out_comes_back_with_the_upgrade(tmp_path: Path) -> None:
