@@ -50,7 +50,8 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
     with Cluster(2, tmp_path) as made:
         add_disks(made.peers, BRICKS, "vw")
         yield made
-        for log in sorted(tmp_path.glob("*/peer*/log/g[dl]*.log")):
+        patterns = ("*/peer*/log/g[dl]*.log", "*/peer*/log/bricks/*.log")
+        for log in sorted(log for pattern in patterns for log in tmp_path.glob(pattern)):
             lines = log.read_text(errors="replace").splitlines()
             print(log, *[x[:400] for x in lines if " E [" in x or "'warning'" in x][-20:], sep="\n")
 
