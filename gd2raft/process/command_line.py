@@ -27,6 +27,8 @@ own socket (observed with 10.3). glusterd's pid files are there too.
 """
 _NAME_BYTES_MAX = 180
 _PORT = "\0"
+SERVER_IS_IPV6 = "--xlator-option=transport.address-family=inet6"
+"""No xlator has that name, so this concerns only the connection to the volfile server."""
 NO_LOG = "/dev/null"
 BRICK_MUX = "--brick-mux"
 SELF_HEAL = "glustershd"
@@ -303,7 +305,8 @@ def parse_command_line(words: Sequence[str]) -> CommandLine | None:
     """
     if not words or PurePosixPath(words[0]).name not in ("glusterfs", "glusterfsd"):
         return None
-    words = [_bare(word) if flag == "-s" else word for flag, word in pairwise(("", *words))]
+    if SERVER_IS_IPV6 in words:
+        words = _as_in_spec(words)
     port = _after(words, "--brick-port")
     return CommandLine(
         _after(words, "-p"),
@@ -320,14 +323,17 @@ def _server(host: str, port: int) -> tuple[str, ...]:
     return ("-s", host, "--volfile-server-port", str(port))
 
 
-def _bare(server: str) -> str:
+def _as_in_spec(words: Sequence[str]) -> list[str]:
     """Undo `installed.volfile_server`, so that a process matches its spec under any GlusterFS.
 
-    >>> [_bare(server) for server in ("fd00::3:", "fd00:::", "fd00::", "localhost")]
-    ['fd00::3', 'fd00::', 'fd00::', 'localhost']
+    >>> _as_in_spec(["glusterfsd", "-s", "fd00:::", SERVER_IS_IPV6, "-N"])
+    ['glusterfsd', '-s', 'fd00::', '-N']
     """
-    is_whole = server.endswith("::") and not server.endswith(":::")
-    return server if is_whole else server.removesuffix(":")
+    return [
+        word.removesuffix(":") if flag == "-s" else word
+        for flag, word in pairwise(("", *words))
+        if word != SERVER_IS_IPV6
+    ]
 
 
 def _after(words: Sequence[str], flag: str) -> str:

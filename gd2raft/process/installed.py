@@ -13,6 +13,7 @@ from pathlib import Path
 
 from gd2raft.core import model
 from gd2raft.core.volumes import gluster_versions
+from gd2raft.process.command_line import SERVER_IS_IPV6
 from gd2raft.process.packages import install_hint
 from gd2raft.process.specs import Refusal
 
@@ -65,15 +66,16 @@ def version() -> str:
     return found[1].decode() if (found := _installed()) else ""
 
 
-def volfile_server(host: str) -> str:
-    """Return a volfile server's address in the form that the installed GlusterFS can read. Blocks.
+def volfile_server(host: str) -> tuple[str, ...]:
+    """Return the arguments that name a volfile server to the installed GlusterFS. Blocks.
 
-    GlusterFS 11 cuts the address at its last colon to find a port, and GlusterFS 10 does not. The
-    version is read each time, because GlusterFS may have been upgraded under the running daemon.
+    GlusterFS 11 cuts an address at its last colon to find a port, and no longer guesses its family.
+    The version is read each time, because GlusterFS may have been upgraded under the daemon.
     """
-    if ":" not in host or (found := _installed()) is None:
-        return host
-    return f"{host}:" if int(found[2]) >= 11 else host
+    found = _installed() if ":" in host else None
+    if found is None or int(found[2]) < 11:
+        return ("-s", host)
+    return ("-s", f"{host}:", SERVER_IS_IPV6)
 
 
 @functools.cache

@@ -39,7 +39,7 @@ def of_volume(
     """
     return (
         program,
-        f"--volfile-server={installed.volfile_server(host)}",
+        *installed.volfile_server(host),
         f"--volfile-server-port={port}",
         f"--volfile-id={volfile_id}",
         f"--log-file={log_file}",

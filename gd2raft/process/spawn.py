@@ -76,8 +76,8 @@ def spawn(
     _make_directories(launch, places)
     port = ports.choose(launch.bind_address, preferred_port, taken) if launch.sign_in_name else 0
     words = [program, *launch.command_line(port, logs=log_errors.can_log(launch.log_file))]
-    server = words.index("-s") + 1
-    words[server] = volfile_server(words[server])
+    server = words.index("-s")
+    words[server : server + 2] = volfile_server(words[server + 1])
     offset = log_errors.size_of(launch.log_file)
     pid = _execute(words, variables=_SMALL_HEAP if SELF_HEAL in words else None)
     line = parse_command_line(words)

@@ -210,10 +210,12 @@ def _with_snapshots(
 ) -> tuple[way_back.Files, tuple[Renaming, ...], tuple[str, ...]]:
     """Add the files of snapshots, and plan what must happen to their logical volumes."""
     logical_volumes.activate_own(view, peer_id)
+    is_11 = installed.op_version() >= GLUSTERFS_11
+    if is_11:
+        logical_volumes.mark_as_their_volumes(view, peer_id)
     going = takeover.of(view.reader)
     if going is not None and going.unchanged:  # glusterd's own description is still right.
         return files, (), ()
-    is_11 = installed.op_version() >= GLUSTERFS_11
     own = [copy for copy in disk_copies.of_peer(view, peer_id) if is_11 and copy.location]
     disks = logical_volumes.own_disks(own)
     target = snapshots_back.Target(

@@ -13,7 +13,7 @@ import os
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-import msgspec
+from msgspec.structs import replace
 
 from gd2raft import mount_table
 from gd2raft.core import model
@@ -21,7 +21,9 @@ from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.devices import lvm_report
 from gd2raft.devices.run_command import ProvisionFailed, run
+from gd2raft.devices.snapshots import mounting
 from gd2raft.features.snapshot import glusterd_copies
+from gd2raft.features.snapshot import records as stored
 from gd2raft.features.snapshot.glusterd_copies import OwnDisks
 from gd2raft.gluster import glusterd_directory
 from gd2raft.takeover.journal import Renaming, TakeoverRefused
@@ -33,7 +35,7 @@ LVM_S = 300.0
 def _refusing(action: str) -> Iterator[None]:
     try:
         yield
-    except ProvisionFailed as error:
+    except (ProvisionFailed, OSError) as error:
         raise TakeoverRefused(
             f"the logical volumes of this peer's snapshots cannot be {action}: {error}. Check "
             "them with `lvs`, delete the snapshots that are lost, and repeat this command"
@@ -50,6 +52,26 @@ def activate_own(view: model.View, peer_id: str) -> None:
     with _refusing("activated"):
         for change in ("--setactivationskip=n", "--activate=y") if names else ():
             _run("lvm", "lvchange", change, *names)
+
+
+def mark_as_their_volumes(view: model.View, peer_id: str) -> None:
+    """Give this peer's snapshots the volume id of their originals. Raises TakeoverRefused.
+
+    glusterd 11 starts a snapshot's brick only with that id. gd2raft sets its own at every mount.
+    """
+
+    async def mark() -> None:
+        for snapshot in stored.all_snapshots(view):
+            for copy in stored.copies_of(view, snapshot).values():
+                if copy.peer_id != peer_id or copy.location is None:
+                    continue
+                marked = replace(copy, mark=snapshot.source.id, path=copy.natural_path)
+                await mounting.mount(marked, copy.location)
+                if not copy.mounted:
+                    await mounting.unmount(marked, copy.location, detach=False)
+
+    with _refusing("prepared for glusterd"):
+        asyncio.run(mark())
 
 
 def own_disks(copies: Sequence[DiskCopy]) -> OwnDisks:
@@ -111,7 +133,7 @@ def rename(names: Mapping[str, str]) -> None:
         for number, volume in enumerate(waiting):
             if (volume.vg_uuid, volume.lv_name) in needed:
                 _run("lvm", "lvrename", volume.vg_name, volume.lv_name, _aside(volume))
-                waiting[number] = msgspec.structs.replace(volume, lv_name=_aside(volume))
+                waiting[number] = replace(volume, lv_name=_aside(volume))
         for volume in waiting:
             _run("lvm", "lvrename", volume.vg_name, volume.lv_name, names[volume.lv_uuid])
 
