@@ -55,6 +55,7 @@ NEW_BRICK: Values = {
     "rdma.listen-port": "0",
     "decommissioned": "0",
     "snap-status": "0",
+    "brick-fsid": "0",
 }
 
 

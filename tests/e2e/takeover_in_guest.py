@@ -173,6 +173,8 @@ OF_ONE_VOLUME = {
     *("listen-port", "brick-fsid"),
 }
 """These keys must be there, but their values differ even between two volumes of glusterd."""
+AS_IN_EARLIER_RELEASES = {"client-op-version": {"2", "30800"}, "sub_count": {"0", "1"}}
+"""glusterd accepts either value. Peers of all releases must write the same one, for its checksum."""
 OF_ITS_LAST_START = {"real_path", "fs-type", "mnt-opts"}
 """glusterd finds these by itself for the brick of an ordinary volume, when it needs them."""
 OUR_DEFAULTS = ("cluster.", "features.", "network.", "performance.", "server.", "client.", "nfs.")
@@ -189,8 +191,12 @@ def comparable(old: GlusterdVolume, letter: str, *, is_copy: bool) -> dict[str, 
         value = re.sub(r"[0-9a-f]{32}(_\d)?|gd2_\w+", "ID", value)
         value = re.sub(rf"\b{letter}(clone)?\b", "NAME", value)
         value = re.sub(r"[/-]var(?=[/-]run)", "", value)
-        value = ",".join(sorted(value.split(","))) if key.endswith("mnt-opts") else value
-        found[key] = "" if key.split()[-1] in OF_ONE_VOLUME else value
+        if key.endswith("mnt-opts"):  # glusterd adds nouuid whenever it mounts a copy.
+            value = ",".join(sorted(set(value.split(",")) - {"nouuid"}))
+        may_differ = key.split()[-1] in OF_ONE_VOLUME or value in AS_IN_EARLIER_RELEASES.get(
+            key, ()
+        )
+        found[key] = "" if may_differ else value
     return found
 
 
