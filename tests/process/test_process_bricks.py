@@ -247,7 +247,7 @@ def test_a_missing_glusterfsd_names_the_package_to_install(
 ) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
-        monkeypatch.setattr("gd2raft.process.spawn._SYSTEM_PATH", "/nonesuch")
+        monkeypatch.setattr("gd2raft.process.installed._SYSTEM_PATH", "/nonesuch")
         monkeypatch.setenv("PATH", "/nonesuch")
         await r.manager.follow([brick], [])
         (problem,) = await r.manager.settled([brick.brick_path], 60)
