@@ -125,9 +125,7 @@ def test_a_rewritten_volume_differs_only_in_its_version(view: model.View) -> Non
             text = made[f"vols/{old.name}/bricks/{name}"]
             local = {"listen-port", "brick-fsid"}
             assert glusterd_directory.parse((text or b"").decode()) == {
-                k: "0" if k == "listen-port" else v
-                for k, v in brick.items()
-                if k not in local - {"listen-port"}
+                k: "0" if k in local else v for k, v in brick.items()
             }
 
 
