@@ -114,6 +114,7 @@ def test_more_peers_than_the_machine_can_hold_are_refused_before_anything_is_sta
 ) -> None:
     assert "GiB" in (crowd.why_not(10_000_000) or "")
     monkeypatch.setattr(crowd, "PEER_MIB", 0.0)
+    monkeypatch.setattr(crowd, "PEER_MIB_SHARED", 0.0)
     monkeypatch.setattr(crowd, "EACH_OTHER_MIB", 0.0)
     assert "process ids" in (crowd.why_not(1_000_000) or "")
     assert crowd.why_not(1) is None
