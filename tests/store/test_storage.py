@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import os
+import random
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -18,6 +19,7 @@ from gd2raft.store.raft.errors import SnapshotCorrupt, StorageError, WalCorrupt
 from gd2raft.store.raft.log import OPERATIONS, Config, Entry, HardState, Log, command
 from gd2raft.store.raft.storage import SNAPSHOT, WAL, Storage, load
 from gd2raft.store.raft.timelines import Timeline
+from tests.store.memory_disk import MemoryDisk
 
 pytestmark = pytest.mark.fast
 CONFIG, IDENTITY, NONCE = Config(0, ("peer",)), wal.Identity("pool", "peer"), b"12345678"
@@ -246,3 +248,31 @@ def test_what_was_read_at_startup_is_durable_only_in_new_files(disk, monkeypatch
     again = load(disk, "peer")
     assert (again.log.entries, again.log.hard, again.torn) == (log.entries, log.hard, 0)
     assert again.meta == meta
+
+
+def test_the_log_snapshot_that_was_read_at_startup_never_replaces_a_newer_one(monkeypatch):
+    async def body() -> None:
+        disk = MemoryDisk(random.Random(1))
+        files = Storage(disk, IDENTITY, Log(0, 0, CONFIG, HardState(2, "")), lambda: NONCE)
+        disk.space = 0
+        await files.write_again(b"old")
+        disk.space = None
+        await files.save_snapshot_bytes(b"new")
+        await files.flush()
+        assert disk.read(SNAPSHOT) == b"new"
+        await files.close()
+
+    monkeypatch.setattr(storage, "FULL_RETRY_S", 0.01)
+    asyncio.run(body())
+
+
+def test_that_log_snapshot_does_not_replace_one_that_is_still_being_written():
+    async def body() -> None:
+        disk = MemoryDisk(random.Random(1))
+        disk.flush_s = 0.01
+        files = Storage(disk, IDENTITY, Log(0, 0, CONFIG, HardState(2, "")), lambda: NONCE)
+        await asyncio.gather(files.save_snapshot_bytes(b"new"), files.write_again(b"old"))
+        assert disk.read(SNAPSHOT) == b"new"
+        await files.close()
+
+    asyncio.run(body())
