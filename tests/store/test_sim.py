@@ -198,10 +198,10 @@ def test_new_seeds_keep_all_invariants() -> None:
 
 SEEDS_MAX = 200
 FIRST = {
-    "stale_read": 1107,
-    "two_votes": 456,
-    "two_changes_at_once": 322,
-    "deadline_from_arrival": 53,
+    "stale_read": 1250,
+    "two_votes": 466,
+    "two_changes_at_once": 542,
+    "deadline_from_arrival": 76,
 }
 """The first seed to try, chosen to find the bug quickly. The benchmark starts at 0."""
 

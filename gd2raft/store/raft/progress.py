@@ -36,7 +36,8 @@ class Progress:
         self.next = last_index + 1
         self.state = State.PROBE
         self.probing = False  # A probe is in flight.
-        self.round = 0
+        self.probed_in = 0  # The round in which that probe was sent.
+        self.round = 0  # The latest round that the peer has answered.
         self.commit_sent = 0  # The commit index that was last sent to the peer.
         self.heard = now
         self.had = 0  # The value of `match` when the last heartbeat was due.
@@ -83,7 +84,10 @@ class Progress:
             following, self.doubted = self.match + 1, now
         else:
             self.doubted = None
-        self.next = min(following, last_index + 1)
+        following = min(following, last_index + 1)
+        if self.probing and following == self.next and asked < self.probed_in:
+            return lost  # The peer has rejected an older message. The probe is still on its way.
+        self.next = following
         if self.state is not State.SNAPSHOT:
             self.state = State.PROBE
             self.probing = False
@@ -113,6 +117,7 @@ class Transfer:
         self.data: bytes | None = None
         self.acknowledged = 0
         self.sent_at = 0.0
+        self.sent_in = 0  # The round in which the current chunk was sent.
 
 
 class Incoming:
@@ -163,6 +168,7 @@ class Sender:
         if progress.state is State.PROBE:
             if not progress.probing:
                 progress.probing = True
+                progress.probed_in = self.round
                 self._append(peer, progress, last, advance=False)
             return
         while (
@@ -213,11 +219,17 @@ class Sender:
         return self._made[1]
 
     def heartbeat(self, peer: str, progress: Progress, now: float) -> None:
-        """Send the peer the current round and commit index, and detect lost messages."""
-        if progress.state is State.PROBE:
+        """Send the peer the current round and commit index, and detect lost messages.
+
+        A connection delivers in order, so a message is lost only if the peer has answered a later
+        round. A copy that is sent on a timer would only delay the original on a slow link.
+        """
+        has_previous_entry = progress.next > self._log.base_index
+        awaits_probe = progress.probing and progress.round <= progress.probed_in
+        if progress.state is State.PROBE and not (awaits_probe and has_previous_entry):
             progress.probing = False
             self.replicate(peer, progress, now)
-        elif progress.state is State.REPLICATE and progress.next > self._log.base_index:
+        elif progress.state is not State.SNAPSHOT and has_previous_entry:
             progress.commit_sent = self.commit
             self._send(peer, self._message(progress.next - 1, 0))
         else:
@@ -264,6 +276,7 @@ class Sender:
         offset = min(transfer.acknowledged, max(0, len(transfer.data) - 1))
         data = transfer.data[offset : offset + CHUNK_BYTES]
         transfer.sent_at = now
+        transfer.sent_in = self.round
         chunk = SnapshotChunk(
             self.term,
             transfer.index,
@@ -280,6 +293,7 @@ class Sender:
         if (
             transfer is not None
             and transfer.data is not None
+            and progress.round > transfer.sent_in
             and now - transfer.sent_at > 2 * self._settings.heartbeat_s
         ):
             self._send_chunk(peer, transfer, now)
