@@ -11,7 +11,7 @@ from typing import Protocol
 
 from gd2raft.core import model
 from gd2raft.core.pool.membership import upstreams
-from gd2raft.log_shipping.follower import Follower, Upstream
+from gd2raft.log_shipping.follower import OPEN_TIMEOUT_S, Follower, Upstream
 from gd2raft.log_shipping.null_log import NoLog
 from gd2raft.log_shipping.snapshot_transfer import fetch_snapshot
 from gd2raft.membership import Membership
@@ -27,6 +27,7 @@ from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.raft.timelines import Position
 from gd2raft.store.state_watch import StateWatch
 from gd2raft.tasks import loop_time
+from gd2raft.timeouts import scaled
 
 ELECTION_S = 1.0
 """Time for which a voter without a leader dials no peer. Handshakes would delay the election."""
@@ -127,6 +128,7 @@ class Following:
         connection = await self._connections.dial(
             address,
             expect_peer_id=peer_id or None,
+            timeout_s=scaled(OPEN_TIMEOUT_S),
             on_close=lambda _: self.follower.wake(),
         )
         if not peer_id:

@@ -11,12 +11,17 @@ import asyncio
 import socket
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future
+from typing import TypeVar
 
 import structlog
 
 from gd2raft.core.addresses import canonical, host_of, identifies, ip_address, join_address, port_of
+from gd2raft.process.threads import THREADS
 from gd2raft.sunrpc.addresses import interface_addresses
+from gd2raft.tasks import Tasks, cancel_tasks
+
+T = TypeVar("T")
 
 LOOKUP_S = 2.0
 THREADS_MAX = 8
@@ -40,7 +45,8 @@ class Names:
 
     def __init__(self, lookup: Callable[[str], tuple[str, ...]] | None = None) -> None:
         self._lookup = lookup or addresses_of
-        self._threads = ThreadPoolExecutor(THREADS_MAX, thread_name_prefix="names")
+        self._free_threads = asyncio.Semaphore(THREADS_MAX)
+        self._lookups = Tasks()
         self._found: OrderedDict[str, tuple[str, ...]] = OrderedDict()
         self._under_way: dict[str, asyncio.Future[tuple[str, ...]]] = {}
         self.own: tuple[str, ...] = ()
@@ -64,10 +70,20 @@ class Names:
             raise LookupFailed(f"the name {host} cannot be resolved")
         return future.result()
 
+    async def for_dial(self, host: str) -> tuple[str, ...]:
+        """Resolve a name for as long as the caller waits. Raises socket.gaierror."""
+        ips = await asyncio.shield(self._begin(canonical(host)))
+        if not ips:
+            raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
+        return ips
+
+    async def last_known(self, host: str) -> tuple[str, ...]:
+        """Return the addresses that a name had last, or else look it up like `for_dial`."""
+        return self._found.get(canonical(host)) or await self.for_dial(host)
+
     async def ipv6_of(self, host: str) -> tuple[str, ...]:
         """Return the host's IPv6 addresses, querying DNS even if /etc/hosts has an IPv4 entry."""
-        loop = asyncio.get_running_loop()
-        future = loop.run_in_executor(self._threads, addresses_of, host, socket.AF_INET6)
+        future = self._in_thread(lambda: addresses_of(host, socket.AF_INET6))
         await asyncio.wait([future], timeout=LOOKUP_S / 4)
         return tuple(ip for ip in future.result() if ":" in ip) if future.done() else ()
 
@@ -83,11 +99,21 @@ class Names:
     def _begin(self, host: str) -> asyncio.Future[tuple[str, ...]]:
         future = self._under_way.get(host)
         if future is None:
-            loop = asyncio.get_running_loop()
-            future = loop.run_in_executor(self._threads, self._lookup, host)
+            future = self._in_thread(lambda: self._lookup(host))
             self._under_way[host] = future
             future.add_done_callback(lambda done: self._ended(host, done))
         return future
+
+    def _in_thread(self, lookup: Callable[[], T]) -> asyncio.Future[T]:
+        """Run a lookup in a thread for which the daemon's exit does not wait."""
+
+        async def run() -> T:
+            async with self._free_threads:
+                result = Future[T]()
+                THREADS.submit(result, lookup)
+                return await asyncio.wrap_future(result)
+
+        return self._lookups.spawn(run())
 
     def _ended(self, host: str, done: asyncio.Future[tuple[str, ...]]) -> None:
         self._under_way.pop(host, None)
@@ -110,7 +136,7 @@ class Names:
 
     async def _full_name(self) -> str:
         name = socket.gethostname()
-        future = asyncio.get_running_loop().run_in_executor(self._threads, full_name, name)
+        future = self._in_thread(lambda: full_name(name))
         await asyncio.wait([future], timeout=LOOKUP_S)
         if future.done():
             return future.result()
@@ -126,7 +152,7 @@ class Names:
                 changed()
 
     async def close(self) -> None:
-        self._threads.shutdown(wait=False, cancel_futures=True)
+        await cancel_tasks(*self._lookups)
 
 
 def addresses_of(host: str, family: int = socket.AF_UNSPEC) -> tuple[str, ...]:

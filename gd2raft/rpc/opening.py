@@ -16,7 +16,7 @@ from typing import cast
 
 import structlog
 
-from gd2raft.rpc import handshake, hello
+from gd2raft.rpc import handshake, hello, sockets, tcp_probes
 from gd2raft.rpc.connection import Connection, OnClose
 from gd2raft.rpc.dispatch import Endpoint
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RpcError
@@ -27,6 +27,8 @@ from gd2raft.rpc.link import CLEAR, Link, link_of
 log = structlog.get_logger("gd2raft.rpc")
 
 PORT_MAX = 65535
+HANDSHAKE_ROUND_TRIPS = 6
+"""A dial takes five round trips: one for TCP, and the others for TLS and the hello."""
 OTHER_AUTHORITY = (
     "one of the two machines may have been detached or reinstalled. "
     "Use `gd2 peer replace` to let a reinstalled machine take its old place."
@@ -140,10 +142,12 @@ async def dial(
     timeout_s: float | None = None,
     tls: ssl.SSLContext | None = None,
     on_close: OnClose | None = None,
+    resolve: sockets.Resolve = sockets.resolve_uncached,
 ) -> Connection:
     """Open a connection to "host:port".
 
-    Raises DialFailed if nothing answers, and HelloRefused if the handshake fails.
+    Raises DialFailed if nothing answers, and HelloRefused if the handshake fails. Once the other
+    machine has accepted the connection, `timeout_s` is extended by the handshake's round trips.
 
     `local_address` binds this end, so that daemons on one machine can be told apart by address. If
     `expect_peer_id` is given, any other peer at that address is refused, because a peer is
@@ -171,17 +175,24 @@ async def dial(
         nonce = secrets.token_bytes(handshake.NONCE_BYTES)
         return handshake.dialer(policy, nonce, address, join, endpoint.limits, link)
 
-    opening = Opening(make, timeout_s, ready, failed)
+    opening: Opening | None = None
     try:
-        async with asyncio.timeout(timeout_s):
-            local = (local_address, 0) if local_address else None
-            await loop.create_connection(lambda: opening, host, port, local_addr=local, ssl=tls)
+        async with asyncio.timeout(timeout_s) as timeout:
+            deadline = loop.time() + timeout_s
+            sock = await sockets.connect(host, port, resolve, local_address)
+            travel_s = HANDSHAKE_ROUND_TRIPS * tcp_probes.round_trip_s(sock)
+            timeout.reschedule(deadline + travel_s)
+            protocol = Opening(make, timeout_s + travel_s, ready, failed)
+            opening = protocol
+            await loop.create_connection(
+                lambda: protocol, sock=sock, ssl=tls, server_hostname=host if tls else None
+            )
             connection = await outcome
     except BaseException as error:
-        _abandon(opening, outcome)
-        raise _dial_error(
-            address, timeout_s, error, local_address, silent=opening.transport is not None
-        ) from None
+        if opening is not None:
+            _abandon(opening, outcome)
+        accepted = opening is not None and opening.transport is not None
+        raise _dial_error(address, timeout_s, error, local_address, silent=accepted) from None
     try:
         check_peer(connection, expect_peer_id, address)
     except HelloRefused:

@@ -18,7 +18,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
-from gd2raft.rpc import opening
+from gd2raft.rpc import opening, sockets
 from gd2raft.rpc.connection import Connection, OnClose
 from gd2raft.rpc.dispatch import Endpoint, Explain, Handlers, Standing
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RpcClosed, RpcError, RpcTimeout
@@ -76,6 +76,7 @@ class ConnectionPool:
         clear_text: Callable[[], bool] = lambda: False,
         on_refused: Callable[[HelloRefused], None] = lambda error: None,
         others: Callable[[str], Sequence[str]] = lambda address: (),
+        resolve: sockets.Resolve = sockets.resolve_uncached,
     ) -> None:
         self._policy = policy
         self._endpoint = Endpoint(
@@ -95,6 +96,7 @@ class ConnectionPool:
         self._closed = False
         self._on_refused = on_refused
         self._ways = Ways(others)
+        self.resolve = resolve
 
     def __len__(self) -> int:
         return len(self._open)
@@ -194,6 +196,7 @@ class ConnectionPool:
                 local_address=self._local_address,
                 timeout_s=timeout_s,
                 on_close=on_close,
+                resolve=self.resolve,
             )
             try:
                 return await dial(tls=tls)

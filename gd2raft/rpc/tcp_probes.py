@@ -10,15 +10,18 @@ import struct
 import time
 from typing import NamedTuple
 
+ROUND_TRIP_MAX_S = 1.0
+"""No deadline is extended for a longer round trip than this."""
 PROBE_EVERY_S = 1
 GIVE_UP_S = 60
 """The kernel closes the connection after this much silence. A shorter network break keeps it."""
-_TCP_INFO = struct.Struct("=56xI60xQ12xI8xI")
+_TCP_INFO = struct.Struct("=56xI8xI48xQ12xI8xI")
 """The fields of `_Counters` in struct tcp_info of <linux/tcp.h>, which has them since Linux 4.6."""
 
 
 class _Counters(NamedTuple):
     last_ack_recv_ms: int
+    rtt_us: int
     bytes_acked: int
     segs_in: int
     data_segs_in: int
@@ -31,6 +34,21 @@ class _Counters(NamedTuple):
         `last_ack_recv_ms`. But it acknowledges no new byte, and sends no segment without data.
         """
         return self.bytes_acked, self.segs_in - self.data_segs_in
+
+
+def _counters(sock: socket.socket) -> _Counters:
+    info = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
+    return _Counters(*_TCP_INFO.unpack(info))
+
+
+def round_trip_s(sock: socket.socket) -> float:
+    """Return the round trip that the kernel has measured, up to ROUND_TRIP_MAX_S. Raises OSError."""
+    return min(_counters(sock).rtt_us / 1_000_000, ROUND_TRIP_MAX_S)
+
+
+def has_delivered_data(sock: socket.socket) -> bool:
+    """Return whether the other machine has acknowledged more than the SYN. Raises OSError."""
+    return _counters(sock).bytes_acked > 1
 
 
 class TcpProbes:
@@ -51,8 +69,7 @@ class TcpProbes:
 
         The result can be too small by the time since the previous call, so call this regularly.
         """
-        info = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
-        counters = _Counters(*_TCP_INFO.unpack(info))
+        counters = _counters(self._socket)
         now = time.monotonic()
         if counters.answers != self._answers:
             self._answers = counters.answers

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from unittest.mock import Mock
 
 import pytest
+from waiting import until
 
 from gd2raft.peers import names as module
 from gd2raft.peers.names import Names
+from gd2raft.rpc.errors import DialFailed
+from gd2raft.rpc.pool import ConnectionPool
 
 pytestmark = pytest.mark.fast
 
@@ -52,3 +56,28 @@ def test_a_machine_reports_its_host_name_and_no_address_that_others_share() -> N
         await names.close()
 
     asyncio.run(run())
+
+
+def test_abandoned_dials_share_one_lookup_for_which_the_exit_does_not_wait() -> None:
+    released = threading.Event()
+    threads: list[threading.Thread] = []
+
+    def lookup(host: str) -> tuple[str, ...]:
+        threads.append(threading.current_thread())
+        released.wait(60)
+        return ()
+
+    async def run() -> None:
+        names = Names(lookup)
+        connections = ConnectionPool(Mock(), {}, resolve=names.for_dial)
+        for _ in range(5):
+            with pytest.raises(DialFailed):
+                await connections.dial("node2:24008", timeout_s=0.01)
+        await until(lambda: threads)
+        await names.close()
+
+    try:
+        asyncio.run(run())
+        assert [thread.daemon for thread in threads] == [True]
+    finally:
+        released.set()

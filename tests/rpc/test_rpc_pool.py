@@ -12,7 +12,7 @@ import pytest
 from rpc_kit import ECHO, SLOW, RawPeer, Say, echo, policy, run, serving
 from waiting import until
 
-from gd2raft.rpc import hello
+from gd2raft.rpc import hello, tcp_probes
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Endpoint
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RpcClosed, RpcTimeout
@@ -195,9 +195,9 @@ def test_an_address_unreachable_from_the_local_address_is_reported() -> None:
         async with pooling(local_address="127.0.0.1") as pool:
             with pytest.raises(
                 DialFailed,
-                match=r"192\.0\.2\.77:24008: can't be reached from this daemon's own address 127\.0\.0\.1",
+                match=r"\[::1\]:24008: can't be reached from this daemon's own address 127\.0\.0\.1",
             ):
-                await pool.dial("192.0.2.77:24008", timeout_s=5)
+                await pool.dial("[::1]:24008", timeout_s=5)
 
     run(main())
 
@@ -337,3 +337,19 @@ def test_a_released_connection_is_closed_unless_it_is_used_again() -> None:
             assert len(pool) == 1 and used.connections
 
     asyncio.run(main())
+
+
+def test_a_dial_gets_time_for_the_round_trips_of_its_handshake(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def main() -> None:
+        async def late() -> None:
+            await asyncio.sleep(1.0)
+
+        async with serving(ready=late) as server, pooling() as pool:
+            with pytest.raises(DialFailed):
+                await pool.dial(server.address, timeout_s=0.5)
+            monkeypatch.setattr(tcp_probes, "round_trip_s", lambda sock: 1.0)
+            await (await pool.dial(server.address, timeout_s=0.5)).close()
+
+    run(main())
