@@ -148,7 +148,8 @@ class Finding(NamedTuple):
     and `run` replace the code's advice and command. `volumes` names the volumes that are affected
     by a finding about a peer or a service. `caused_by` adds to the causes of the code, and `names`
     holds further placeholders of the code's advice with their values. `peers` holds the ids of the
-    peers of a zone. `raised_to` makes this one finding more severe than its code.
+    peers of a zone. `raised_to` makes this one finding more severe than its code. `gives_up`
+    is the id of a peer that the advice treats as lost. Such advice is withheld while the peer runs.
     """
 
     code: str
@@ -165,6 +166,7 @@ class Finding(NamedTuple):
     names: tuple[tuple[str, str], ...] = ()
     peers: tuple[str, ...] = ()
     raised_to: Severity | None = None
+    gives_up: str = ""
 
     def __hash__(self) -> int:
         """Hash only what identifies the problem. A zone's finding names thousands of volumes."""

@@ -70,6 +70,7 @@ class PeerRpc:
         member.transport.heard(connection)
         if not member.transport.muted():
             member.log.receive(connection.peer.peer_id, message.payload)
+            member.followers.on_raft_message(connection.peer.peer_id)
 
     def on_missed(self, connection: Connection, request: methods.Missed) -> methods.Frames:
         position = Position(request.index, request.term, request.mark, request.checksum)

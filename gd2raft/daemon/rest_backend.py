@@ -43,6 +43,7 @@ from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.log_shipping.null_log import NoLog
 from gd2raft.peers.cluster_status import cluster_status
 from gd2raft.peers.joining.token_join import TokenJoin
+from gd2raft.peers.links.knowledge import Links
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.store_backend import etcd_notices, snapshot_command
@@ -81,6 +82,7 @@ class DaemonApi:
         machine: Machine,
         tokens: TokenJoin,
         network: NetworkChecks,
+        links: Links,
         registry: Registry,
         recovery: Recovery,
     ) -> None:
@@ -105,6 +107,8 @@ class DaemonApi:
         self.describe = gluster.volfiles.description
         self.look_up = admission.look_up
         self.unreachable = network.findings
+        self.survey_links = links.survey
+        self.stale = links.may_be_outdated
 
     @property
     def peer_id(self) -> str:
@@ -154,10 +158,6 @@ class DaemonApi:
     def revision(self) -> int:
         return self._pool.store.revision
 
-    def stale(self) -> bool:
-        member = self._pool.member
-        return not (member.store.status().quorum and member.current)
-
     async def settled(self) -> None:
         await self._pool.switched()
         member = self._pool.member
@@ -178,7 +178,7 @@ class DaemonApi:
         status, online = member.store.status(), member.online()
         voters = set(member.known_voters() if member.replicates else ())
         asked = online if len(online) <= ASKED_MAX else online & {status.leader, *voters}
-        if not status.leader:  # Only a leader knows who is online.
+        if not status.leader or member.log_traffic.is_cut_off():  # Only a leader knows the others.
             asked |= member.members() if len(member.members()) <= ASKED_MAX else voters
         elif only_troubled and (troubled := member.troubled_voters()) is not None:
             asked = asked.intersection(troubled)

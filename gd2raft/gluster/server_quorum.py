@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import random
 from collections.abc import Awaitable, Callable, Sequence
 from collections.abc import Set as AbstractSet
@@ -45,21 +46,23 @@ ELECTION_S = 4.0
 log = structlog.get_logger("quorum")
 
 
-class Machines(Protocol):
-    """Connections to other peers that last for as long as their machines hold them."""
+class RoundTrips(Protocol):
+    """What is known about small round trips to other peers. peers/links describes the methods."""
 
     def watch(self, peer_ids: AbstractSet[str]) -> None: ...
 
     def connected(self) -> frozenset[str]: ...
 
-    async def close(self) -> None: ...
+    async def ping(self, peer_id: str) -> bool: ...
+
+    def answered_at(self, peer_id: str) -> float: ...
 
 
 class ServerQuorum(Worker):
     """Tracks server quorum for this peer's bricks.
 
-    `running` returns whether the local brick at a path is online, and `ping` whether a peer's
-    daemon answers. `on_change` is called when bricks may have to stop or start.
+    `running` returns whether the local brick at a path is online. `on_change` is called when
+    bricks may have to stop or start.
     """
 
     task_name = "server quorum"
@@ -69,17 +72,14 @@ class ServerQuorum(Worker):
         *,
         membership: Membership,
         running: Callable[[str], bool],
-        ping: Callable[[str], Awaitable[bool]],
-        machines: Machines,
+        links: RoundTrips,
         on_change: Callable[[], None],
     ) -> None:
         self._membership = membership
         self._running = running
         self._on_change = on_change
-        self._ping = ping
-        self._machines = machines
+        self._links = links
         self._looked_at = 0.0
-        self._answered: dict[str, float] = {}  # When each peer last answered a ping.
         self._interval_s = LOOK_EVERY_S
         self._short_since: float | None = None  # Since when pings have been necessary.
         self._volumes: list[str] = []
@@ -92,17 +92,12 @@ class ServerQuorum(Worker):
         This applies even with a stale state, because that is all that a partitioned peer has.
         """
 
-    async def close(self) -> None:
-        await super().close()
-        await self._machines.close()
-
     def decide(self, volumes: Sequence[model.Volume]) -> None:
         """Update the decision. `volumes` are all started volumes with local bricks."""
         if not (asking := [volume for volume in volumes if asks(volume)]):
             self._asked.clear()
             self._standing = None
-            self._answered.clear()
-            self._machines.watch(frozenset())
+            self._links.watch(frozenset())
             self.stopped = frozenset()
             return
         self._asked.set()
@@ -128,7 +123,7 @@ class ServerQuorum(Worker):
             return ""
         members, least = self._members()
         return (
-            f"reaches {len(self._live() & members)} of {len(members)} peers and needs {least} for "
+            f"reaches {len(self._live(members))} of {len(members)} peers and needs {least} for "
             f"server quorum, so it has stopped its bricks of {', '.join(self._volumes)}"
         )
 
@@ -141,7 +136,7 @@ class ServerQuorum(Worker):
     def _known(self) -> frozenset[str]:
         """Return the peers that need no ping. The first decision cannot wait for one."""
         is_large = len(self._membership.online()) > HELD_MAX and multiplier() == 1
-        connected = self._machines.connected()
+        connected = self._links.connected()
         if (is_large or self._standing is None) and self._membership.store.status().quorum:
             return connected | self._membership.online()
         return connected | {self._membership.peer_id}
@@ -149,20 +144,21 @@ class ServerQuorum(Worker):
     def _watch_machines(self) -> None:
         others = self._members()[0] - {self._membership.peer_id}
         if len(others) >= HELD_MAX:
-            pinged = [peer_id for peer_id in self._answered if peer_id in others]
+            pinged = sorted(p for p in others if self._links.answered_at(p) > -math.inf)
             others = set(pinged[:HELD_MAX])
-        self._machines.watch(others)
+        self._links.watch(others)
 
-    def _live(self) -> frozenset[str]:
+    def _live(self, members: AbstractSet[str]) -> frozenset[str]:
         since = loop_time() - self._interval_s - ANSWER_S
-        return self._known().union(p for p, at in self._answered.items() if at > since)
+        answered = (peer_id for peer_id in members if self._links.answered_at(peer_id) > since)
+        return (self._known() & members).union(answered)
 
     def _look(self) -> Standing:
         """Evaluate the quorum. It is assumed to hold while any peer still runs glusterd."""
         going = takeover.of(self._membership.view().reader)
         uncounted = going is not None and going.under_way
         members, least = self._members()
-        live = len(self._live() & members)
+        live = len(self._live(members))
         now = loop_time()
         if now - self._looked_at > STALL_S:
             self._judge.resume(now)
@@ -191,13 +187,10 @@ class ServerQuorum(Worker):
         if len(members) > PINGS_AT_ONCE and loop_time() - self._short_since < ELECTION_S:
             return [], 0
         # Peers that answered last come first. The rest are shuffled, so that each gets its turn.
-        order = sorted(members - known, key=lambda p: (-self._answered.get(p, 0), random.random()))
-        return (order[:wanted] if len(self._live() & members) >= least else order), wanted
-
-    async def _ping_one(self, peer_id: str) -> bool:
-        if answered := await self._ping(peer_id):
-            self._answered[peer_id] = loop_time()
-        return answered
+        order = sorted(
+            members - known, key=lambda p: (-self._links.answered_at(p), random.random())
+        )
+        return (order[:wanted] if len(self._live(members)) >= least else order), wanted
 
     async def _run(self) -> None:
         rounds, due = Tasks(), 0.0
@@ -209,7 +202,7 @@ class ServerQuorum(Worker):
                     peers, wanted = self._to_ping()
                     self._interval_s = max(LOOK_EVERY_S, wanted / PINGS_PER_S)
                     due = began + self._interval_s - LOOK_EVERY_S / 2
-                    pings = rounds.spawn(first_answers(peers, wanted, self._ping_one))
+                    pings = rounds.spawn(first_answers(peers, wanted, self._links.ping))
                     await asyncio.wait([pings], timeout=LOOK_EVERY_S / 2)
                 before = self._standing
                 if self._asked.is_set() and self._look() is not before:

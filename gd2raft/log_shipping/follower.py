@@ -65,6 +65,12 @@ A store accepts no entries just before it becomes a voter or just after it stops
 upstream does not know this and sends each entry only once.
 """
 
+LEADERLESS_S, LEADERLESS_MAX_S = 5.0, 300.0
+"""How long a learner stays with a voter that reports no leader, because another may reach one.
+
+The time doubles with each move, so that a pool without a leader is not busy with handshakes.
+"""
+
 QUEUE_MESSAGES_MAX = 64
 DEPTH_MAX = 16
 """Depth above which the chain of upstreams is assumed to be a cycle that receives no new entries.
@@ -123,6 +129,8 @@ class Guide(Protocol):
 
 
 class Follower(Worker):
+    """`dial` takes an address and a peer's id, and must have a deadline of its own."""
+
     task_name = "log follower"
 
     def __init__(
@@ -149,6 +157,8 @@ class Follower(Worker):
         self._overflowed = False  # Entries were dropped, so the feed must be opened again.
         self._given = 0  # The index of the last entry that was passed to the sink.
         self._ignored_since: float | None = None
+        self._leaderless_since: float | None = None
+        self._leaderless_max_s = scaled(LEADERLESS_S)
         self._lost = ""  # The upstream that was followed last.
         # The downstream peers as last reported to the upstream, or None before the first report.
         self._reported_below: frozenset[str] | None = None
@@ -247,6 +257,22 @@ class Follower(Worker):
                     upstream=self.upstream,
                 )
                 self._spawn_close(connection, "the chain of upstream peers forms a cycle")
+            elif self._has_waited_for_leader(state) and not connection.closed:
+                self._spawn_close(connection, "the upstream peer does not reach a leader")
+
+    def _has_waited_for_leader(self, state: methods.PoolState) -> bool:
+        """Return whether it is time to look for a voter that reaches a leader."""
+        if state.leader and state.quorum:
+            self._leaderless_since = None
+            self._leaderless_max_s = scaled(LEADERLESS_S)
+            return False
+        now = loop_time()
+        self._leaderless_since = self._leaderless_since or now
+        if now - self._leaderless_since < self._leaderless_max_s or state.depth:
+            return False
+        self._leaderless_since = None
+        self._leaderless_max_s = min(2 * self._leaderless_max_s, LEADERLESS_MAX_S)
+        return not self._guide.votes() and len(self._guide.candidates()) > 1
 
     def _answer(self, connection: Connection) -> None:
         """Renew the lease directly in the handler if the task is idle, or else wake the task.
@@ -312,8 +338,7 @@ class Follower(Worker):
     async def _try(self, upstream: Upstream) -> bool:
         """Follow `upstream` for as long as possible, and return whether it accepted this peer."""
         try:
-            async with asyncio.timeout(scaled(OPEN_TIMEOUT_S)):
-                connection = await self._dial(upstream.address, upstream.peer_id)
+            connection = await self._dial(upstream.address, upstream.peer_id)
         except (RpcError, TimeoutError, OSError) as error:
             log.debug("can't follow the upstream peer", upstream=upstream.address, error=str(error))
             return False

@@ -35,6 +35,7 @@ def cluster_status(member: Member) -> dict[str, Any]:
         "leader": status.leader,
         "term": status.term,
         "quorum": status.quorum,
+        "cut-off": member.log_traffic.is_cut_off(),
         "disk-full": status.disk_full,
         "role": status.role,
         "voters": voters,

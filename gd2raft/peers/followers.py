@@ -19,12 +19,15 @@ from gd2raft.log_shipping.follower import Follower
 from gd2raft.log_shipping.null_log import NoLog
 from gd2raft.membership import Membership
 from gd2raft.peers.history.exit_check import ExitCheck
+from gd2raft.peers.links.log_traffic import LogTraffic
 from gd2raft.peers.membership.member_list import PEERS_GUARD
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
+from gd2raft.rpc.sockets import Resolve
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.raft.timelines import Position
+from gd2raft.tasks import loop_time
 
 VERIFY_S = 5.0
 """How long this peer may take to reach the position of a follower that is ahead of it."""
@@ -35,6 +38,8 @@ class Member(Membership, Protocol):
     feed: Feed
     follower: Follower
     liveness: Liveness
+    log_traffic: LogTraffic
+    resolve: Resolve
 
     @property
     def store(self) -> PoolStore: ...
@@ -51,8 +56,9 @@ class Followers:
         self._feed = member.feed
         self._went = went
         self._fed: Versioned | None = None  # The peers guard at the last check of the followers.
+        self._only_voting: set[str] = set()  # These voters are online without following.
         self._fan_out = FanOut(member.feed, member)
-        self.exit_check = ExitCheck(self._address_unless_following, self.note_exit)
+        self.exit_check = ExitCheck(self._address_unless_following, self.note_exit, member.resolve)
 
     async def close(self) -> None:
         self._fan_out.close()
@@ -86,6 +92,7 @@ class Followers:
             runs=request.runs,
             verify=verify,
         )
+        self._only_voting.discard(peer_id)
         member.follower.came()
         self._fan_out.follower_came()
         return methods.FollowReply("ok", *leader)
@@ -116,10 +123,20 @@ class Followers:
 
     def on_lease(self, connection: Connection, lease: methods.Lease) -> None:
         self._feed.lease(connection, lease)
+        self._member.log_traffic.note_progress(connection.peer.peer_id, lease.index)
         # The leader must learn of arrivals before their old leases expire, and of departures so
         # that it can record an event.
         if lease.came or lease.below or lease.went:
             self._member.follower.came()
+
+    def on_raft_message(self, peer_id: str) -> None:
+        """Keep a voter online while it answers this leader, even if it has not managed to follow."""
+        member, now = self._member, loop_time()
+        if peer_id not in self._only_voting and peer_id in member.liveness.online(now):
+            return
+        if isinstance(member.log, RaftStore) and member.log.has_just_answered(peer_id):
+            self._only_voting.add(peer_id)
+            member.liveness.follows(peer_id, now)
 
     def on_connection_closed(self, connection: Connection) -> None:
         if connection.peer.peer_id in self._feed.followers:
@@ -145,6 +162,7 @@ class Followers:
         """Treat a peer as offline at once, without waiting for its lease to expire."""
         if isinstance(self._member.log, RaftStore):
             self._member.log.mirror.partner_exited()
+        self._only_voting.discard(peer_id)
         self._member.liveness.exited(peer_id)
         self._feed.tell_all()
         self._went()

@@ -22,8 +22,6 @@ REDIAL_S = 1.0
 
 
 class HeldConnections:
-    """Implements gluster.server_quorum.Machines."""
-
     def __init__(self, membership: Membership, connections: ConnectionPool) -> None:
         self._membership = membership
         self._connections = connections

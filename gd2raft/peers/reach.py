@@ -1,4 +1,4 @@
-"""Checks whether this machine can reach another peer or a brick, and explains any failure.
+"""Checks whether this machine can resolve a name or reach a port or a brick, and explains any failure.
 
 Only the network is tested, so a slow daemon or a stopped brick is not a failure. This module must
 not depend on which other peers run checks (core/monitoring/reachability.py).
@@ -7,7 +7,6 @@ not depend on which other peers run checks (core/monitoring/reachability.py).
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
 from collections.abc import Awaitable, Iterable, Sequence
 
@@ -20,9 +19,6 @@ from gd2raft.membership import Membership
 from gd2raft.peers.joining.service_detection import REST_OF_OURS, who_answers
 from gd2raft.peers.names import LOOKUP_S, DnsSilent, LookupFailed, Names
 from gd2raft.rpc import methods
-from gd2raft.rpc.errors import HelloRefused, RpcError
-from gd2raft.rpc.hello import H_NOT_GD2R, H_WRONG_KEY, H_WRONG_PEER
-from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.sunrpc.portmap import port_of_brick
 
 ANSWER_S = 1.0
@@ -34,20 +30,16 @@ CHECK_S = LOOKUP_S + ANSWER_S + CONNECT_S + 0.5
 SEED_S, SEEDS_MAX = 6.0, 32
 NAMED_MAX = 3
 THIN_ARBITER_PORT = "client.ta-brick-port"
-SOMEBODY_ELSE = (H_WRONG_PEER, H_WRONG_KEY, H_NOT_GD2R)
 
 
 class Reach:
-    def __init__(self, membership: Membership, connections: ConnectionPool, names: Names) -> None:
+    def __init__(self, membership: Membership, names: Names) -> None:
         self._membership = membership
-        self._connections = connections
         self._names = names
 
     async def problem(self, check: methods.ReachCheck) -> str:
         """Return why the check fails, or "" if it passes or its kind is unknown to this daemon."""
         try:
-            if check.kind == "peer":
-                return await self._peer(check.target, check.addresses)
             if check.kind == "brick":
                 return await self._brick(check.volume, check.target)
             if check.kind == "thin-arbiter":
@@ -67,34 +59,6 @@ class Reach:
         except LookupFailed as error:
             return str(error)
         return ""
-
-    async def _peer(self, peer_id: str, addresses: Sequence[str]) -> str:
-        """Check a peer over the shared connection, which saves a TLS handshake.
-
-        A connection that was already open may predate a firewall rule, so the port is then tested
-        too.
-        """
-        if not addresses:
-            return ""
-        address, shared = addresses[0], self._connections
-        was_open = address in shared
-        shared.forget([address])
-        with contextlib.suppress(RpcError, OSError, TimeoutError):
-            try:
-                ask = methods.JOIN_ASK
-                await shared.call(address, ask, methods.Empty(), ANSWER_S, expect_peer_id=peer_id)
-            except HelloRefused as error:
-                return error.message if error.code in SOMEBODY_ELSE else ""
-            if not was_open:
-                return ""
-        return await _unless_one_works(map(self._port, addresses))
-
-    async def _port(self, address: str) -> str:
-        try:
-            ips = await self._names.resolve(host_of(address))
-        except LookupFailed as error:
-            return str(error)
-        return await _unless_one_works(_connect(ip, port_of(address)) for ip in ips)
 
     async def _brick(self, name: str, brick_id: str) -> str:
         view = self._membership.view()
@@ -117,7 +81,7 @@ class Reach:
         if volume is None or (thin := thin_arbiter_of(volume)) is None:
             return ""
         port = integer(volume.options.get(THIN_ARBITER_PORT, "24007"))
-        if problem := await self._port(join_address(thin.host, port)):
+        if problem := await why_no_connection(self._names, [join_address(thin.host, port)]):
             return problem
         if thin.peer_id and await who_answers(thin.host, port) == REST_OF_OURS:
             return (
@@ -134,6 +98,19 @@ class Reach:
             if found and peer.id not in {other.id for other in found}:
                 raise LookupFailed(f"{host} resolves to {ip}, which is peer {found[0].hostname}")
         return ips
+
+
+async def why_no_connection(names: Names, addresses: Sequence[str]) -> str:
+    """Return why none of these addresses (HOST:PORT) accepts a connection, or "" if one does."""
+
+    async def one(address: str) -> str:
+        try:
+            ips = await names.resolve(host_of(address))
+        except LookupFailed as error:
+            return str(error)
+        return await _unless_one_works(_connect(ip, port_of(address)) for ip in ips)
+
+    return await _unless_one_works(map(one, addresses))
 
 
 async def _of_family(names: Names, host: str, found: Sequence[str], family: str) -> Sequence[str]:

@@ -15,6 +15,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import Finding
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import Command, CommandError, Request, View
+from gd2raft.core.pool.links import Survey
 from gd2raft.core.pool_file import Section
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.transactions.effects import Preview
@@ -217,8 +218,8 @@ class Api(Protocol):
     def stale(self) -> bool:
         """Return whether this peer's state may be out of date.
 
-        That is the case when the peer sees no quorum, or has just started and has not caught up
-        yet.
+        That is the case when the peer sees no quorum, cannot reach the leader, or has just started
+        and has not caught up yet.
         """
         ...
 
@@ -256,7 +257,11 @@ class Api(Protocol):
         ...
 
     async def unreachable(self) -> Sequence[Finding]:
-        """Probe for peers and bricks that other peers or clients cannot reach. Never raises."""
+        """Probe for bricks that peers or clients cannot reach. Never raises."""
+        ...
+
+    async def survey_links(self, *, of_voters: bool = False) -> Survey:
+        """Test the links between daemons, and all between voters if `of_voters`. Never raises."""
         ...
 
     async def look_up(self, hosts: Sequence[str]) -> Mapping[str, Sequence[str]]:

@@ -14,6 +14,7 @@ class RecoveryInfo(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
     pool, and is empty if it can. `changes_may_be_missing` is false only if this peer is certain to
     have every acknowledged change, and `explanation` gives the reason. `unreachable` names the
     peers that do not answer. `term` and `index` identify the last entry of this peer's log.
+    `warning` advises against a recovery because voters are still running, and is otherwise empty.
     """
 
     peer: str
@@ -27,6 +28,7 @@ class RecoveryInfo(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
     changes_may_be_missing: bool
     explanation: str
     unreachable: list[str]
+    warning: str = ""
 
 
 class DiscardedInfo(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):

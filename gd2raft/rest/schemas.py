@@ -226,7 +226,8 @@ class ClusterStatus(Shape, frozen=True, kw_only=True):
     The response has more fields than are listed here. `locks`, `transactions` (ids) and `leftovers`
     describe unfinished work. `notices` lists the problems that peers report about their machines
     and that the leader reports about other peers. Each notice has a `code` (as in `gd2 health`), a
-    `peer` (its id) and a description in `what`.
+    `peer` (its id) and a description in `what`. `cut-off` is true if this peer cannot reach the
+    leader that it names, and so does not know which peers are online.
     """
 
     leader: str

@@ -62,6 +62,8 @@ from gd2raft.rest.v1 import (
 )
 from gd2raft.tasks import loop_time
 
+LINK_TEST_AGENT = "gd2raft-link-test"
+"""Other peers send this User-Agent when they test their links. Their pings are not logged."""
 HANDLER_GRACE_S = 5.0
 """How long a handler may run past the client's timeout before it is cancelled.
 
@@ -371,6 +373,8 @@ class RestServer:
         # Clients must not be able to create arbitrary metric labels.
         method = call.method if call.endpoint is not None else "?"
         self.metrics.answered(method, route, reply.status, seconds)
+        if call.raw_path == "/ping" and call.headers.get("User-Agent") == LINK_TEST_AGENT:
+            return
         self.log.info(
             "request",
             request_id=call.request_id,

@@ -464,11 +464,14 @@ class ReachQuery(Message, frozen=True, array_like=True):
 
 class ReachAnswer(Message, frozen=True, array_like=True):
     """The results of connectivity checks. `problems` holds each check's error, which is empty if it
-    passed. `time_s` is the peer's Unix time, or 0 if it is not reported.
+    passed. `time_s` is the peer's Unix time, or 0 if it is not reported. `states` has a symbol for
+    each check of the kind peer: works, port-blocked, loses-large-packets, stalled, stranger or
+    silent. It is empty for the other kinds, and older daemons omit the list.
     """
 
     problems: Annotated[list[Text], Meta(max_length=1024)]
     time_s: Index = 0
+    states: Annotated[list[Name], Meta(max_length=1024)] = []
 
 
 class JobQuery(Message, frozen=True, array_like=True):

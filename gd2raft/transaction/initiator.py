@@ -63,7 +63,9 @@ class Initiator:
         forward: Forward,
         *,
         peer_id: str,
+        is_cut_off: Callable[[], bool] = lambda: False,
     ) -> None:
+        self._is_cut_off = is_cut_off
         self._store = store
         self._engine = engine
         self._forward = forward
@@ -202,7 +204,8 @@ class Initiator:
         if not self._quorum():
             # Refuse even if a leader is known. It is unreachable and would never reply.
             raise no_leader(status)
-        if not status.leader:
+        if not status.leader or not status.quorum or self._is_cut_off():
+            # A leader may still receive the call, although its entries no longer reach this peer.
             raise NotLeader("no leader is known at the moment")
         if status.role == "leader":
             async with asyncio.timeout(max(0.05, deadline - time.monotonic())):
@@ -271,6 +274,13 @@ def no_leader(status: StoreStatus) -> CommandError:
     """Return the error that best explains why no leader accepts the command."""
     if status.disk_full:
         return disk_full()
+    if status.quorum and status.leader and status.role != "leader":
+        return Unavailable(
+            "this peer cannot reach the leader, nothing was changed",
+            hint="run the command on another peer, or try again in a few seconds; `gd2 health` "
+            "names a broken link or a slow disk",
+            code="no-leader",
+        )
     if status.quorum:
         return Unavailable(
             "no leader was elected in time, nothing was changed",

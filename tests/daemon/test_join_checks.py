@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from types import SimpleNamespace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from pool_kit import Pool
 
+from gd2raft.core.pool.links import Link, Pair, State, Survey
 from gd2raft.daemon.monitoring import network_checks
+from gd2raft.peers.links.knowledge import Links
 from gd2raft.rpc.methods import ReachAnswer
 
 pytestmark = pytest.mark.fast
@@ -23,18 +25,25 @@ def test_an_unreachable_new_peer_is_reported_by_health_and_in_a_small_pool_by_th
     view = Pool(3).view()
     online = frozenset(peer.id for peer in view.peers())
     me, _, new = sorted(online)
-    pool = SimpleNamespace(
-        peer_id=me,
-        view=lambda: view,
+    member = SimpleNamespace(
+        known_voters=lambda: [me],
+        members=lambda: online,
         online=lambda: online,
-        member=SimpleNamespace(known_voters=lambda: [me], members=lambda: online),
         store=SimpleNamespace(status=lambda: SimpleNamespace(leader=me)),
+        log_traffic=SimpleNamespace(knows_who_is_online=lambda: True, notices=list),
     )
-    peers, reach = AsyncMock(), AsyncMock()
+    pool = SimpleNamespace(peer_id=me, view=lambda: view, online=lambda: online, member=member)
+    peers = AsyncMock()
     peers.reach.return_value = ReachAnswer([])
-    reach.problem.return_value = "no route"
-    checks = network_checks.NetworkChecks(pool, peers, reach, AsyncMock(), AsyncMock())
-    monkeypatch.setattr(checks, "_sample", AsyncMock(return_value=([], {})))
-    warnings = asyncio.run(checks.check_peers([new]))
-    assert bool(warnings) == peers.reach.called == (not large)
-    assert any("no route" in finding.what for finding in asyncio.run(checks.findings()))
+    links = Links(pool, peers, Mock(), Mock())
+    monkeypatch.setattr(links, "test", AsyncMock(return_value=Link(State.SILENT, "no route")))
+    monkeypatch.setattr(links, "_sample", lambda *_: [])
+    reach = Mock(problem=AsyncMock(return_value=""))
+    checks = network_checks.NetworkChecks(pool, peers, reach, links, AsyncMock(), AsyncMock())
+
+    async def join_and_survey() -> Survey:
+        warnings = await checks.check_peers([new])
+        assert bool(warnings) == peers.reach.called == (not large)
+        return await links.survey()
+
+    assert asyncio.run(join_and_survey()).broken()[Pair(me, new)].problem == "no route"

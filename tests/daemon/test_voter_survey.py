@@ -58,6 +58,7 @@ def test_voters_are_queried_unless_known_to_be_healthy(troubled, age_s, queries)
     heard = OnlinePeers("0")
     heard.hear(state_message(("leader", 1, True, VOTERS, 0, troubled), None, frozenset()), 0)
     pool.member.troubled_voters = lambda: heard.reported_troubled(age_s)
+    pool.member.log_traffic.is_cut_off = lambda: False
     api = Mock(_pool=pool, _peers=peers, _machine=machine, peer_id="leader")
     reports = asyncio.run(DaemonApi.peer_reports(api, only_troubled=True))
     assert peers.report.call_count == queries

@@ -516,3 +516,19 @@ def test_a_voter_connects_to_a_new_leader_at_once(monkeypatch: pytest.MonkeyPatc
 
     peer.follower._dial = dial
     play(peer, body)
+
+
+def test_a_learner_leaves_a_voter_that_has_not_reached_a_leader_for_some_time(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(follower, "LEADERLESS_S", 0.05)
+
+    async def body(peer: Peer) -> None:
+        line = await peer.follows("v1", 1)
+        for leader in ("v3", "v3", "", ""):
+            assert not line.closed
+            peer.follower.on_state(line, methods.PoolState(leader, 1, True, [], []))
+            await asyncio.sleep(0.06)
+        await peer.follows("v2", 2)
+
+    scene(body, "v1", "v2")

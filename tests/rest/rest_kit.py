@@ -28,6 +28,7 @@ from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.core import kv, model, plan
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, marks
+from gd2raft.core.pool.links import Link, Pair, State, Survey
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes import jobs
 from gd2raft.daemon.admission.runner import AdmissionRunner
@@ -192,6 +193,11 @@ class MemoryApi:
 
     async def unreachable(self) -> list[Any]:
         return []
+
+    async def survey_links(self, *, of_voters: bool = False) -> Survey:
+        """Return tests in which no offline peer has answered."""
+        missing = {peer.id for peer in self.view().peers()} - self.online().keys()
+        return Survey(links={Pair(PEER, p): Link(State.SILENT) for p in missing}, missing=missing)
 
     async def look_up(self, hosts: object) -> dict[str, list[str]]:
         return {}

@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import ctypes
 import socket
-import struct
 import time
 from collections.abc import Iterator
 
 import pytest
+from packet_filters import drop_incoming
 
 from gd2raft.rpc.tcp_probes import PROBE_EVERY_S, TcpProbes
 
 pytestmark = pytest.mark.fast
 
-SO_ATTACH_FILTER = 26
-BPF_RETURN = 0x06
 DEADLINE_S = 30.0
 
 Ends = tuple[socket.socket, socket.socket]
@@ -32,16 +29,10 @@ def ends() -> Iterator[Ends]:
         yield ours, theirs
 
 
-def drop_incoming_segments(sock: socket.socket) -> None:
-    program = ctypes.create_string_buffer(struct.pack("HBBI", BPF_RETURN, 0, 0, 0))
-    description = struct.pack("HP", 1, ctypes.addressof(program))
-    sock.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, description)
-
-
 def test_a_machine_that_sends_but_does_not_receive_does_not_answer(ends: Ends) -> None:
     ours, theirs = ends
     probes = TcpProbes(ours)
-    drop_incoming_segments(theirs)
+    drop_incoming(theirs)
     probes.unanswered_s()
     broken_at = time.monotonic()
 

@@ -24,6 +24,7 @@ SHOWN = (
     "leader",
     "term",
     "quorum",
+    "cut-off",
     "voters",
     "voters-wanted",
     "learners",
@@ -47,6 +48,8 @@ def status(session: Session, words: Parsed) -> None:
 def quorum_cell(cluster: dict[str, Any], paint: Paint) -> str:
     if not cluster["quorum"]:
         return paint("bad", "NO: configuration changes are refused. File I/O is not affected.")
+    if cluster.get("cut-off"):
+        return paint("bad", "unknown: this peer cannot reach the leader. Run `gd2 health`.")
     return (
         paint("good", "yes")
         if cluster["leader"]
@@ -174,7 +177,7 @@ def members_table(cluster: dict[str, Any], peers: list[dict[str, Any]], paint: P
         if peer in full:
             return Cell("DISK FULL", "bad")
         return (
-            online_cell(online[peer], stale=not cluster["quorum"])
+            online_cell(online[peer], stale=not cluster["quorum"] or cluster.get("cut-off", False))
             if peer in online
             else Cell("?", "warn")
         )

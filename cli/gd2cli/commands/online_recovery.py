@@ -55,6 +55,8 @@ def keep(session: Session, peer: str) -> None:
 
 def _assessment_text(found: dict[str, Any]) -> str:
     verdict = "possible with `gd2 cluster recover begin`" if found["needed"] else "not needed"
+    if found.get("warning"):
+        verdict = f"not advised. {found['warning']}"
     rows = (
         ("Peer", f"{found['name']} ({found['peer']})"),
         ("Pool", found["pool"]),
@@ -70,9 +72,12 @@ def _assessment_text(found: dict[str, Any]) -> str:
 
 def _warning(found: dict[str, Any]) -> str:
     name, others = clean(found["name"]), clean(", ".join(found["unreachable"]))
+    caution = clean(found.get("warning", "")) or (
+        f"Continue only if these peers are really down, and not just cut off: {others}."
+    )
     return (
         f"Peer {name} will become the only voter of the pool.\n{clean(found['explanation'])}\n"
-        f"Continue only if these peers are really down, and not just cut off: {others}."
+        f"{caution}"
     )
 
 

@@ -340,7 +340,7 @@ class _Attempt:
             at = f" at revision {revision}" if revision else ""
             warnings += (
                 f"this is the state of {endpoint.url}{at} and may be out of date, because that "
-                "peer has no quorum or has only just started",
+                "peer has no quorum, cannot reach the leader or has only just started",
             )
         if not raw.body.strip():
             return Response(raw.status, "", None, warnings, stale)

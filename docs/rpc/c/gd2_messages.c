@@ -1515,13 +1515,22 @@ size_t gd2_write_reach_query(uint8_t *out, size_t room, struct gd2_reach_query *
 static bool complete_reach_answer(struct gd2_reach_answer *m, bool strict)
 {
 	if (!m->time_s_present) {
-		if (strict && (m->unknown_count))
+		if (strict && (m->states_present || m->unknown_count))
 			return false;
 		m->time_s = 0;
 		m->time_s_present = true;
 	}
+	if (!m->states_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->states.items_count = 0;
+		m->states_present = true;
+	}
 	for (size_t i = 0; i < m->problems.items_count; i++)
 		if (gd2_characters(&m->problems.items[i]) > 8192)
+			return false;
+	for (size_t i = 0; i < m->states.items_count; i++)
+		if (gd2_characters(&m->states.items[i]) > 255)
 			return false;
 	(void)strict;
 	m->unknown_count = 0;

@@ -93,6 +93,8 @@ static bool decode_gd2_reach_check_addresses(zcbor_state_t *state, struct gd2_re
 static bool decode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_reach_answer_problems(zcbor_state_t *state, struct gd2_reach_answer_problems *result);
 static bool decode_repeated_gd2_reach_answer_time_s(zcbor_state_t *state, uint64_t *result);
+static bool decode_repeated_gd2_reach_answer_states_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_reach_answer_states(zcbor_state_t *state, struct gd2_reach_answer_states *result);
 static bool decode_gd2_frames_frames(zcbor_state_t *state, struct gd2_frames_frames *result);
 static bool decode_gd2_step_message_frames(zcbor_state_t *state, struct gd2_step_message_frames *result);
 static bool decode_gd2_command_message_expect(zcbor_state_t *state, struct gd2_command_message_expect *result);
@@ -1103,6 +1105,37 @@ static bool decode_repeated_gd2_reach_answer_time_s(
 	return res;
 }
 
+static bool decode_repeated_gd2_reach_answer_states_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_reach_answer_states(
+		zcbor_state_t *state, struct gd2_reach_answer_states *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 1024, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_reach_answer_states_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_reach_answer_states_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_gd2_frames_frames(
 		zcbor_state_t *state, struct gd2_frames_frames *result)
 {
@@ -1311,6 +1344,7 @@ static bool decode_gd2_reach_answer(
 
 	bool res = (((zcbor_list_start_decode(state) && ((((decode_gd2_reach_answer_problems(state, (&(*result).problems))))
 	&& zcbor_present_decode(&((*result).time_s_present), (zcbor_decoder_t *)decode_repeated_gd2_reach_answer_time_s, state, (&(*result).time_s))
+	&& ((*result).states_present = ((decode_gd2_reach_answer_states(state, (&(*result).states)))), 1)
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {

@@ -93,6 +93,8 @@ static bool encode_gd2_reach_check_addresses(zcbor_state_t *state, const struct 
 static bool encode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_reach_answer_problems(zcbor_state_t *state, const struct gd2_reach_answer_problems *input);
 static bool encode_repeated_gd2_reach_answer_time_s(zcbor_state_t *state, const uint64_t *input);
+static bool encode_repeated_gd2_reach_answer_states_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_reach_answer_states(zcbor_state_t *state, const struct gd2_reach_answer_states *input);
 static bool encode_gd2_frames_frames(zcbor_state_t *state, const struct gd2_frames_frames *input);
 static bool encode_gd2_step_message_frames(zcbor_state_t *state, const struct gd2_step_message_frames *input);
 static bool encode_gd2_command_message_expect(zcbor_state_t *state, const struct gd2_command_message_expect *input);
@@ -984,6 +986,30 @@ static bool encode_repeated_gd2_reach_answer_time_s(
 	return res;
 }
 
+static bool encode_repeated_gd2_reach_answer_states_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_reach_answer_states(
+		zcbor_state_t *state, const struct gd2_reach_answer_states *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 1024) && ((zcbor_multi_encode_minmax(0, 1024, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_reach_answer_states_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 1024))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_gd2_frames_frames(
 		zcbor_state_t *state, const struct gd2_frames_frames *input)
 {
@@ -1118,9 +1144,10 @@ static bool encode_gd2_reach_answer(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 66) && ((((encode_gd2_reach_answer_problems(state, (&(*input).problems))))
+	bool res = (((zcbor_list_start_encode(state, 67) && ((((encode_gd2_reach_answer_problems(state, (&(*input).problems))))
 	&& (!(*input).time_s_present || encode_repeated_gd2_reach_answer_time_s(state, (&(*input).time_s)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 66))));
+	&& (!(*input).states_present || encode_gd2_reach_answer_states(state, (&(*input).states)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 67))));
 
 	log_result(state, res, __func__);
 	return res;

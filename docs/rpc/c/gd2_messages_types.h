@@ -463,10 +463,17 @@ struct gd2_reach_answer_problems {
 	size_t items_count;
 };
 
+struct gd2_reach_answer_states {
+	struct zcbor_string items[1024];
+	size_t items_count;
+};
+
 struct gd2_reach_answer {
 	struct gd2_reach_answer_problems problems;
 	uint64_t time_s;
 	bool time_s_present;
+	struct gd2_reach_answer_states states;
+	bool states_present;
 	size_t unknown_count;
 };
 

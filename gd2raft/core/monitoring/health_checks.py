@@ -8,7 +8,7 @@ from collections.abc import Set as AbstractSet
 from gd2raft.core import model
 from gd2raft.core.events import Event
 from gd2raft.core.findings import ASKED_MAX, Finding, Severity, catalog
-from gd2raft.core.monitoring import conditions, feature_checks, two_servers
+from gd2raft.core.monitoring import conditions, feature_checks, link_findings, two_servers
 from gd2raft.core.monitoring.checks import (
     bricks,
     disk_places,
@@ -25,6 +25,7 @@ from gd2raft.core.monitoring.observations import FailingPart as FailingPart
 from gd2raft.core.monitoring.observations import Notice as Notice
 from gd2raft.core.monitoring.observations import PoolObservation as PoolObservation
 from gd2raft.core.monitoring.observations import StoredConditions, facts_of
+from gd2raft.core.monitoring.reachability import PEER_UNREACHABLE
 
 _CHECKS = (pool, machine, disk_places, bricks, volumes, storage, operations, security)
 NOTICED_S = 10.0
@@ -42,12 +43,15 @@ def findings(
     found = [
         *(finding for check in _CHECKS for finding in check.find(view, facts)),
         *two_servers.notice(view, seen.voter_ids),
+        *link_findings.find(view, seen),
         *unreachable,
         *feature_checks.findings(view),
     ]
     found = [finding if finding.since else _dated(finding, facts.conditions) for finding in found]
+    found = [link_findings.guard_advice(view, seen, finding) for finding in found]
     severities = list(Severity)
     position = {name: number for number, name in enumerate(catalog())}
+    position[PEER_UNREACHABLE.name] = -1  # A broken link explains the other findings.
     return sorted(found, key=lambda each: (severities.index(each.severity), position[each.code]))
 
 

@@ -12,6 +12,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import POOL, Condition, of_peers
+from gd2raft.core.pool.links import Survey
 from gd2raft.core.volumes import jobs, suspect_copies
 
 StoredConditions = Mapping[tuple[str, str, str], Condition]
@@ -50,6 +51,9 @@ class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     interrupted: The bricks that were asked and have writes that a crash has cut off.
     now: The time of the observation in epoch seconds.
     quorum_lost_at: The time in epoch seconds, or 0 if unknown.
+    peer_id: The observing peer.
+    cut_off: That peer cannot reach `leader`, so `online` holds only what it has observed itself.
+    links: The tests of the links between peers, or None if there were none, as for metrics.
     """
 
     quorum: bool
@@ -67,6 +71,9 @@ class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     new_sources: AbstractSet[str] = frozenset()
     interrupted: AbstractSet[str] = frozenset()
     now: float = 0.0
+    peer_id: str = ""
+    cut_off: bool = False
+    links: Survey | None = None
 
 
 @dataclass(frozen=True)

@@ -30,8 +30,9 @@ from gd2raft.core.wording import listed
 PEER_UNREACHABLE = Code(
     "PEER_UNREACHABLE",
     Severity.WARNING,
-    "A peer is online, but another peer cannot connect to it. After a change of leader, "
-    "commands may fail or quorum may be lost ([networks](../operate/networks.md)).",
+    "A peer is running, but another peer cannot connect to it, or large packets between them are "
+    "lost. After a change of leader, commands may fail or quorum may be lost. The finding is an "
+    "error if a peer already misses changes ([networks](../operate/networks.md)).",
     "Open port 24008 between all peers, in both directions. Correct any wrong entries for the "
     "peers in DNS or /etc/hosts.",
     "gd2 peer status",

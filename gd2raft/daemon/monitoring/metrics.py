@@ -64,7 +64,8 @@ class DaemonMetrics:
         leads = status.role == "leader"
         running = keys and self._running(keys)
         muted = leads and _muted(member.view())
-        return member, member.current, status, member.online(), running, muted
+        cut_off = member.log_traffic.is_cut_off()
+        return member, member.current, cut_off, status, member.online(), running, muted
 
     async def counters(self) -> str:
         of_features = await self._features.text()
@@ -86,6 +87,7 @@ class DaemonMetrics:
             now=time.time(),
             quorum=status.quorum,
             leader=status.leader,
+            cut_off=pool.member.log_traffic.is_cut_off(),
             voters=len(status.voters),
             online=pool.online(),
         )

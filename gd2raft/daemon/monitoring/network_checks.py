@@ -2,7 +2,7 @@
 
 The checks run only on demand: for `health`, after a probe, and after bricks were started. A peer
 that cannot be queried, or is too old, reports nothing. core/monitoring/reachability.py chooses the
-checks, and peers/reach.py performs them.
+checks, and peers/reach.py performs them. The links between daemons belong to peers/links.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import random
 import time
-from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
 import msgspec
@@ -21,8 +20,11 @@ from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.monitoring import clock_skew, reachability
 from gd2raft.core.monitoring.reachability import Check, VolumeClients
 from gd2raft.core.pool import older_messages
+from gd2raft.core.pool.links import Pair
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.peer_clocks import PeerClocks
+from gd2raft.peers.allowance import Allowance
+from gd2raft.peers.links.knowledge import Links
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.reach import CHECK_S, Reach
@@ -32,19 +34,6 @@ from gd2raft.rpc.dispatch import Handlers
 from gd2raft.rpc.fields import cut
 from gd2raft.rpc.staggering import call_each
 
-CHECKS_PER_S, CHECKS_SAVED_MAX = 1.0, 150
-"""Rate and burst limit for the checks of `health`, which a dashboard calls constantly.
-
-While the limit is exceeded, only checks that have failed are repeated.
-"""
-LARGE_POOL_S = 1800.0
-"""Minimum interval between peer-to-peer checks in a pool of more than ASKED_MAX peers.
-
-The peers of a new sample are not connected yet, and their handshakes would cost more than
-everything else that a dashboard does.
-"""
-OFFLINE_MAX, OFFLINE_S = 4, 1.0
-"""Number of offline peers that are contacted to see whether their daemons run, and the timeout."""
 CONFIRM_S = 0.5
 """Delay before confirming a client problem. A client briefly lacks bricks while (un)mounting."""
 
@@ -57,20 +46,21 @@ class NetworkChecks:
         pool: PoolMembership,
         peers: PeerClient,
         reach: Reach,
+        links: Links,
         machine: Machine,
         own_clients: Callable[[model.Volume], Awaitable[VolumeClients]],
     ) -> None:
         self._pool = pool
         self._peers = peers
         self._reach = reach
+        self._links = links
         self._machine = machine
         self._own_clients = own_clients
         self._failed: dict[Check, str] = {}
-        self._postponed: deque[Check] = deque(maxlen=CHECKS_SAVED_MAX)
         self._troubled: dict[str, list[str]] = {}  # The reporting peers of each troubled volume.
         self._clocks = PeerClocks(pool, lambda peer_id: self._ask(peer_id, ()))
-        self._next_sample = 0.0
-        self._next_peer_checks = 0.0
+        links.heard_clock = self._clocks.heard
+        self._allowance = Allowance()
         self._running: asyncio.Task[list[Finding]] | None = None
 
     async def close(self) -> None:
@@ -81,7 +71,8 @@ class NetworkChecks:
         """Return the connectivity findings for `health`. Concurrent callers share one run."""
         if self._running is None or self._running.done():
             self._running = asyncio.create_task(self._find())
-        return await asyncio.shield(self._running)
+        found, _ = await asyncio.gather(asyncio.shield(self._running), self._links.survey())
+        return [*found, *await self._clocks.findings()]  # The survey's answers carry the clocks.
 
     async def clock_offset(self, peer_id: str) -> float | None:
         """Return the seconds by which a peer's clock is ahead, or None if it does not answer."""
@@ -102,9 +93,11 @@ class NetworkChecks:
         """
         checks = reachability.probe_checks(self._pool.view(), peer_ids, self._online())
         if len(self._pool.online()) > ASKED_MAX:
-            self._postponed.extend(check for check in checks if check.kind != "name")
+            self._links.doubt(_pairs(checks))
             return []
-        return await self._warnings(checks)
+        failed = await self._run(checks)
+        self._links.doubt(_pairs(failed))
+        return [finding.what for finding in reachability.of_checks(self._pool.view(), failed)]
 
     async def check_bricks(self, volume_name: str) -> list[str]:
         """Return warnings about the newest bricks that are read-only or that this peer cannot reach."""
@@ -117,7 +110,7 @@ class NetworkChecks:
 
     async def _warnings(self, checks: Sequence[Check]) -> list[str]:
         failed, read_only = await asyncio.gather(self._run(checks), self._read_only(checks))
-        self._failed |= {check: why for check, why in failed.items() if check.kind != "name"}
+        self._failed |= failed
         return [f.what for f in reachability.of_checks(self._pool.view(), failed)] + read_only
 
     async def _read_only(self, checks: Sequence[Check]) -> list[str]:
@@ -151,54 +144,23 @@ class NetworkChecks:
         return list(dict.fromkeys((self._pool.peer_id, *voters, *others)))
 
     async def _find(self) -> list[Finding]:
-        checks, volumes = (
-            await self._sample() if time.monotonic() >= self._next_sample else ([], {})
-        )
+        checks, volumes = await self._sample() if self._allowance.is_available() else ([], {})
         checks += list(filter(self._is_possible, self._failed))[: reachability.BRICK_CHECKS_MAX]
-        checks += filter(self._is_possible, self._postponed)
-        self._postponed.clear()
         volumes |= self._troubled
-        self._failed, of_clients, of_offline = await asyncio.gather(
-            self._run(checks), self._clients(volumes), self._ask_offline()
-        )
+        self._failed, of_clients = await asyncio.gather(self._run(checks), self._clients(volumes))
         if of_clients:
             await asyncio.sleep(CONFIRM_S)
             of_clients = await self._clients({f.volume: volumes[f.volume] for f in of_clients})
         troubled = list(dict.fromkeys(f.volume for f in of_clients))[: reachability.VOLUMES_MAX]
         self._troubled = {name: volumes[name] for name in troubled}
         failed = {check: why for check, why in self._failed.items() if self._is_possible(check)}
-        unreached = reachability.of_checks(self._pool.view(), failed | of_offline)
-        return [*unreached, *of_clients, *await self._clocks.findings()]
-
-    async def _ask_offline(self) -> dict[Check, str]:
-        """Check whether offline peers are in fact running but cannot reach the leader."""
-        view, target = self._pool.view(), self._pool.store.status().leader or self._pool.peer_id
-        offline = list(self._pool.member.members() - self._pool.online() - {target})
-
-        async def runs(peer: model.Peer) -> str:
-            try:
-                return (
-                    peer.id if await asyncio.wait_for(self._peers.answers(peer), OFFLINE_S) else ""
-                )
-            except TimeoutError:
-                return ""
-
-        some = map(view.peer, random.sample(offline, min(len(offline), OFFLINE_MAX)))
-        running = await asyncio.gather(*map(runs, filter(None, some)))
-        return await self._run(Check(peer, "peer", target) for peer in running if peer)
+        return [*reachability.of_checks(self._pool.view(), failed), *of_clients]
 
     async def _sample(self) -> tuple[list[Check], dict[str, list[str]]]:
         view = frozen(self._pool.view(), self._pool.store.revision)
-        online = self._online()
-        volumes = await beside_loop(_random_volumes, view, online)
-        checks = reachability.peer_checks(online) + reachability.brick_checks(view, volumes)
-        cost = len(checks) + sum(map(len, volumes.values()))
-        saved_since = max(self._next_sample, time.monotonic() - CHECKS_SAVED_MAX / CHECKS_PER_S)
-        self._next_sample = saved_since + cost / CHECKS_PER_S
-        if len(online) > ASKED_MAX:
-            if time.monotonic() < self._next_peer_checks:
-                return [check for check in checks if check.kind != "peer"], volumes
-            self._next_peer_checks = time.monotonic() + LARGE_POOL_S
+        volumes = await beside_loop(_random_volumes, view, self._online())
+        checks = reachability.brick_checks(view, volumes)
+        self._allowance.spend(len(checks) + sum(map(len, volumes.values())))
         return checks, volumes
 
     def _is_possible(self, check: Check) -> bool:
@@ -225,7 +187,7 @@ class NetworkChecks:
     async def _ask(self, peer_id: str, checks: Sequence[Check]) -> Iterable[tuple[Check, str]]:
         query = methods.ReachQuery([self._message(check) for check in checks])
         if peer_id == self._pool.peer_id:
-            problems = await self._problems(query)
+            problems = (await self._answer(query)).problems
         else:
             asked_at = time.time()
             answer = await self._peers.reach(peer_id, query, CHECK_S)
@@ -279,15 +241,28 @@ class NetworkChecks:
         return {methods.PEER_REACH: self.on_reach, methods.VOLUME_CLIENTS: self.on_clients}
 
     async def on_reach(self, _: Connection, query: methods.ReachQuery) -> methods.ReachAnswer:
-        return methods.ReachAnswer(await self._problems(query), round(time.time()))
+        return await self._answer(query)
 
     async def on_clients(self, _: Connection, query: methods.VolumeQuery) -> methods.Answer:
         volume = self._pool.view().volume(query.volume)
         found = VolumeClients() if volume is None else await self._own_clients(volume)
         return methods.Answer(msgspec.json.encode(found))
 
-    async def _problems(self, query: methods.ReachQuery) -> list[str]:
-        return list(map(cut, await asyncio.gather(*map(self._reach.problem, query.checks))))
+    async def _answer(self, query: methods.ReachQuery) -> methods.ReachAnswer:
+        results = await asyncio.gather(*map(self._check, query.checks))
+        problems = [cut(problem) for problem, _ in results]
+        return methods.ReachAnswer(problems, round(time.time()), [state for _, state in results])
+
+    async def _check(self, check: methods.ReachCheck) -> tuple[str, str]:
+        """Return the check's problem, and the state of the link if it concerns a peer."""
+        if check.kind == "peer" and check.addresses:
+            link = await self._links.test(check.target, check.addresses)
+            return link.problem, link.state.value
+        return await self._reach.problem(check), ""
+
+
+def _pairs(checks: Iterable[Check]) -> list[Pair]:
+    return [Pair(check.by, check.target) for check in checks if check.kind == "peer"]
 
 
 def _random_volumes(view: model.View, online: Sequence[str]) -> dict[str, list[str]]:

@@ -195,11 +195,12 @@ class Parts:
     def _make_servers(self, config: Config, pool: PoolMembership) -> None:
         """Create the REST and ONC RPC servers, and the observer that they report from."""
         self.machine = Machine(config, pool, self.local.processes, self.local.quorum, self.storage)
-        reach = Reach(pool, self.link.connections, self.link.names)
+        reach = Reach(pool, self.link.names)
         self.network = NetworkChecks(
             pool,
             self.link.peers,
             reach,
+            self.link.links,
             self.machine,
             lambda volume: volume_clients(volume, pool.peer_id, self.local.processes, self.sunrpc),
         )
@@ -214,8 +215,9 @@ class Parts:
             self.machine,
             self.link.tokens,
             self.network,
+            self.link.links,
             self.registry,
-            RecoveryApi(pool, self.recovery_listener),
+            RecoveryApi(pool, self.link.links, self.recovery_listener),
         )
         self.stalls = LoopStalls(lambda: is_among_voters(pool.store.status()))
         self.rest = RestServer(
@@ -374,6 +376,7 @@ class Parts:
                 self.link.names,
                 self.link.rpc,
                 self.link.connections,
+                self.link.links,
                 self.local.processes,
                 self.switch,
                 self.network,

@@ -27,7 +27,6 @@ from gd2raft.gluster.services import FeatureServices
 from gd2raft.gluster.volfile_watch import VolfileWatch
 from gd2raft.healing import passes
 from gd2raft.healing.port_hold import PortHold
-from gd2raft.peers.held_connections import HeldConnections
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace
@@ -70,8 +69,7 @@ class GlusterParts:
         self.quorum = ServerQuorum(
             membership=pool,
             running=lambda path: self.processes.status(path).online,
-            ping=self._network.peers.ping,
-            machines=HeldConnections(pool, self._network.connections),
+            links=self._network.links,
             on_change=lambda: self.gluster.changed(None),
         )
         registry = self._registry

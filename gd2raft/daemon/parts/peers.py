@@ -12,6 +12,7 @@ from gd2raft.peers.history.duplicate_identity import RUNS_TWICE, DuplicateIdenti
 from gd2raft.peers.history.recovery_notice import RecoveryNotifier
 from gd2raft.peers.joining.probe import Prober
 from gd2raft.peers.joining.token_join import TokenJoin
+from gd2raft.peers.links.knowledge import Links
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.names import Names
 from gd2raft.peers.own_info import OwnInfo
@@ -87,11 +88,13 @@ class PeerParts:
             limits=limits,
             on_refused=self._refused,
             others=lambda at: (*pool.all_addresses(at), *self.names.remembered(at)),
+            resolve=self.names.for_dial,
             standing=pool,
             tls=lambda: pool.tls.dialer,
             clear_text=pool.clear_text,
         )
         self.peers = PeerClient(pool, self.connections, self.rpc)
+        self.links = Links(pool, self.peers, self.connections, self.names)
 
     def _make_peer_changes(self, config: Config, pool: PoolMembership) -> None:
         """Create the parts for joining, address changes and recovery notices."""

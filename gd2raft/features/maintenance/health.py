@@ -42,7 +42,7 @@ def _find(view: model.View) -> Iterator[Finding]:
                     view, peer.id, {p.id for p in view.peers()} - offline
                 )
                 do = f"{CODE.do.removesuffix('.')} with the command below. {ways}"
-                found = found._replace(do=do, run=found.command)
+                found = found._replace(do=do, run=found.command, gives_up=peer.id)
             yield found
 
 

@@ -12,6 +12,7 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.pool import duties, server_quorum
+from gd2raft.core.pool.links import Survey as LinkSurvey
 from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.core.volumes import availability, jobs
 from gd2raft.core.volumes.brick_survey import Survey, started_volumes
@@ -51,6 +52,7 @@ class Stop(NamedTuple):
 
     With `keep_bricks`, only their daemons stop. `accept` names the volumes that may go offline.
     `spared` names the volumes whose copies have just been judged, and need not be rated again.
+    `links` has the tests of the links between the voters.
     """
 
     peers: AbstractSet[str]
@@ -58,6 +60,7 @@ class Stop(NamedTuple):
     keep_bricks: bool = False
     accept: Sequence[str] = ()
     spared: AbstractSet[str] = frozenset()
+    links: LinkSurvey = LinkSurvey()
 
 
 def judge(view: model.View, survey: Survey, stop: Stop) -> Verdict:
@@ -223,6 +226,14 @@ def _of_voters(
             if len({*voters} - stop.peers) < needed
             else "Stop the peer when the other voters are back in service.",
             waiting_helps=len(_expected(view, stop) & {*voters}) >= needed,
+        )
+    elif stop.peers & {*voters} and len(stop.links.largest_group(staying & {*voters})) < needed:
+        yield Obstacle(
+            reason="voters",
+            what=f"the pool needs {needed} of its {len(voters)} voters, but those that would "
+            "remain do not all reach each other or keep up with the configuration changes",
+            do="Repair the link or the peer that `gd2 health` names first.",
+            waiting_helps=not stop.links.broken(),
         )
 
 

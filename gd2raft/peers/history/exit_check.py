@@ -11,6 +11,7 @@ import asyncio
 from collections.abc import Callable
 
 from gd2raft.core.addresses import host_of, port_of
+from gd2raft.rpc import sockets
 from gd2raft.tasks import cancel_tasks
 
 PAUSES_S = (0.05, 0.3)
@@ -25,7 +26,13 @@ class ExitCheck:
     `address_of` returns the peer's HOST:PORT, or "" if the peer no longer needs to be checked.
     """
 
-    def __init__(self, address_of: Callable[[str], str], exited: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        address_of: Callable[[str], str],
+        exited: Callable[[str], None],
+        resolve: sockets.Resolve,
+    ) -> None:
+        self._resolve = resolve
         self._address_of = address_of
         self._exited = exited
         self._checks: dict[str, asyncio.Task[None]] = {}
@@ -46,18 +53,18 @@ class ExitCheck:
             address = self._address_of(peer_id)
             if (
                 address
-                and await refuses_connections(address)
+                and await refuses_connections(address, self._resolve)
                 and self._address_of(peer_id) == address
             ):
                 self._exited(peer_id)
                 return
 
 
-async def refuses_connections(address: str) -> bool:
+async def refuses_connections(address: str, resolve: sockets.Resolve) -> bool:
     try:
         async with asyncio.timeout(CONNECT_S):
-            _, writer = await asyncio.open_connection(host_of(address), port_of(address))
+            sock = await sockets.connect(host_of(address), port_of(address), resolve)
     except OSError as error:
         return isinstance(error, ConnectionRefusedError)
-    writer.close()
+    sock.close()
     return False

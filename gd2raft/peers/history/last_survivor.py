@@ -11,11 +11,14 @@ from collections.abc import Mapping
 
 import structlog
 
+from gd2raft.core.monitoring.link_findings import warn_against_recovery
 from gd2raft.core.plan import Conflict, Refused
 from gd2raft.core.pool import feature_levels
+from gd2raft.core.pool.links import Survey
 from gd2raft.core.wording import some
 from gd2raft.peers.history.continuity import Continuity
 from gd2raft.peers.history.history_client import Other, Report
+from gd2raft.peers.links.knowledge import Links
 from gd2raft.peers.membership.member import Member
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.rest.recovery_backend import RecoveryInfo
@@ -33,13 +36,15 @@ Reports = Mapping[Other, Report | None]
 
 
 class LastSurvivor:
-    def __init__(self, pool: PoolMembership) -> None:
+    def __init__(self, pool: PoolMembership, links: Links) -> None:
         self._pool = pool
+        self._links = links
         self._lock = asyncio.Lock()
 
     async def assess(self) -> RecoveryInfo:
         member, continuity = await checked_member(self._pool)
-        return await _assess(member, continuity, await continuity.ask_all())
+        reports, links = await asyncio.gather(continuity.ask_all(), self._links.survey())
+        return await _assess(member, continuity, reports, links)
 
     async def begin(self, peer_id: str) -> RecoveryInfo:
         async with self._lock:
@@ -50,8 +55,8 @@ class LastSurvivor:
                     hint="name only that peer in --endpoints",
                 )
             continuity.require_one_history()
-            reports = await continuity.ask_all()
-            info = await _assess(member, continuity, reports)
+            reports, links = await asyncio.gather(continuity.ask_all(), self._links.survey())
+            info = await _assess(member, continuity, reports, links)
             if info.refusal:
                 raise Conflict(info.refusal, hint="nothing was changed", code="not-recoverable")
             if info.needed:
@@ -95,7 +100,9 @@ async def _take_over(member: Member, unreachable: list[str]) -> None:
     await wait_event(member.became_current, LEAD_S)
 
 
-async def _assess(member: Member, continuity: Continuity, reports: Reports) -> RecoveryInfo:
+async def _assess(
+    member: Member, continuity: Continuity, reports: Reports, links: Survey
+) -> RecoveryInfo:
     assert isinstance(member.log, RaftStore)
     ours, view = member.log.history(), member.view()
     in_control = ours.voters == (member.peer_id,) and not continuity.divergence.peers
@@ -104,6 +111,7 @@ async def _assess(member: Member, continuity: Continuity, reports: Reports) -> R
         if in_control
         else await _missing_changes(member)
     )
+    silent = [other.id for other, report in reports.items() if report is None]
     return RecoveryInfo(
         peer=member.peer_id,
         name=continuity.own_name,
@@ -115,7 +123,10 @@ async def _assess(member: Member, continuity: Continuity, reports: Reports) -> R
         refusal="" if in_control else _refusal(member, continuity, ours, reports),
         changes_may_be_missing=missing,
         explanation=explanation,
-        unreachable=sorted(view.host(o.id) for o, report in reports.items() if report is None),
+        unreachable=sorted(view.host(peer) for peer in silent if not links.answers(peer)),
+        warning=""
+        if in_control
+        else warn_against_recovery(view, links, member.peer_id, member.known_voters()),
     )
 
 

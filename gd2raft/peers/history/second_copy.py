@@ -21,6 +21,7 @@ from gd2raft.peers.history.exit_check import refuses_connections
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
+from gd2raft.rpc.sockets import Resolve
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.mirror import PROMISE_S, Partner
@@ -38,6 +39,7 @@ SINGLE_COPY = "SINGLE_COPY"
 class Member(Membership, Protocol):
     feed: Feed
     follower: Follower
+    resolve: Resolve
 
     def members(self) -> frozenset[str]: ...
 
@@ -150,7 +152,9 @@ class SecondCopy(Worker):
         if self._promised_at is None:
             return
         tried_at = self._recent_moment()
-        refused = await refuses_connections(self._member.address_of(self.other()))
+        refused = await refuses_connections(
+            self._member.address_of(self.other()), self._member.resolve
+        )
         if not self._is_promised() or (self.voter_exited and not refused):
             self._end_promise()
         elif refused:

@@ -35,6 +35,7 @@ from gd2raft.peers.history.continuity import Continuity
 from gd2raft.peers.history.second_copy import SecondCopy
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.joining.probe import Prober
+from gd2raft.peers.links.log_traffic import LogTraffic
 from gd2raft.peers.membership import slow_disk
 from gd2raft.peers.membership.autopilot import Autopilot
 from gd2raft.peers.membership.health_notices import HealthNotices
@@ -130,6 +131,7 @@ class Member:
         self.store = store
         self.transport = transport
         self._dependencies = dependencies
+        self.resolve = dependencies.connections.resolve
         self._tls_key = tls_key
         self._joined = joined
         self._detached = detached
@@ -139,6 +141,7 @@ class Member:
         self._watch = StateWatch(store, self._state_changed)
         self.online_peers = OnlinePeers(identity.peer_id)
         self.liveness = self.online_peers.liveness
+        self.log_traffic = LogTraffic(self)
         self.member_list = MemberList(store)
         self.standing = Standing(self, self.member_list)
         self._seen_status: tuple[object, ...] = ()
@@ -172,6 +175,7 @@ class Member:
             self.commands,
             dependencies.peers.forward_command,
             peer_id=identity.peer_id,
+            is_cut_off=self.log_traffic.is_cut_off,
         )
         self._resumer = Resumer(store, self.engine.resume_all, self.feed.tell_all)
         # PoolSwitch sets these two if there is a log.
@@ -393,6 +397,7 @@ class Member:
             self._seen_status = seen
             if seen[:3] != before[:3]:
                 self.health_notices.forget()
+                self.log_traffic.role_changed(was_leader=before[:1] == ("leader",))
             if begins:  # Do this immediately, because new commands need to know who is online.
                 self.online_peers.take_over(status.voters, loop_time())
                 self.followers.exit_check.suspect(self.online_peers.reported_leader)
@@ -426,6 +431,7 @@ class Member:
         found = [notice for guard in self._log_guards() for notice in guard.notices()]
         if isinstance(self.log, RaftStore):
             found += slow_disk.notices(self.log.pace, self.peer_id, self.view())
+        found += self.log_traffic.notices()
         return found + (self.health_notices.notices() if self.leads() else [])
 
     def undecided(self) -> dict[str, str]:
@@ -492,7 +498,8 @@ class Member:
         status = self.store.status()
         depth = 0 if status.role != "learner" else self.online_peers.depth
         return (
-            status.leader,
+            # Followers must not take this peer's own observations for those of a leader.
+            "" if self.log_traffic.is_cut_off() else status.leader,
             status.term,
             status.quorum,
             status.voters or self.online_peers.reported_voters,

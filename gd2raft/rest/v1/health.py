@@ -12,6 +12,8 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core import findings, model
 from gd2raft.core.findings import Finding, catalog
@@ -146,7 +148,10 @@ class HealthRoutes:
             self._settled_at = min(self._settled_at, time.monotonic() + health_checks.NOTICED_S)
         booting = status["quorum"] and time.monotonic() < self._settled_at
         looking = look(call, status, self._quorum_lost_at(), booting=booting)
-        seen, unreachable = await asyncio.gather(looking, call.api.unreachable())
+        seen, unreachable, links = await asyncio.gather(
+            looking, call.api.unreachable(), call.api.survey_links()
+        )
+        seen = replace(seen, links=links)
         return await beside_loop(self._report, call, call.frozen_view(), status, seen, unreachable)
 
     def _report(
@@ -287,6 +292,8 @@ async def look(
         now=time.time(),
         quorum=status["quorum"],
         leader=status["leader"],
+        cut_off=status.get("cut-off", False),
+        peer_id=api.peer_id,
         voters=len(status["voters"]),
         online=online | reports.answered,  # Without a leader, no other source knows them.
         asked=online if len(online) <= findings.ASKED_MAX else {api.peer_id},

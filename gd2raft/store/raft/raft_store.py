@@ -483,6 +483,15 @@ class RaftStore:
             return
         self._mode.deliver(peer, envelope.message)
 
+    def has_just_answered(self, peer: str) -> bool:
+        """Return whether this peer leads, and `peer` has answered it within the last heartbeat."""
+        if self._voter is None or not self._voter.core.is_leader:
+            return False
+        progress = self._voter.core.progress.get(peer)
+        if progress is None or not progress.round:
+            return False
+        return self.now() - progress.heard < self.settings.heartbeat_s
+
     def lost(self, peer: str) -> None:
         """Handle a broken connection to a voter, which occurs as soon as its process exits."""
         if self._voter is not None:

@@ -19,7 +19,7 @@ from gd2raft.core.findings import (
     Severity,
 )
 from gd2raft.core.glusterd import takeover
-from gd2raft.core.monitoring import recovery_advice
+from gd2raft.core.monitoring import link_findings, recovery_advice
 from gd2raft.core.monitoring.conditions import POOL
 from gd2raft.core.monitoring.observations import Facts, PoolObservation, peer_name
 from gd2raft.core.storage import zones
@@ -90,7 +90,8 @@ ETCD_FULL = Code(
 NO_LEADER = Code(
     "NO_LEADER",
     Severity.WARNING,
-    "The pool currently has no leader. An election takes a few seconds.",
+    "The pool currently has no leader, or the queried peer cannot reach it. An election takes a "
+    "few seconds.",
     "Wait a few seconds. If there is still no leader, check `gd2 cluster status` and the "
     "daemons' logs.",
     "gd2 cluster status",
@@ -117,7 +118,25 @@ PEER_OFFLINE = Code(
     "ssh {peer} systemctl restart gd2raft",
     expected=Expected.IN_MAINTENANCE,
     events=Events("PEER_DISCONNECT", "PEER_CONNECT"),
-    caused_by=("PEER_STRANGER", "NO_QUORUM", "HISTORY_DIVERGED", "ZONE_OFFLINE"),
+    caused_by=(
+        "PEER_STRANGER",
+        "PEER_UNREACHABLE",
+        "NO_QUORUM",
+        "HISTORY_DIVERGED",
+        "ZONE_OFFLINE",
+    ),
+)
+PEER_BEHIND = Code(
+    "PEER_BEHIND",
+    Severity.WARNING,
+    "A peer is online, but has lacked a configuration change for more than ten seconds. Its bricks "
+    "do not follow changes, and commands that involve them fail. The usual causes are a link that "
+    "loses large packets, a slow link and a slow state disk.",
+    "If no other finding names the cause, check the network and the load of peer PEER. The finding "
+    "clears when the peer has caught up.",
+    "gd2 cluster status",
+    on_request=True,
+    caused_by=("PEER_UNREACHABLE", "DISK_FULL", "STATE_DISK_SLOW"),
 )
 PEER_STRANGER = Code(
     "PEER_STRANGER",
@@ -188,11 +207,11 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         name = peer_name(view, peer_id)
         what = f"the disk that holds the pool's state is failing, read-only or full on peer {name}"
         yield Finding(DISK_FULL.name, what, About.PEER, name, peer_id)
-    yield from _of_leadership(seen)
+    yield from _of_leadership(view, seen)
     yield from _of_peers(view, facts)
 
 
-def _of_leadership(seen: PoolObservation) -> Iterator[Finding]:
+def _of_leadership(view: model.View, seen: PoolObservation) -> Iterator[Finding]:
     if any(notice.code == HISTORY_DIVERGED.name for notice in seen.notices):
         return  # That finding explains why nobody leads, and the advice below would not help.
     if not seen.quorum and any(voter in seen.disks_full for voter in seen.voter_ids):
@@ -206,7 +225,12 @@ def _of_leadership(seen: PoolObservation) -> Iterator[Finding]:
             if seen.voters
             else "the pool's store can't be reached, or has no quorum"
         )
-        yield Finding(NO_QUORUM.name, what, About.POOL, since=seen.quorum_lost_at)
+        do = link_findings.instead_of_recovery(view, seen)
+        yield Finding(NO_QUORUM.name, what, About.POOL, since=seen.quorum_lost_at, do=do)
+    elif seen.cut_off:
+        what = f"this peer cannot reach the leader, {view.host(seen.leader)}"
+        do = "Repair the link to the leader. Until then, send commands to another peer."
+        yield Finding(NO_LEADER.name, what, About.POOL, do=do)
     elif not seen.leader:
         yield Finding(NO_LEADER.name, "no leader is known for the pool", About.POOL)
 
@@ -251,7 +275,7 @@ def _advice_on_drained_zone(name: str, peers: Sequence[model.Peer]) -> Advice:
 def _of_peers(view: model.View, facts: Facts) -> Iterator[Finding]:
     seen = facts.seen
     # Only a leader knows who is offline, and giving up a running peer loses its bricks.
-    is_known = seen.quorum and bool(seen.leader)
+    is_known = seen.quorum and bool(seen.leader) and not seen.cut_off
     if is_known:
         perhaps = " is offline"
     else:
@@ -281,6 +305,12 @@ def _of_peers(view: model.View, facts: Facts) -> Iterator[Finding]:
             yield Finding(
                 PEER_OFFLINE.name, what, About.PEER, peer.name, peer.id, do=do, volumes=volumes
             )
+        elif seen.links is not None and seen.links.runs(peer.id):
+            state = link_findings.describe_running(seen.links, peer.id, is_known=is_known)
+            what = f"peer {peer.name} ({peer.id}) {state}"
+            do, run = link_findings.instead_of_giving_up(view, seen.links, peer.id)
+            place = (About.PEER, peer.name, peer.id)
+            yield Finding(PEER_OFFLINE.name, what, *place, do=do, run=run, volumes=volumes)
         else:
             what = f"peer {peer.name} ({peer.id}){perhaps}"
             found = Finding(
@@ -289,5 +319,5 @@ def _of_peers(view: model.View, facts: Facts) -> Iterator[Finding]:
             if is_known and peer.id in advised:
                 restart = f"{PEER_OFFLINE.do.removesuffix('.')} with the command below."
                 do = f"{restart} {recovery_advice.advise_on_lost_peer(view, peer.id, seen.online)}"
-                found = found._replace(do=do, run=found.command)
+                found = found._replace(do=do, run=found.command, gives_up=peer.id)
             yield found

@@ -179,6 +179,7 @@ def _of_stopped_heal(
     lost = next((brick.peer_id for brick in heal.absent if brick.peer_id not in online), "")
     if not lost or not facts.seen.quorum:
         return found._replace(caused_by=("NO_QUORUM", "BRICK_OFFLINE"))
+    found = found._replace(gives_up=lost)
     do = f"Bring {view.host(lost)} back if you can. {recovery_advice.advise_peer_replacement(view, lost)} "
     if heal.complete < heal.subvol.data_count:
         return found._replace(do=f"{do}Without its disk, the data that was not healed is lost.")

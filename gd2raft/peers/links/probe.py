@@ -1,0 +1,109 @@
+"""Tests this peer's link to one other peer, and explains what is wrong with it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+
+from gd2raft.core import model
+from gd2raft.core.addresses import host_of, join_address, port_of
+from gd2raft.core.pool.links import Link, State
+from gd2raft.peers.links import client_port
+from gd2raft.peers.names import Names
+from gd2raft.peers.reach import why_no_connection
+from gd2raft.rpc import methods
+from gd2raft.rpc.errors import HelloRefused, RpcError
+from gd2raft.rpc.hello import H_CLOSED, H_NOT_GD2R, H_WRONG_KEY, H_WRONG_PEER
+from gd2raft.rpc.pool import ConnectionPool
+
+ANSWER_S = 1.0
+SOMEBODY_ELSE = (H_WRONG_PEER, H_WRONG_KEY, H_NOT_GD2R)
+
+
+class Probe:
+    def __init__(self, connections: ConnectionPool, names: Names) -> None:
+        self._connections = connections
+        self._names = names
+
+    async def test(self, peer_id: str, addresses: Sequence[str], record: model.Peer | None) -> Link:
+        """Test both ports. `record` is None if the new peer's record has not arrived yet."""
+        peer_port, client = await asyncio.gather(
+            self._test_peer_port(peer_id, addresses), self._test_client_port(record)
+        )
+        if client.state is State.LOSES_LARGE_PACKETS:
+            return client
+        if peer_port.state is State.STALLED and client.state is not State.SILENT:
+            return client  # The call was only slow, so the client port tells who is there.
+        if peer_port.state in (State.SILENT, State.STRANGER) and client.state is State.WORKS:
+            note = f", although its daemon answers on port {_client_ports(record)[0][1]}"
+            return Link(State.PORT_BLOCKED, peer_port.problem + note if peer_port.problem else "")
+        return peer_port
+
+    async def _test_peer_port(self, peer_id: str, addresses: Sequence[str]) -> Link:
+        """Call the peer over the shared connection, which saves a TLS handshake.
+
+        That connection may predate a firewall rule, so the port itself is tested too.
+        """
+        called, problem = await asyncio.gather(
+            self._call(peer_id, addresses[0]), why_no_connection(self._names, addresses)
+        )
+        if not problem or called.state is State.STRANGER:
+            return called
+        return Link(State.PORT_BLOCKED if called.state is State.WORKS else State.SILENT, problem)
+
+    async def _call(self, peer_id: str, address: str) -> Link:
+        self._connections.forget([address])
+        try:
+            await self._connections.call(
+                address, methods.JOIN_ASK, methods.Empty(), ANSWER_S, expect_peer_id=peer_id
+            )
+        except HelloRefused as error:
+            if error.code != H_CLOSED:
+                return Link(State.STRANGER, error.message if error.code in SOMEBODY_ELSE else "")
+        except (RpcError, OSError):
+            pass
+        else:
+            return Link(State.WORKS)
+        return Link(State.STALLED)
+
+    async def _test_client_port(self, record: model.Peer | None) -> Link:
+        """Return the most telling result of the peer's networks."""
+        if record is None:
+            return Link(State.SILENT)
+        tests = (self._test_sizes(record.id, host, port) for host, port in _client_ports(record))
+        found = await asyncio.gather(*tests)
+        order = [State.LOSES_LARGE_PACKETS, State.WORKS, State.STRANGER, State.SILENT]
+        return min(found, key=lambda link: order.index(link.state), default=Link(State.SILENT))
+
+    async def _test_sizes(self, peer_id: str, host: str, port: int) -> Link:
+        resolve = self._names.last_known
+        reply = await client_port.ask(host, port, resolve, full_size=True)
+        lost_mtu = reply.lost_mtu
+        if lost_mtu:
+            reply = await client_port.ask(host, port, resolve, full_size=False)
+        if reply.peer_id != peer_id:
+            return Link(State.STRANGER if reply.peer_id else State.SILENT)
+        if not lost_mtu:
+            return Link(State.WORKS)
+        return Link(
+            State.LOSES_LARGE_PACKETS,
+            f"small packets reach {join_address(host, port)}, but those of the full MTU of "
+            f"{lost_mtu} bytes are lost",
+        )
+
+    async def answers_small_request(self, record: model.Peer, pool_id: str) -> bool:
+        """Return whether the peer's daemon answers on its client port, as a member of this pool."""
+        asks = (
+            client_port.ask(host, port, self._names.last_known, full_size=False)
+            for host, port in _client_ports(record)
+        )
+        return client_port.Reply(record.id, pool_id) in await asyncio.gather(*asks)
+
+
+def _client_ports(record: model.Peer | None) -> list[tuple[str, int]]:
+    """Return the peer's client port on the peers' network, and on the clients' if that differs."""
+    if record is None or not record.client_addresses:
+        return []
+    address = record.client_addresses[0]
+    hosts = dict.fromkeys((host_of(record.addresses[0]), host_of(address)))
+    return [(host, port_of(address)) for host in hosts]

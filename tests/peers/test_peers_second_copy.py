@@ -1,0 +1,128 @@
+"""The learner of a pool of two confirms only what a power cut would leave, on a real store."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import random
+import socket
+from collections.abc import AsyncIterator
+from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+from waiting import until
+
+from gd2raft.core import model
+from gd2raft.peers.history import second_copy
+from gd2raft.peers.history.second_copy import SecondCopy
+from gd2raft.rpc import methods
+from gd2raft.rpc.sockets import resolve_uncached
+from gd2raft.store.raft.log import NOOP, Entry, command
+from gd2raft.store.raft.raft_store import Links, RaftStore
+from gd2raft.store.raft.settings import Settings
+from gd2raft.store.raft.storage import WAL, load
+from tests.store.memory_disk import Inode, MemoryDisk
+
+pytestmark = pytest.mark.fast
+
+
+class Learner:
+    """Plays the voter's side of the connection, and the file with the commit index."""
+
+    def __init__(self, store: RaftStore, disk: MemoryDisk, voter_address: str) -> None:
+        self.store = store
+        self.is_complete = True
+        self.confirmations: list[tuple[int, int, int]] = []
+        """The confirmed index, and the log's end and commit index that were durable at the time."""
+        self._disk = disk
+        self._commit_index = 0
+        self.follower = SimpleNamespace(following=self)
+        member = SimpleNamespace(
+            peer_id="learner",
+            members=lambda: frozenset({"learner", "voter"}),
+            view=lambda: model.View(store),
+            follower=self.follower,
+            address_of=lambda peer_id: voter_address,
+            resolve=resolve_uncached,
+        )
+        self.copy = SecondCopy(member, store, self._sync_commit_index)
+
+    async def _sync_commit_index(self) -> None:
+        self._commit_index = self.store.last_applied[0]
+
+    async def call(self, _: object, stored: methods.Stored, timeout_s: float) -> object:
+        after_power_cut, wal = MemoryDisk(random.Random(1)), self._disk.files[WAL]
+        after_power_cut.files[WAL] = Inode(bytes(wal.data[: wal.synced]))
+        kept = load(after_power_cut, "learner").log.last_index
+        self.confirmations.append((stored.index, kept, self._commit_index))
+        return methods.StoredReply(self.is_complete)
+
+    async def confirms(self, index: int) -> tuple[int, int, int]:
+        await self.store.accept_entries([Entry(command(NOOP, b""), index, 1)])
+        self.copy.start()
+        self.copy.applied()
+        await until(lambda: self.confirmations and self.confirmations[-1][0] == index)
+        return self.confirmations[-1]
+
+    def lose_connection(self) -> None:
+        self.follower.following = None
+        self.copy.wake()
+
+
+@pytest.fixture(autouse=True)
+def upgraded(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(second_copy.feature_levels, "enabled", lambda *_: True)
+
+
+@contextlib.asynccontextmanager
+async def learning() -> AsyncIterator[tuple[Learner, socket.socket]]:
+    """Yield the learner and the voter's port, which refuses connections until it listens."""
+    disk = MemoryDisk(random.Random(1))
+    links = Links(Mock(), AsyncMock(), AsyncMock())
+    store = await RaftStore.open("learner", disk, links, Settings(learner_write_s=3600))
+    await store.reset_to_learner("pool")
+    with socket.socket() as port:
+        port.bind(("127.0.0.1", 0))
+        learner = Learner(store, disk, f"127.0.0.1:{port.getsockname()[1]}")
+        try:
+            yield learner, port
+        finally:
+            await learner.copy.close()
+            await store.close()
+
+
+def test_an_entry_and_the_commit_index_are_durable_before_the_learner_confirms_them() -> None:
+    async def main() -> None:
+        async with learning() as (learner, _):
+            assert await learner.confirms(1) == (1, 1, 1)
+            assert await learner.confirms(2) == (2, 2, 2)
+
+    asyncio.run(main())
+
+
+def test_the_learner_has_every_change_only_until_the_voter_runs_again() -> None:
+    async def main() -> None:
+        async with learning() as (learner, port):
+            await learner.confirms(1)
+            learner.lose_connection()
+            await until(lambda: learner.copy.voter_exited)
+            port.listen()
+            await until(lambda: not learner.copy.voter_exited)
+            port.shutdown(socket.SHUT_RDWR)
+            await learner.copy.watch_voter()
+            assert not learner.copy.voter_exited
+
+    asyncio.run(main())
+
+
+def test_a_learner_that_was_never_complete_claims_nothing_when_the_voter_exits() -> None:
+    async def main() -> None:
+        async with learning() as (learner, _):
+            learner.is_complete = False
+            await learner.confirms(1)
+            learner.lose_connection()
+            await learner.copy.watch_voter()
+            assert not learner.copy.voter_exited and not learner.copy.complete_at
+
+    asyncio.run(main())

@@ -1,0 +1,98 @@
+"""The test of a link tells its faults apart, on real connections over the loopback device."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import socket
+from collections.abc import AsyncIterator
+
+import pytest
+from packet_filters import drop_incoming
+from pool_kit import peer_record
+from rpc_kit import POOL, policy, run, serving
+
+from gd2raft.core.pool.links import Link, State
+from gd2raft.peers.links import client_port, probe
+from gd2raft.peers.links.probe import Probe
+from gd2raft.peers.names import Names
+from gd2raft.rpc.pool import ConnectionPool
+
+pytestmark = pytest.mark.fast
+
+HOST = "127.14.0.1"
+
+
+@contextlib.asynccontextmanager
+async def client_port_of(peer_id: str, *, mtu: int = 0) -> AsyncIterator[str]:
+    """Answer like a daemon that refuses plain HTTP."""
+
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
+            await reader.readuntil(b"\r\n\r\n")
+            ids = f"X-Gluster-Peer-Id: {peer_id}\r\nX-Gluster-Cluster-Id: {POOL}"
+            writer.write(f"HTTP/1.0 403 Forbidden\r\n{ids}\r\n\r\n".encode())
+            await reader.read()
+
+    listener = socket.create_server((HOST, 0))
+    if mtu:
+        drop_incoming(listener, larger_than=mtu)
+    async with await asyncio.start_server(answer, sock=listener):
+        yield f"{HOST}:{listener.getsockname()[1]}"
+
+
+@contextlib.asynccontextmanager
+async def port(*, accepts: bool) -> AsyncIterator[str]:
+    """Yield an address at which no program answers."""
+    with socket.socket() as sock:
+        sock.bind((HOST, 0))
+        if accepts:
+            sock.listen()
+        yield f"{HOST}:{sock.getsockname()[1]}"
+
+
+@contextlib.asynccontextmanager
+async def peer_port_of(peer_id: str) -> AsyncIterator[str]:
+    async with serving(rules=policy(peer_id)) as server:
+        yield server.address
+
+
+Port = contextlib.AbstractAsyncContextManager[str]
+
+
+def link_to(peer_port: Port, clients_port: Port) -> Link:
+    async def main() -> Link:
+        connections = ConnectionPool(policy(), {})
+        async with peer_port as address, clients_port as client, contextlib.AsyncExitStack() as end:
+            end.push_async_callback(connections.close)
+            record = peer_record(2, id="peer-b", addresses=(address,), client_addresses=(client,))
+            return await Probe(connections, Names()).test("peer-b", [address], record)
+
+    link: Link = run(main())
+    return link
+
+
+def test_a_sound_link_has_no_problem() -> None:
+    assert link_to(peer_port_of("peer-b"), client_port_of("peer-b")) == Link(State.WORKS)
+
+
+def test_a_closed_peer_port_is_named_if_the_daemon_answers_clients() -> None:
+    link = link_to(port(accepts=False), client_port_of("peer-b"))
+    assert link.state is State.PORT_BLOCKED
+    assert "Connection refused, although its daemon answers on port" in link.problem
+
+
+def test_another_daemon_is_not_taken_for_the_peer() -> None:
+    assert link_to(port(accepts=False), client_port_of("peer-z")).state is State.SILENT
+    assert link_to(peer_port_of("peer-z"), client_port_of("peer-z")).state is State.STRANGER
+
+
+def test_a_link_that_loses_large_packets_is_named_with_the_mtu() -> None:
+    link = link_to(peer_port_of("peer-b"), client_port_of("peer-b", mtu=1500))
+    assert link.state is State.LOSES_LARGE_PACKETS and "the full MTU of 655" in link.problem
+
+
+def test_a_frozen_daemon_is_no_fault_of_the_network(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(probe, "ANSWER_S", 0.2)
+    monkeypatch.setattr(client_port, "ANSWER_S", 0.2)
+    assert link_to(port(accepts=True), port(accepts=True)) == Link(State.STALLED)
