@@ -16,7 +16,8 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import NamedTuple
 
-from bench.chaos.network import Link
+from bench.chaos import lasting
+from bench.chaos.network import Link, both_ways
 from bench.chaos.pool import READY_S, Daemon, Pool
 from bench.rig.sides import wait_for
 
@@ -55,10 +56,6 @@ def leader_or_any(pool: Pool, dice: random.Random) -> int:
     )  # Always drawn, so that the sequence is independent of the leader.
     leader = pool.leader()
     return other if leader is None else leader
-
-
-def both_ways(left: list[int], right: list[int]) -> list[Link]:
-    return [link for a in left for b in right for link in ((a, b), (b, a))]
 
 
 def names(pool: Pool, numbers: list[int]) -> str:
@@ -421,6 +418,13 @@ FAULTS = (
     Fault(restore_the_leader, 2, (1.0, 8.0)),
     Fault(other_number_of_voters, 2, (3.0, 15.0), peers_min=5),
     Fault(detach_and_join, 3, (0.0, 5.0), peers_min=5),
+    Fault(lasting.stop_sending, 4, (0.0, 2.0)),
+    Fault(lasting.stop_receiving, 2, (0.0, 2.0)),
+    Fault(lasting.partition_partly, 5, (0.0, 2.0), peers_min=3),
+    Fault(lasting.drop_large_packets, 5, (0.0, 2.0)),
+    Fault(lasting.block_the_peer_port, 3, (0.0, 2.0)),
+    Fault(lasting.restart_far_away, 4, (0.0, 2.0)),
+    Fault(lasting.replace_a_voter, 5, (0.0, 2.0), peers_min=7),
 )
 
 

@@ -21,7 +21,7 @@ import subprocess
 import threading
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from bench.rig.namespaces import Host, RigError
 
@@ -36,6 +36,10 @@ Link = tuple[int, int]
 """(sender, receiver): numbers of hosts, counted from 0."""
 
 
+def both_ways(left: list[int], right: list[int]) -> list[Link]:
+    return [link for a in left for b in right for link in ((a, b), (b, a))]
+
+
 class Network:
     """The current faults of the links. Only one thread may call its methods."""
 
@@ -44,6 +48,7 @@ class Network:
         self._cut: Counter[Link] = Counter()  # faults may overlap
         self._routed: Counter[Link] = Counter()
         self._loss: dict[Link, int] = {}
+        self._dropped: dict[Link, str] = {}
         self._slow = _SlowLinks(hosts, rng)
 
     def __enter__(self) -> Network:
@@ -69,6 +74,17 @@ class Network:
         for link in links:
             self._loss.pop(link, None)
         self._apply({to for _, to in links})
+
+    @contextlib.contextmanager
+    def dropping(self, links: Sequence[Link], match: str) -> Iterator[None]:
+        """Drop the packets on these links that match an expression of nftables."""
+        self._dropped = dict.fromkeys(links, match)
+        self._apply({to for _, to in links})
+        try:
+            yield
+        finally:
+            self._dropped = {}
+            self._apply({to for _, to in links})
 
     def slow(self, links: Sequence[Link], delay_s: tuple[float, float]) -> None:
         """Delay each packet by a random time in the given range."""
@@ -114,6 +130,9 @@ class Network:
                 rules.append(
                     f"ip saddr {self._hosts[sender].address} numgen random mod 100 < {percent} drop"
                 )
+        for (sender, to), match in sorted(self._dropped.items()):
+            if to == receiver:
+                rules.append(f"ip saddr {self._hosts[sender].address} {match} drop")
         chain = "\n".join(["type filter hook input priority 0;", *rules])
         return f"table inet {TABLE} {{\n}}\ndelete table inet {TABLE}\ntable inet {TABLE} {{\nchain input {{\n{chain}\n}}\n}}\n"
 

@@ -19,7 +19,7 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from bench.chaos import appends, clients, commands, faults, restarts, tables, verdict
+from bench.chaos import appends, clients, commands, faults, lasting, restarts, tables, verdict
 from bench.chaos.appends import Appender
 from bench.chaos.clients import Client, Results
 from bench.chaos.commands import Commander
@@ -92,7 +92,7 @@ def _options(words: list[str]) -> argparse.Namespace:
         "--minutes", type=arguments.positive, default=1.0, help="of faults (default %(default)s)"
     )
     parser.add_argument(
-        "--peers", type=int, choices=(2, 3, 5), default=3, help="daemons (default %(default)s)"
+        "--peers", type=int, choices=(2, 3, 5, 7), default=3, help="daemons (default %(default)s)"
     )
     arguments.seed(parser, "of the faults and of what clients do")
     parser.add_argument(
@@ -206,6 +206,8 @@ class Chaos:
             pool.wait_healthy()
             clients.create_registers(pool, generations)
             self._fill(pool)
+            if not options.kill_all:
+                lasting.start_volume(pool)
             self._say(
                 f"{options.peers} daemons are up, {generations * clients.REGISTERS} registers"
             )

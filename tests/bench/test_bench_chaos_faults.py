@@ -164,6 +164,5 @@ def test_the_same_seed_injects_the_same_faults() -> None:
 
 @pytest.mark.fast
 def test_faults_that_need_five_peers_are_not_injected_into_three() -> None:
-    assert {"detach and join", "other number of voters"} == {f.name for f in faults.FAULTS} - {
-        f.name for f in faults.possible(3)
-    }
+    large = {"detach and join", "other number of voters", "replace a voter"}
+    assert large == {f.name for f in faults.FAULTS} - {f.name for f in faults.possible(3)}

@@ -223,6 +223,17 @@ class Namespaced:
     def plug(self) -> None:
         self._rig.plug(self._host)
 
+    @property
+    def host(self) -> Host:
+        return self._host
+
+    def set_switch_mtu(self, mtu: int) -> None:
+        """Make this machine's port of the switch drop larger packets without a notice."""
+        with self._rig.switch_network():
+            subprocess.run(
+                ["ip", "link", "set", f"p{self._host.number}", "mtu", str(mtu)], check=True
+            )
+
     def add_interface(self) -> None:
         self._rig.add_interface(self._host)
 
