@@ -84,6 +84,8 @@ def _pool(cluster: Json | None, paint: Paint) -> list[str]:
         return []
     online = sum(peer["online"] for peer in cluster["peers"])
     quorum = "" if cluster["quorum"] else ", " + paint("bad", "no quorum")
+    if cluster["quorum"] and cluster.get("cut-off"):
+        return [f"Peers:   {paint('bad', 'unknown, because this peer cannot reach the leader')}"]
     return [f"Peers:   {online} of {len(cluster['peers'])} online{quorum}"]
 
 

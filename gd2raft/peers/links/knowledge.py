@@ -148,7 +148,7 @@ class Links:
         witnesses = members if len(members) <= GROUP_MAX else {me, *voters}
         leader = member.store.status().leader
 
-        doubted, self._doubted = self._doubted, []
+        doubted = set(self._doubted)
         pairs = [Pair(by, target) for by in present & witnesses for target in sought]
         pairs += (pair for pair in doubted if present.issuperset(pair))
         if of_voters:
@@ -160,11 +160,13 @@ class Links:
         # A missing peer that answers knows what it cannot reach, and may reach other missing ones.
         first = Survey(links=links)
         found = [peer for peer in sought if first.answers(peer) and _is_usable(links, me, peer)]
-        pairs = [Pair(by, target) for by in found for target in (leader or me, me, *sought)]
+        targets = [leader or me, me, *(peer for peer in sought if peer not in found)]
+        pairs = [Pair(by, target) for by in found for target in targets]
         pairs += (pair for peer in behind for pair in both_ways(leader or me, peer))
         links |= await self.test_pairs(pair for pair in pairs if pair not in links)
 
         survey = Survey(links=links, missing=missing, behind=behind)
+        self._doubted = [pair for pair in self._doubted if pair not in doubted]
         self.doubt(survey.broken())
         return survey
 
