@@ -28,7 +28,9 @@ _SOCKET = struct.Struct("=4x48s16xI")  # From inet_diag_msg: the socket's id and
 _REPLY_S, _REPLY_BYTES = 5.0, 1 << 16
 _ENDS = struct.Struct("!HH16s16s")  # The first fields of inet_diag_sockid
 _ATTRIBUTE = struct.Struct("=HH")  # rtattr
-_INFO = struct.Struct("=68xI28xI16xQQ12xIII56xI")  # The fields of tcp_info that `_connection` names
+_INFO = struct.Struct(
+    "=52xII8xI28xI16xQQ12xIII56xI"
+)  # The fields of tcp_info that `_connection` names
 
 
 class Counts(NamedTuple):
@@ -51,6 +53,8 @@ class Connection(NamedTuple):
     rtt_s: float
     least_rtt_s: float
     counts: Counts
+    silent_s: float = 0.0
+    """The time since the other end last sent anything, even only an acknowledgement."""
 
 
 def established() -> dict[int, Connection]:
@@ -68,20 +72,23 @@ def established() -> dict[int, Connection]:
 
 def _connection(family: int, reply: bytes) -> Connection:
     socket_id, inode = _SOCKET.unpack_from(reply)
-    port, remote_port, *ends = _ENDS.unpack_from(socket_id)
+    port, remote_port, *addresses = _ENDS.unpack_from(socket_id)
     size = 4 if family == socket.AF_INET else 16
     # Importing pysyncobj replaces socket.inet_ntop with a function that works only on Windows.
-    local, remote = (canonical(str(ipaddress.ip_address(end[:size]))) for end in ends)
+    local, remote = (canonical(str(ipaddress.ip_address(end[:size]))) for end in addresses)
     at, info = _SOCKET.size, b""
     while at < len(reply):
         length, kind = _ATTRIBUTE.unpack_from(reply, at)
         if kind == _INET_DIAG_INFO:
             info = reply[at + _ATTRIBUTE.size : at + length]
         at += (length + 3) & ~3
-    fields = _INFO.unpack_from(info.ljust(_INFO.size, b"\0"))  # An old kernel has fewer fields.
+    padded = info.ljust(_INFO.size, b"\0")  # An old kernel has fewer fields.
+    since_data_ms, since_ack_ms, *fields = _INFO.unpack_from(padded)
     rtt_us, resent, sent, received, least_us, segments_in, segments_out, needless = fields
     counts = Counts(sent, received, segments_in, segments_out, resent, needless)
-    return Connection(inode, local, port, remote, remote_port, rtt_us / 1e6, least_us / 1e6, counts)
+    silent_s = min(since_data_ms, since_ack_ms) / 1e3
+    ends = local, port, remote, remote_port
+    return Connection(inode, *ends, rtt_us / 1e6, least_us / 1e6, counts, silent_s)
 
 
 def reset(inodes: AbstractSet[int]) -> None:

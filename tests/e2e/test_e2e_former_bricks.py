@@ -7,7 +7,7 @@ import signal
 import pytest
 from kit.backups import findings
 from kit.disks import shell
-from kit.pool import MakePool
+from kit.pool import MakePool, Pool
 from kit.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(500)]
@@ -15,11 +15,27 @@ pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(500)]
 NAMES = [f"f{number}" for number in range(20)]
 
 
-@pytest.mark.parametrize("command", ["peer replace", "replace-brick", "adopt-brick"])
-def test_writes_through_an_old_graph_reach_the_successor(make_pool: MakePool, command: str) -> None:
+QUICK_TIMEOUT = {"network.ping-timeout": "3"}
+
+
+def lists_clients_of(pool: Pool, address: str) -> bool:
+    return f"{address}:" in pool[0].gd2_done("volume", "status", "v", "clients").out.replace(
+        f"{address}:/", ""
+    )
+
+
+@pytest.mark.parametrize(
+    ("command", "options"),
+    [("peer replace", {}), ("replace-brick", QUICK_TIMEOUT), ("adopt-brick", QUICK_TIMEOUT)],
+    ids=["peer replace", "replace-brick", "adopt-brick"],
+)
+def test_writes_through_an_old_graph_reach_the_successor(
+    make_pool: MakePool, command: str, options: dict[str, str]
+) -> None:
+    """With the default timeouts, the bricks still list the dead clients after the replacement."""
     pool = make_pool(4, "namespaces").start().form(3 if command == "peer replace" else 4)
     first, _, former, successor = pool.peers
-    pool.made("v", peers=(0, 1, 2), replica=3, options={"network.ping-timeout": "3"})
+    pool.made("v", peers=(0, 1, 2), replica=3, options=options)
     pool.online("v")
     old_mount = pool.mount("v", 2).path
     for name in NAMES:
@@ -40,6 +56,15 @@ def test_writes_through_an_old_graph_reach_the_successor(make_pool: MakePool, co
         bricks = former.brick("v"), successor.brick("v")
         first.gd2_done("volume", "replace-brick", "v", *bricks, "commit", "force")
         new_brick = successor.brick_directory("v")
+    assert options or lists_clients_of(pool, former.address)
+
+    def has_forgotten_clients() -> bool:
+        alarms.update({"FORMER_BRICK"} & findings(first).keys())
+        return not lists_clients_of(pool, former.address)
+
+    alarms: set[str] = set()
+    until(has_forgotten_clients, "the dead connections have timed out", 120, every=1)
+    assert not alarms
     until(lambda: all((new_brick / n).read_text() == "old" for n in NAMES), "it is filled", 90)
     first.gd2_done("volume", "heal", "v", "--wait")
 

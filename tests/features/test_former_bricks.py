@@ -24,6 +24,7 @@ AWAY = records.FormerBrick(index=1, name="node2:/b", peer_id="2", absent_at=100.
 BACK = replace(AWAY, absent_at=190.0, returned_at=200.0)
 STRAY = replace(BACK, stray="old")
 LATER = 200.0 + SETTLE_S
+AWAY_AGAIN = replace(AWAY, absent_at=LATER)
 ADDRESS = "10.0.0.2"
 WATCHED = replace(AWAY, peer_id=peer_id(2), addresses=(ADDRESS,), absent_at=1000.0)
 
@@ -98,7 +99,7 @@ def test_a_client_that_misses_the_successor_has_the_old_graph(
         pytest.param(BACK, Sighting(True, ""), LATER, (None, True), id="settled"),
         pytest.param(BACK, Sighting(True, "old"), LATER, (STRAY, True), id="a client stays"),
         pytest.param(STRAY, Sighting(True, "old"), LATER, (STRAY, False), id="it is still there"),
-        pytest.param(STRAY, Sighting(False, ""), LATER, (None, True), id="it has left"),
+        pytest.param(STRAY, Sighting(False, ""), LATER, (AWAY_AGAIN, True), id="it has left"),
     ],
 )
 def test_a_check_follows_the_last_write_that_can_have_missed(former, seen, now, expected):
@@ -118,6 +119,7 @@ class Successor:
         self.view = self.pool.view
         self.store = SimpleNamespace(commit=self._commit)
         self.clients = {1: [], 3: []}
+        self.silent_s = 0.0
         self.formers_at_commits = []
         self._now = 0.0
         self._watch = former_bricks.Watch(self)
@@ -144,7 +146,8 @@ class Successor:
         answers = dict.fromkeys(peers, Answered(error="no answer"))
         brick_ids = {brick.peer_id: brick.id for brick in volume.bricks()}
         for number, addresses in self.clients.items():
-            answers[peer_id(number)] = Answered(value={brick_ids[peer_id(number)]: addresses})
+            silences = dict.fromkeys(addresses, self.silent_s)
+            answers[peer_id(number)] = Answered(value={brick_ids[peer_id(number)]: silences})
         return answers
 
 
@@ -167,6 +170,16 @@ def test_a_client_that_reaches_only_the_other_bricks_keeps_the_watch_going(monke
     successor.look(5000.0 + SETTLE_S)
     assert successor.formers() == (replace(former, stray=ADDRESS),)
     assert records.due_of(successor.view(), "v") is not None
+
+
+def test_only_a_client_that_was_heard_after_the_replacement_proves_a_return(monkeypatch):
+    successor = Successor(monkeypatch, WATCHED)
+    successor.clients[1] = [ADDRESS]
+    successor.silent_s = 15.0
+    successor.look(WATCHED.absent_at + 5)
+    assert successor.formers() == (WATCHED,)
+    successor.look(WATCHED.absent_at + 16)
+    assert successor.formers()[0].returned_at
 
 
 def test_the_absence_lasts_until_the_last_look_that_the_bricks_answered(monkeypatch):

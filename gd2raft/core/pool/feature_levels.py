@@ -111,6 +111,10 @@ Feature = Literal[
     "overlapping-moves",
     "sharded-subdirectories",
     "former-bricks",
+    "compared-bricks",
+    "heard-clients",
+    "spread-tops",
+    "upgrade-checks",
     "adopted-bricks",
     "listed-addresses",
 ]
@@ -238,6 +242,14 @@ FEATURES: Mapping[Feature, int] = {
     "sharded-subdirectories": 9,
     # An older daemon would neither watch for a replaced server nor report its bricks' clients.
     "former-bricks": 10,
+    # An older daemon would never compare its new brick with the others.
+    "compared-bricks": 11,
+    # An older daemon cannot say when it last heard from the clients of its bricks.
+    "heard-clients": 11,
+    # An older daemon would not create the top directories on the new sets of a grown volume.
+    "spread-tops": 11,
+    # An older daemon cannot read the cause of the check after an upgrade.
+    "upgrade-checks": 11,
     # An older daemon would start a brick from the directory of another one, and lacks the steps.
     "adopted-bricks": 10,
     # An older leader would refuse the field with which `gluster peer probe` lists an address.

@@ -5,11 +5,14 @@ They count the former brick as a copy, so their writes miss its successor and le
 successor is then in the position of a brick that has crashed, and gets the same check and repair.
 
 The successor's peer watches the clients of the set. It disconnects none of them, because their
-programs would get errors.
+programs would get errors. A brick lists a dead client for about 40 seconds, so only a client that
+has been heard since the replacement proves a return.
 """
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import time
 from collections.abc import Iterable, Iterator
 
@@ -28,6 +31,7 @@ from gd2raft.features.check import automatic, records
 from gd2raft.features.check.records import FORMER, FormerBrick, FormerBricks
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.volume_clients import connected_clients
+from gd2raft.process import connections
 from gd2raft.queries.built_in import Nothing
 
 LOOK_S = 2.0
@@ -98,7 +102,33 @@ async def _client_addresses(
     return found
 
 
+async def _client_silences(
+    context: FeatureContext, volume: model.Volume, nothing: Nothing
+) -> dict[str, dict[str, float]]:
+    """Return for how many seconds each of those addresses has sent nothing to its brick."""
+    clients = await _client_addresses(context, volume, nothing)
+    established: Iterable[connections.Connection] = ()
+    with contextlib.suppress(OSError):  # Every listed client then counts as heard.
+        established = (await asyncio.to_thread(connections.established)).values()
+    silences: dict[tuple[int, str], float] = {}
+    for each in established:
+        ends = each.port, each.remote
+        silences[ends] = min(each.silent_s, silences.get(ends, each.silent_s))
+    found: dict[str, dict[str, float]] = {}
+    for brick in context.bricks(volume):
+        if brick.id not in clients:
+            continue
+        port = context.processes.port_of(brick.path)
+        found[brick.id] = {}
+        for address in clients[brick.id]:
+            if not silences or (port, address) in silences:  # Or else it has just been closed.
+                found[brick.id][address] = silences.get((port, address), 0.0)
+    return found
+
+
 CLIENTS = Query("client-addresses", _client_addresses, arguments=Nothing, members_only=True)
+SILENCES = Query("client-silences", _client_silences, arguments=Nothing, members_only=True)
+QUERIES = (CLIENTS, SILENCES)
 
 
 class Sighting(msgspec.Struct, frozen=True):
@@ -136,6 +166,8 @@ def advance(
         return (former if now < former.absent_at + WATCH_S else None), False
     if seen.stray is None or now < former.returned_at + SETTLE_S:
         return former, False
+    if not seen.is_back:  # It has vanished again, and can return with the same old graph.
+        return replace(former, returned_at=0.0, absent_at=now, stray=""), True
     if not seen.stray:
         return None, True
     # The client may stay for long, so what it has written so far is repaired meanwhile.
@@ -162,7 +194,8 @@ class Watch:
             await self._store(volume, former, replace(former, absent_at=now))
             return LOOK_S
         seen = await self._look(volume, former)
-        new, is_due = advance(former, seen, now, self._absent_at.get(key, former.absent_at))
+        absent_at = max(self._absent_at.get(key, 0.0), former.absent_at)
+        new, is_due = advance(former, seen, now, absent_at)
         if not seen.is_back and seen.stray is not None:
             self._absent_at[key] = now
         since = former.absent_at - CLOCK_MARGIN_S
@@ -182,13 +215,27 @@ class Watch:
         context = self._context
         view = self._context.view()
         (bricks,) = (s.bricks for s in volume.subvols if former.index in _indices(s.bricks))
-        peers = sorted({brick.peer_id for brick in bricks})
-        clients = (await CLIENTS.send(context, volume, Nothing(), peers=peers)).merged()
+        clients = await self._heard_clients(volume, bricks, former.absent_at)
         successor = next(brick for brick in bricks if brick.index == former.index)
         others = [clients[b.id] for b in bricks if b is not successor and b.id in clients]
         addresses = _own_addresses(view, former)
         is_online = former.peer_id in context.online()
         return sighting(addresses, clients.get(successor.id), others, is_online=is_online)
+
+    async def _heard_clients(
+        self, volume: model.Volume, bricks: Iterable[model.Brick], since: float
+    ) -> dict[str, list[str]]:
+        """Return the addresses that each brick has heard after the time `since`, by brick id."""
+        context = self._context
+        peers = sorted({brick.peer_id for brick in bricks})
+        if not feature_levels.enabled(context.view(), "heard-clients"):
+            return (await CLIENTS.send(context, volume, Nothing(), peers=peers)).merged()
+        elapsed_s = time.time() - since
+        replies = await SILENCES.send(context, volume, Nothing(), peers=peers)
+        heard = {}
+        for brick_id, silences in replies.merged().items():
+            heard[brick_id] = [each for each, silent_s in silences.items() if silent_s < elapsed_s]
+        return heard
 
     async def _store(self, volume: model.Volume, old: FormerBrick, new: FormerBrick | None) -> None:
         """Replace one entry of the record. The next look repeats a commit that has failed."""
