@@ -16,10 +16,10 @@ from gd2raft.core.copies import parity
 from gd2raft.core.copies.entries import DIRTY, shard_of
 from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.stored_format import StoredFile, Traces
+from gd2raft.core.volumes.volume_paths import REMOVE_ME_GFID
 
 FILES_MAX, SAMPLE_S = 32, 2.0
 HEAD_BYTES = 4096
-REMOVE_ME_GFID = b"77dd5a45-dbf5-4592-b31b-b440382302e9"
 LAYOUT, SHARDED_SIZE = "trusted.glusterfs.dht", "trusted.glusterfs.shard.file-size"
 
 
@@ -66,7 +66,7 @@ def _exceeds_first_shard(file: str) -> bool:
 def _marks_deletion(file: str) -> bool:
     """Recognize a marker in .shard/.remove_me, which carries the length of a deleted file."""
     names = (key for key in os.listxattr(file) if key.startswith("trusted.gfid2path."))
-    return any(attribute(file, key).startswith(REMOVE_ME_GFID) for key in names)
+    return any(attribute(file, key).startswith(REMOVE_ME_GFID.encode()) for key in names)
 
 
 def _stored(file: str, size: int) -> StoredFile:

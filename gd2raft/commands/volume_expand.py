@@ -325,6 +325,9 @@ def steps_and_changes(
     )
     make = sizing.make(spots)
     facts = new_bricks.claims_with_facts(view, volume, fresh, len(looks) + len(make))
+    had_one_set = len(list(volume.bricks())) == volume.set_size
+    if had_one_set and not shape.raised and enabled(view, "spread-tops"):
+        grown = msgspec.structs.replace(grown, spreading_top=True)
     first, after, last = in_order(view, volume, grown, fresh, good)
     directories = () if shape.raised else claim_directories(view, volume)
     if directories and volume.state is VolumeState.STARTED:
@@ -406,7 +409,11 @@ def in_order(
     last = plan.put(view, key, grown)
     if volume.state is not VolumeState.STARTED:
         return last, (), ()
-    joining = plan.put(view, key, msgspec.structs.replace(volume, joining=grown.subvols))
+    # The new bricks' peers must know the flag before any client asks them for a port.
+    growing = msgspec.structs.replace(
+        volume, joining=grown.subvols, spreading_top=grown.spreading_top
+    )
+    joining = plan.put(view, key, growing)
     if good and volume.kind == "distribute":
         return joining, (follow_on_peers(grown, bricks=fresh), brick_change.heal(grown)), (last,)
     if good:

@@ -65,6 +65,7 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     is ("hold"), or rises as soon as all peers support the next one ("finish").
 
     `restored_at` is the revision of the export or the log from which this pool was made, or 0.
+    `raised_from` is the level before the first upgrade that release 1.4.0 or later finished, or 0.
     """
 
     id: str
@@ -74,6 +75,7 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     feature_level: int = FIRST_FEATURE_LEVEL
     upgrade: Literal["auto", "hold", "finish"] = "auto"
     restored_at: int = 0
+    raised_from: int = 0
 
 
 class Maintenance(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -288,6 +290,8 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     option_order: tuple[str, ...] = ()
     # Client access lists that were removed since the start, but that running bricks may still have.
     lifted: tuple[str, ...] = ()
+    # The volume has grown from one set, and its new sets may lack directories (second_set.py).
+    spreading_top: bool = False
 
     def pending_name(self, brick: Brick) -> str:
         """Return the NAME in trusted.afr.NAME, where other copies record this brick's pending

@@ -29,7 +29,7 @@ from gd2raft.extension.checks import check_feature
 from gd2raft.extension.feature import Feature
 from gd2raft.gluster.built_in_queries import QUERIES
 from gd2raft.gluster_cli.table import PLACEHOLDERS, PROCEDURES
-from gd2raft.healing import half_created, missed_writes, missing_links
+from gd2raft.healing import half_created, missed_writes, missing_links, shard_directories
 from gd2raft.healing.marking import DIRTY_ROOT, UNRECORDED
 from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.steps.step import StepCode
@@ -134,6 +134,7 @@ def _built_in() -> Feature:
             *QUERIES,
             DIRTY_ROOT,
             UNRECORDED,
+            shard_directories.MARK,
             *fragments.QUERIES,
             half_created.REMOVE,
             missing_links.MISSING,

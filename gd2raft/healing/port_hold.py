@@ -1,16 +1,20 @@
-"""Keeps clients from learning a replica's port until it is safe for them to connect."""
+"""Keeps clients from learning a brick's port until it is safe for them to connect."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 
+from gd2raft.core import model
+from gd2raft.core.volumes import second_set
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations.exchange import AskPeer
-from gd2raft.healing import missed_writes, new_replicas
+from gd2raft.healing import missed_writes, new_replicas, shard_directories
 
 RECORD_S = 8.0
 """A new mount fails if it has reached no brick after ten seconds."""
+LAST_S = 1.5
+"""The head start of a volume's old set (core/volumes/second_set.py)."""
 
 
 class PortHold:
@@ -30,13 +34,20 @@ class PortHold:
             self._running[path] = task
             task.add_done_callback(lambda _: self._running.pop(path))
         await asyncio.shield(self._running[path])
+        volume = self._volume_of(path)
+        if volume and second_set.answers_last(volume, self._context.peer_id, path):
+            await asyncio.sleep(LAST_S)
+
+    def _volume_of(self, path: str) -> model.Volume | None:
+        view = self._context.view()
+        claim = view.brick_claims(self._context.peer_id).get(path)
+        return view.volume(claim.volume) if claim else None
 
     async def _prepare(self, path: str) -> None:
         context = self._context
         status = self._context.processes.status
-        claim = context.view().brick_claims(context.peer_id).get(path)
-        volume = context.view().volume(claim.volume) if claim else None
-        if volume is None or volume.kind != "replicate":
+        volume = self._volume_of(path)
+        if volume is None or volume.kind == "distribute":
             return
         is_first = self._seen.get(path) != status(path).since
         if is_first:
@@ -45,8 +56,13 @@ class PortHold:
         for brick in context.bricks(volume):
             if brick.path != path:
                 continue
+            is_replica = volume.kind == "replicate"
+            if is_first and is_replica:
+                await new_replicas.prepare(context, volume, brick)  # It needs the empty root.
             if is_first:
-                await new_replicas.prepare(context, volume, brick)
+                await shard_directories.prepare(context, volume, brick)
+            if not is_replica:
+                continue
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(RECORD_S):
                     await missed_writes.record(context, self._ask_peer, volume, brick)

@@ -111,7 +111,10 @@ class PoolUpgrade:
         assert item is not None and guard is not None, (
             "internal error: the pool's records are missing"
         )
-        raised = msgspec.structs.replace(cluster, feature_level=level, upgrade="auto")
+        raised_from = cluster.raised_from or cluster.feature_level
+        raised = msgspec.structs.replace(
+            cluster, feature_level=level, upgrade="auto", raised_from=raised_from
+        )
         expect = (
             Expect(model.CLUSTER, item.modified),
             Expect(PEERS_GUARD, guard.modified),

@@ -18,7 +18,7 @@ from gd2raft.commands.step_kinds import (
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.unknown import Incomplete
-from gd2raft.core.volumes import removal, suspect_copies
+from gd2raft.core.volumes import new_copies, removal, suspect_copies
 from gd2raft.core.volumes.heal_sources import Found, is_lost, staying
 from gd2raft.core.volumes.rating import Unconfirmed
 from gd2raft.core.volumes.removal import Need
@@ -37,6 +37,8 @@ from gd2raft.tasks import loop_time
 
 HEAL_S, POLL_S = 10.0, 0.5
 """Time allowed for self-heal. A script that resets bricks in turn leaves it little to do."""
+COMPARISON_S = 30.0
+"""Time allowed until a new brick that has been healed has also been compared."""
 SEARCH_S = 80.0
 """No further page of a heal backlog is read after this time, so that the client gets an answer."""
 
@@ -61,7 +63,10 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
             return {}
         if need.lasting:
             raise _refusal_for_damage(context.view(), volume, arguments, need)
-        if last:
+        if need.awaits_comparison:
+            if volume.state is not model.VolumeState.STARTED or loop_time() >= began + COMPARISON_S:
+                raise _refusal_for_comparison(context.view(), volume, arguments, need)
+        elif last:
             raise _refusal(context.view(), volume, arguments, need, found)
         await hurry(context.features, volume, number)
         await asyncio.sleep(POLL_S)
@@ -107,6 +112,24 @@ def _refusal_for_unknown(
         hint=f"repeat this command after `gd2 volume heal {volume.name} --wait`. Going ahead now "
         "loses the files that too few other bricks have. To accept that, as you must if the disk "
         f"has failed permanently, {accept}",
+    )
+
+
+def _refusal_for_comparison(
+    view: model.View, volume: model.Volume, arguments: BrickRedundant, need: Need
+) -> StepFailed:
+    name = volume.name
+    names = {brick.id: brick_name(view, brick) for brick in volume.bricks()}
+    causes = "; ".join(f"{names[brick.id]} {new_copies.NOT_COMPARED}" for brick in need.behind)
+    wait = f"`gd2 volume heal {name} --wait`"
+    if volume.state is not model.VolumeState.STARTED:
+        wait = f"`gd2 volume start {name}` and {wait}"
+    return StepRefused(
+        f"volume {name} still needs {', '.join(names[b] for b in arguments.leaving)}, because "
+        f"{causes}",
+        hint=f"repeat this command after {wait}. Going ahead now loses any file that self-heal has "
+        f"skipped. To accept that, add accept-loss to the `gd2` command, or first run `gluster "
+        f"volume set {name} {new_copies.AWAIT_COMPARISON} off`",
     )
 
 

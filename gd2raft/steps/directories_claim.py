@@ -24,6 +24,7 @@ import asyncio
 import contextlib
 import errno
 import os
+import stat
 import threading
 import time
 import uuid
@@ -44,6 +45,9 @@ log = structlog.get_logger("steps")
 MARK, NOTHING_PENDING = "trusted.glusterfs.dht.mds", bytes(4)
 LAYOUT, ALL_HASHES = "trusted.glusterfs.dht", bytes(4) + b"\xff" * 4
 """The layout ends with the range of hashes. Only a client that uses one set gives it all."""
+NO_HASHES = bytes(16)
+NEW_ROOT = (0, 0, 0o755)
+"""The owner, the group and the mode of a new brick's root."""
 INTERNAL = ".glusterfs"
 BATCH = 100
 """The step can be cancelled after this many directories."""
@@ -61,6 +65,7 @@ async def claim(context: StepContext, arguments: ClaimDirectories, position: str
         is_followed = position in _following and not _following[position].stopped.is_set()
         # Without a volume id, the brick's disk is lost.
         if not is_followed and await in_thread(volume_id_of, arguments.path) is not None:
+            await in_thread(_claim_root, arguments.path)
             claims = Claims(arguments.path)
             cleanup.callback(claims.close)
             # If the first pass is short, the plan's step after the commit makes the second.
@@ -75,6 +80,18 @@ async def claim(context: StepContext, arguments: ClaimDirectories, position: str
                 "directory claims", lambda: _supervise(context, arguments.volume, position)
             )
     yield Progress(position, ended=True)
+
+
+def _claim_root(brick: str) -> None:
+    """Give a root that differs from a new brick's a layout without hashes.
+
+    The root has no mark. Clients take its attributes from a set that has a layout, and divide the
+    hashes as if there were none.
+    """
+    status = os.stat(brick)
+    if (status.st_uid, status.st_gid, stat.S_IMODE(status.st_mode)) != NEW_ROOT:
+        with contextlib.suppress(FileExistsError):
+            os.setxattr(brick, LAYOUT, NO_HASHES, os.XATTR_CREATE)
 
 
 async def _supervise(context: StepContext, name: str, position: str) -> None:

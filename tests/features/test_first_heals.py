@@ -14,6 +14,7 @@ from running_controllers import ControllerHost
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.volumes import new_copies
 from gd2raft.features.check import due_checks, first_heals, records
 
 pytestmark = pytest.mark.fast
@@ -40,7 +41,7 @@ def started(level: int = FEATURE_LEVEL) -> Pool:
 def test_a_command_records_the_bricks_that_join_an_existing_set(command, fields, unfilled) -> None:
     pool = started()
     assert pool.do(command, **fields).outcome == "done"
-    assert records.unfilled(pool.view(), "v") == unfilled
+    assert new_copies.unfilled(pool.view(), "v") == unfilled
 
 
 def test_a_volume_is_not_healed_while_marks_remain_or_a_crash_may_have_erased_them() -> None:
@@ -80,7 +81,7 @@ def test_the_record_ends_after_a_quiet_time_that_an_emptied_brick_starts_over(mo
             for epoch, unfilled in ((0, (1,)), (1, (1,)), (1, ())):
                 stored = volume.with_bricks(lambda brick, epoch=epoch: replace(brick, epoch=epoch))
                 await leader.write({model.volume_key("v"): stored, **filling})
-                assert records.unfilled(leader.view(), "v") == unfilled
+                assert new_copies.unfilled(leader.view(), "v") == unfilled
                 clock.now += due_checks.QUIET_S
 
     asyncio.run(body())

@@ -17,7 +17,7 @@ def test_clients_share_one_survey_and_get_the_port_at_its_deadline(monkeypatch, 
 
     view = SimpleNamespace(
         brick_claims=lambda _: {path: SimpleNamespace(volume="v")},
-        volume=lambda _: SimpleNamespace(kind="replicate"),
+        volume=lambda _: SimpleNamespace(kind="replicate", options={}, spreading_top=False),
     )
     context = SimpleNamespace(
         peer_id="peer",

@@ -183,7 +183,10 @@ def until_check_ends(session: Session, *path: str) -> Response:
 
 
 def until_healed(session: Session, volume: str) -> Response:
-    """Return the heal summary once nothing is pending, or raise Problem if waiting cannot help."""
+    """Return the heal summary once nothing is pending and all new bricks have been compared.
+
+    Raise Problem if waiting cannot help.
+    """
     session.get("volumes", volume, "heal-count")  # A volume that cannot heal fails at once.
     poll, most, triggered_at = Poll(session), 1, -math.inf
     least, progress_at = math.inf, time.monotonic()
@@ -201,7 +204,8 @@ def until_healed(session: Session, volume: str) -> Response:
                 down = [brick["name"] for brick in summary.data if not brick["connected"]]
                 if not down and not (left := _healable(volume, summary.data)):
                     require_no_blocker(session, volume, LASTING)  # A brick may have just started.
-                    return summary
+                    if not _awaits_comparison(poll, volume):
+                        return summary
             if down:
                 poll.tolerate(_unreachable(down[0]))
             else:
@@ -213,6 +217,7 @@ def until_healed(session: Session, volume: str) -> Response:
                 least, progress_at = left, time.monotonic()
             elif time.monotonic() > progress_at + STALLED_S:
                 require_no_blocker(session, volume)
+                _require_no_obstacle(session, volume)
                 least, progress_at = left, time.monotonic()
             most = max(most, left)
             text = f"waiting for a brick on {down[0]}" if down else f"entries left: {left}"
@@ -222,6 +227,27 @@ def until_healed(session: Session, volume: str) -> Response:
             fraction = 1 - left / most if filled is None else filled
             bar.show(f"heal of {volume}: {text}", None if down else fraction)
     raise AssertionError
+
+
+def _awaits_comparison(poll: Poll, volume: str) -> bool:
+    """Return whether a new brick has yet to be compared. A daemon that is silent proves nothing."""
+    try:
+        answer = poll.get("refills", query={"volume": volume})
+    except Problem as problem:
+        if problem.exit_code == NOT_FOUND:  # An older daemon does not know the route.
+            return False
+        raise
+    return answer is None or any(each.get("uncompared") for each in answer.data)
+
+
+def _require_no_obstacle(session: Session, volume: str) -> None:
+    for refill in refills_of(session, volume):
+        if obstacle := refill.get("obstacle"):
+            raise Problem(
+                f"self-heal has finished, but the new brick {refill['host']}:{refill['path']} "
+                f"cannot be compared with the others: {obstacle}",
+                hint="the comparison continues when that has changed; see `gd2 health`",
+            )
 
 
 def refills_of(session: Session, volume: str = "") -> list[dict[str, Any]]:

@@ -109,6 +109,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     bypassed: Whether this is a link file in a set in which clients do not look for its name.
     sought: Whether clients look for the name in this set. It is None if they search all sets for a
         name that they do not find, or if that is unknown.
+    hashed: Whether the name is missing, although its directory's layout assigns it to this set.
     other_processor: Whether only clients that hash the name in the other way look for it in this
         set (see brick/name_hash.py).
     twin: Whether the brick has the same directory under another name too, and if this one has files.
@@ -140,6 +141,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     visible: str = ""
     bypassed: bool = False
     sought: bool | None = None
+    hashed: bool = False
     other_processor: bool = False
     twin: Twin = ""
     name_is_newer: bool = False

@@ -16,7 +16,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.storage import device_choice, devices
 from gd2raft.core.storage.placement import Spot
-from gd2raft.core.volumes import availability
+from gd2raft.core.volumes import availability, new_copies
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.option_values import integer
 from gd2raft.core.volumes.rating import Fault, copies_of
@@ -93,6 +93,17 @@ def awaited(
     faults = stored_faults(view, volume.subvol_of(brick).bricks, online)
     lacking = availability.awaited_by_move(volume, copies_of(faults), brick, can_wait=True)
     return ", and ".join(f"{brick_name(view, each)} {faults[each.id].why}" for each in lacking)
+
+
+def awaited_comparison(
+    view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
+) -> str:
+    """Describe the new bricks whose comparison a working brick must wait for, or return ""."""
+    if is_dead(view, brick, online):
+        return ""
+    others = [each for each in volume.subvol_of(brick).bricks if each.id != brick.id]
+    new = [each for each in new_copies.uncompared(view, volume) if each in others]
+    return ", and ".join(f"{brick_name(view, each)} {new_copies.NOT_COMPARED}" for each in new)
 
 
 def is_progressing(

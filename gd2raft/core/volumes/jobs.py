@@ -14,6 +14,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.model import Record
+from gd2raft.core.volumes import second_set
 
 JOBS = "jobs/"
 RESULTS = "job-results/"
@@ -41,6 +42,7 @@ def for_clients(
     While a job changes the layouts, clients also cache no lookups, which would keep the old ones.
     The job is paused unless all of the volume's peers are `online`, which can take days.
     """
+    volume = second_set.for_clients(volume)
     if not volume.job:
         return volume
     options = {**volume.options, LOOKUP_OPTIMIZE: "off"}

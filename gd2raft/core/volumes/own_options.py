@@ -18,6 +18,13 @@ OWN_OPTIONS = (
         "off, the check only reports them.",
     ),
     Option(
+        name="user.await-comparison",
+        type="bool",
+        default="on",
+        help="Refuse to give up a working brick while its data would be left only on new bricks "
+        "that have not been compared yet.",
+    ),
+    Option(
         name="user.careful-migration",
         type="bool",
         help="Choose who moves the files of a rebalance or a remove-brick: only gd2raft's own mover "

@@ -15,6 +15,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.volumes.availability import Copies, Copy
 from gd2raft.core.volumes.known_damage import Damage
+from gd2raft.core.volumes.new_copies import NOT_COMPARED
 
 
 class Fault(msgspec.Struct, frozen=True):
@@ -43,6 +44,10 @@ class Damaged(Fault, frozen=True):
     """The fault of a brick that has no other fault than its known damage."""
 
 
+class Uncompared(Fault, frozen=True):
+    """The fault of a new brick that has no marks against it, but may still lack files."""
+
+
 class Evidence(msgspec.Struct, frozen=True, kw_only=True):
     """What is known about one brick. The defaults describe a complete copy.
 
@@ -56,6 +61,7 @@ class Evidence(msgspec.Struct, frozen=True, kw_only=True):
     interrupted: It has files whose last change was cut off by a crash.
     index_incomplete: It has not finished searching for the marks that its full disk kept unlisted.
     joining: It has just started, and still lacks clients.
+    uncompared: It is new, and has not been compared. Only callers that give up a brick add this.
     damage: What a feature, such as a check, has found wrong with its files.
     """
 
@@ -71,6 +77,7 @@ class Evidence(msgspec.Struct, frozen=True, kw_only=True):
     interrupted: bool = False
     index_incomplete: bool = False
     joining: bool = False
+    uncompared: bool = False
     damage: Damage | None = None
 
     @property
@@ -126,6 +133,7 @@ _UNREAD = Fault(Copy.UNKNOWN, "does not respond", passing=True)
 _JOINING = Fault(
     Copy.JOINING, "has just started, and not all clients have reconnected to it", passing=True
 )
+_UNCOMPARED = Uncompared(Copy.STALE, NOT_COMPARED, passing=True)
 RULES: Sequence[Rule] = (
     _rolled_back,
     when(lambda own: own.reset, _RESET),
@@ -137,6 +145,7 @@ RULES: Sequence[Rule] = (
     _interrupted,
     _index_incomplete,
     when(lambda own: own.joining, _JOINING),
+    when(lambda own: own.uncompared, _UNCOMPARED),
     _damaged,
 )
 """The first rule that applies gives a brick's fault. `without_damage` needs damage to be last."""

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.volumes import heal_sources, rating, stored_evidence, suspect_copies
+from gd2raft.core.volumes import heal_sources, new_copies, rating, stored_evidence, suspect_copies
 from gd2raft.core.volumes.heal_sources import Found
 from gd2raft.core.volumes.known_damage import Damage
 from gd2raft.core.volumes.rating import Evidence, Fault
@@ -34,6 +34,11 @@ class Need(NamedTuple):
     lasting: bool = False
     spreads: bool = False
 
+    @property
+    def awaits_comparison(self) -> bool:
+        """Whether the only reason is that new bricks have not been compared yet."""
+        return all(isinstance(self.faults[brick.id], rating.Uncompared) for brick in self.behind)
+
 
 def need_for(
     view: model.View,
@@ -47,12 +52,17 @@ def need_for(
     offline = conditions.lost_bricks(view, subvol.bricks)
     offline -= {brick for brick, found in marks[1].items() if found.online}
     evidence = _evidence(view, volume, subvol, leaving, marks, heals=not offline)
-    faults, kept = rating.rate(subvol, evidence), heal_sources.staying(subvol, leaving)
+    # A brick that is already gone is no evidence for a repair, and its set needs a new one.
+    present = any(not (b in offline or evidence[b].is_absent) for b in leaving)
+    if present:
+        for brick in new_copies.awaited_by_commands(view, volume):
+            if brick in subvol.bricks:
+                evidence[brick.id] = replace(evidence[brick.id], uncompared=True)
+    faults = rating.rate(subvol, evidence)
+    kept = heal_sources.staying(subvol, leaving)
     damage = {b.id: found for b in kept if (found := evidence[b.id].damage)}
     if behind := heal_sources.too_few(subvol, leaving, faults):
         return Need(behind, faults, damage, lasting=len(kept) - len(damage) < subvol.data_count)
-    # A brick that is already gone is no evidence for a repair, and its set needs a new one.
-    present = any(not (b in offline or evidence[b].is_absent) for b in leaving)
     if present and (wrong := {b: found for b, found in damage.items() if found.spreads}):
         return Need([b for b in kept if b.id in wrong], faults, wrong, lasting=True, spreads=True)
     return Need([], faults, {})

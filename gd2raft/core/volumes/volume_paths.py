@@ -9,6 +9,9 @@ import msgspec
 from gd2raft.core.plan import Refused
 
 ROOT_GFID = "00000000-0000-0000-0000-000000000001"
+SHARDS_GFID = "be318638-e8a0-4c6d-977d-7a937aa84806"
+REMOVE_ME_GFID = "77dd5a45-dbf5-4592-b31b-b440382302e9"
+"""The shard xlator gives these gfids to /.shard and to /.shard/.remove_me in every volume."""
 PATH_BYTES_MAX = 4095
 
 Gfid = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f-]{36}\Z")]

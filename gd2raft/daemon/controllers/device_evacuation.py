@@ -1,7 +1,8 @@
 """Moves bricks off failed devices and drained peers with replace-brick, on the leader.
 
 All progress is in the state, so a new leader continues the work. A device is `failed`, a new brick
-is `filling` until self-heal has finished, and the old brick's space is kept until then.
+is `filling` until self-heal has finished, and the old brick's space is kept until the new one
+has also been compared with the rest of its set.
 
 Dead bricks go first. A working brick moves only while the rest of its set is online and complete,
 and each peer fills only a few bricks at once (core/storage/evacuation.py). If a brick cannot be
@@ -33,7 +34,7 @@ from gd2raft.core.storage import device_choice, devices, disk_copies, drains, ev
 from gd2raft.core.storage.devices import Device, Hold, Space, State
 from gd2raft.core.storage.drains import Reason
 from gd2raft.core.storage.placement import Spot
-from gd2raft.core.volumes import heal_blockers, open_files
+from gd2raft.core.volumes import heal_blockers, new_copies, open_files
 from gd2raft.core.volumes.rating import Fault, without_damage
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Controller
@@ -165,7 +166,8 @@ async def _follow_refill(context: FeatureContext, key: str) -> None:
     elif space.is_kept:
         if found := devices.find_successor(view, space):
             volume, successor = found
-            if devices.is_filling(view, successor):
+            is_compared = successor not in new_copies.uncompared(view, volume)
+            if devices.is_filling(view, successor) or not is_compared:
                 return
             # A successor in a directory has no `filling` mark.
             if not successor.device and not await _is_filled(context, volume, successor):
@@ -181,6 +183,8 @@ async def _follow_directories(context: FeatureContext, peer_id: str) -> None:
     peer = model.load(key, item.value, model.Peer)
     finished = set()
     for place, found in drains.moved_directories(context.view(), peer).items():
+        if found is not None and found[1] in new_copies.uncompared(context.view(), found[0]):
+            continue
         if found is None or await _is_filled(context, *found):
             finished.add(place)
     if peer.drain is not None and finished:
@@ -276,6 +280,8 @@ class _Round:
         volume, brick = found
         needed = "it may still work, so it stays until the rest of its set is online and complete"
         if others := evacuation.awaited(view, volume, brick, context.online()):
+            return Wait(f"{needed}, but {others}")
+        if others := evacuation.awaited_comparison(view, volume, brick, context.online()):
             return Wait(f"{needed}, but {others}")
         target = self._placement().find(volume, brick)
         if target is None:

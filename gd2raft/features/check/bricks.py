@@ -25,13 +25,14 @@ from gd2raft.core import model
 from gd2raft.core.copies.entries import Look, SetShape, shape_of
 from gd2raft.core.findings import brick_name
 from gd2raft.core.pool import feature_levels
+from gd2raft.core.volumes.new_copies import unfilled
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import signatures
 from gd2raft.features.check.batches import Batches
 from gd2raft.features.check.channel import Channel
 from gd2raft.features.check.commands import can_repair
-from gd2raft.features.check.records import Run, unfilled
+from gd2raft.features.check.records import Run
 from gd2raft.features.check.rules import marks
 from gd2raft.features.check.rules.sites import Site
 from gd2raft.features.check.scan import requests, usage_counts

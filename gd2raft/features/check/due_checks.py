@@ -11,9 +11,10 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions, health_checks
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import heal_blockers, jobs
+from gd2raft.core.volumes.new_copies import unfilled
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted, listed
-from gd2raft.features.check.records import Cause, Due, Run, due_of, unfilled
+from gd2raft.features.check.records import Cause, Due, Run, due_of
 
 AUTOMATIC_REPAIR = "user.automatic-repair"
 ROUNDS_MAX = 3
@@ -121,7 +122,8 @@ def urgent_cause(view: model.View, volume: model.Volume, due: Due) -> str:
 
 def start_time(due: Due, last: Run | None, quiet_since: float, *, urgent: bool) -> float:
     """Return the earliest start in epoch seconds. `last` is the volume's run, which has ended."""
-    earliest = 0.0 if urgent else quiet_since + QUIET_S
+    is_undisturbed = due.cause == "upgrade"
+    earliest = 0.0 if urgent or is_undisturbed else quiet_since + QUIET_S
     if last is None:
         return earliest
     progress = last.progress

@@ -1,7 +1,8 @@
 """Records which bricks have not finished their first heal, because those are no witnesses.
 
 A crash of the source can erase the marks against a new brick, which then looks complete. So the
-command that adds or empties a brick records it in the pool, until the volume has been healed.
+command that adds or empties a brick records it in the pool, until the volume has been healed and the
+brick has been compared with the others (new_brick_comparison.py).
 """
 
 from __future__ import annotations
@@ -14,11 +15,11 @@ from msgspec.structs import replace
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Plan, Request, View
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.volumes import heal_blockers
+from gd2raft.core.volumes import heal_blockers, new_copies
+from gd2raft.core.volumes.new_copies import COMPARISONS, FILLING, Filling
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import due_checks, records
-from gd2raft.features.check.records import FILLING, Filling
 
 LOOK_S = 10.0
 COMMIT_S = 10.0
@@ -38,7 +39,7 @@ def note_new_bricks(view: View, request: Request, planned: Plan) -> Plan:
             continue
         new = msgspec.convert(record, model.Volume)
         if (old := view.volume(new.name)) and (added := _added(old, new)):
-            indices = tuple(sorted({*records.unfilled(view, new.name), *added}))
+            indices = tuple(sorted({*new_copies.unfilled(view, new.name), *added}))
             changes.append(
                 plan.put(view, FILLING + new.name, Filling(volume=new.name, bricks=indices))
             )
@@ -59,11 +60,12 @@ def _added(old: model.Volume, new: model.Volume) -> list[int]:
 
 
 def is_healed(view: model.View, volume: model.Volume) -> bool:
-    """Return whether self-heal is idle, and no crash can have hidden work from it."""
+    """Return whether self-heal is idle, and nothing can have hidden work from it."""
     due = records.due_of(view, volume.name)
     run = records.run_of(view, volume.name)
     return not (
         volume.joining
+        or new_copies.uncompared(view, volume)
         or heal_blockers.disabling_option(volume)
         or due_checks.obstacle(view, volume)
         or due_checks.is_healing(view, volume)
@@ -84,7 +86,7 @@ class Watch:
         if (volume := view.volume(key.subject)) is None or not is_healed(view, volume):
             self.forget(key)
         elif now >= self._healed_since.setdefault(key, now) + due_checks.QUIET_S:
-            changes = (plan.delete(FILLING + volume.name),)
+            changes = (plan.delete(FILLING + volume.name), plan.delete(COMPARISONS + volume.name))
             commit = plan.make_commit(view.reader, view.expectations, changes)
             await context.store.commit(commit, timeout_s=COMMIT_S)
         return LOOK_S

@@ -13,6 +13,7 @@ import time
 from collections.abc import AsyncIterator, Iterable, Sequence
 
 from gd2raft.brick.marks import EC
+from gd2raft.brick.tree import is_hidden
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check.scan.requests import Impossible
@@ -52,6 +53,18 @@ async def unreachable(
                 except OSError as error:
                     errors[path] = str(error.strerror)
     return errors
+
+
+async def top_directories(context: FeatureContext, volume: model.Volume, xlator: str) -> set[str]:
+    """Return the paths of the directories that one set has in its root. Raises OSError."""
+    async with _mounted(context, volume, xlator) as root:
+        return await DISKS.run(os.fsdecode(root), _directories_in, root)
+
+
+def _directories_in(root: bytes) -> set[str]:
+    with os.scandir(root) as entries:
+        names = (e.name.decode("latin-1") for e in entries if e.is_dir(follow_symlinks=False))
+        return {f"/{name}" for name in names if not is_hidden(name)}
 
 
 @contextlib.asynccontextmanager

@@ -5,6 +5,8 @@ from __future__ import annotations
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.amend import combined
+from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.volumes import new_copies
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import misspellings
 from gd2raft.extension.admission import Admission
@@ -12,6 +14,7 @@ from gd2raft.extension.feature import Feature
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import (
     after_crash,
+    after_upgrade,
     automatic,
     commands,
     damaged_bricks,
@@ -23,6 +26,7 @@ from gd2raft.features.check import (
     local_bricks,
     lookups,
     monitoring,
+    new_brick_comparison,
     pending_files,
     pool_file,
     problem_lists,
@@ -30,6 +34,7 @@ from gd2raft.features.check import (
     refill_room,
     rest,
     runner,
+    top_directories,
     upkeep,
 )
 
@@ -41,16 +46,22 @@ async def _refuse_older_peers(context: FeatureContext, request: commands.VolumeR
 
 
 def _misspelled_switch(view: model.View, request: VolumeSet) -> list[str]:
-    option = due_checks.AUTOMATIC_REPAIR
-    if truth(request.options.get(option, "on")) is None:
-        return [f"{option} should be on or off, and any other value turns automatic repairs off"]
-    return misspellings(request.options, option)
+    effects = {
+        due_checks.AUTOMATIC_REPAIR: "turns automatic repairs off",
+        new_copies.AWAIT_COMPARISON: "counts as on",
+    }
+    warnings = []
+    for option, effect in effects.items():
+        if truth(request.options.get(option, "on")) is None:
+            warnings.append(f"{option} should be on or off, and any other value {effect}")
+        warnings += misspellings(request.options, option)
+    return warnings
 
 
 FEATURE = Feature(
     name="check",
     requires=("bitrot",),
-    records=records.KEY_SPACES,
+    records=(*records.KEY_SPACES, KeySpace(records.UPGRADE, records.UpgradeChecks)),
     commands=commands.COMMANDS,
     amend=combined(
         {"volume-delete": commands.delete_volume},
@@ -62,24 +73,28 @@ FEATURE = Feature(
     admission=(
         Admission(requests=(commands.VolumeRepair,), prepare=_refuse_older_peers),
         Admission(requests=(VolumeSet,), cautions=_misspelled_switch),
+        top_directories.ADMISSION,
     ),
     health=(*monitoring.CHECKS, refill_room.CHECK, former_bricks.CHECK),
     damage=(damaged_bricks.SOURCE,),
     pool_file=(pool_file.SECTION,),
     routes=rest.ROUTES,
     replies=rest.REPLIES,
-    queries=(local_bricks.QUERY, problem_lists.QUERY, former_bricks.CLIENTS),
+    queries=(local_bricks.QUERY, problem_lists.QUERY, *former_bricks.QUERIES),
     volfiles=(lookups.VOLFILES,),
     controllers=(
         runner.CONTROLLER,
         upkeep.CHECKS.controller(),
         upkeep.EXPIRY,
         after_crash.CONTROLLER,
+        after_upgrade.CONTROLLER,
         automatic.CONTROLLER,
         pending_files.CONTROLLER,
         first_heals.CONTROLLER,
+        new_brick_comparison.CONTROLLER,
         first_start.CONTROLLER,
         former_bricks.CONTROLLER,
+        top_directories.CONTROLLER,
     ),
     metrics=(monitoring.collect,),
 )

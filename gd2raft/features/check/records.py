@@ -5,7 +5,9 @@ Keys, below features/check/:
     schedules/VOLUME    Schedule
     due/VOLUME          Due, until an automatic check has finished
     filling/VOLUME      Filling, until new bricks have finished their first heal
+    comparisons/VOLUME  Comparisons of those bricks (both are in core/volumes/new_copies.py)
     former/VOLUME       FormerBricks, while a server may return whose brick was replaced
+    upgrade             UpgradeChecks, in a pool that an earlier release has run
 """
 
 from __future__ import annotations
@@ -20,13 +22,14 @@ from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.volumes import schedules
 from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.core.volumes.new_copies import COMPARISONS, FILLING, Comparisons, Filling
 from gd2raft.features.check.damage_records import DamageSummary
 
 RUNS = f"{model.FEATURES}check/runs/"
 SCHEDULES = f"{model.FEATURES}check/schedules/"
 DUE = f"{model.FEATURES}check/due/"
-FILLING = f"{model.FEATURES}check/filling/"
 FORMER = f"{model.FEATURES}check/former/"
+UPGRADE = f"{model.FEATURES}check/upgrade"
 
 DEFAULT_RATE = 64 << 20
 """The bytes per second that a check reads from each brick."""
@@ -36,7 +39,7 @@ PENDING_FILES_MAX = 500
 """From this number of entries on, only directories are added."""
 
 Stage = Literal["files", "nameless", "earlier", "repair"]
-Cause = Literal["", "crash", "outage", "rebalance"]
+Cause = Literal["", "crash", "outage", "rebalance", "upgrade"]
 
 
 class Earlier(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -203,13 +206,6 @@ class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     unproven: bool = False
 
 
-class Filling(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`bricks` has the client indices of the bricks that have not finished their first heal."""
-
-    volume: str
-    bricks: tuple[int, ...]
-
-
 class FormerBrick(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """A brick that was replaced while its peer was offline.
 
@@ -233,23 +229,27 @@ class FormerBricks(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     bricks: tuple[FormerBrick, ...]
 
 
+class UpgradeChecks(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`after` is the name of the last volume for which a check after the upgrade was considered."""
+
+    after: str = ""
+    done: bool = False
+
+
 KEY_SPACES = (
     KeySpace(RUNS, Run),
     KeySpace(SCHEDULES, Schedule),
     KeySpace(DUE, Due),
     KeySpace(FILLING, Filling),
+    KeySpace(COMPARISONS, Comparisons),
     KeySpace(FORMER, FormerBricks),
 )
+"""Each volume can have a key in each of these."""
 
 
 def former_bricks(view: model.View, volume: str) -> tuple[FormerBrick, ...]:
     record = model.read(view.reader, FORMER + volume, FormerBricks)
     return record.bricks if record else ()
-
-
-def unfilled(view: model.View, volume: str) -> tuple[int, ...]:
-    filling = model.read(view.reader, FILLING + volume, Filling)
-    return filling.bricks if filling else ()
 
 
 def due_of(view: model.View, volume: str) -> Due | None:

@@ -57,8 +57,8 @@ class VolumeCheckReport(CheckReport, frozen=True, kw_only=True):
     `result` is never-checked, running, consistent, inconsistent or incomplete. `incomplete` gives
     the reasons why something was not compared. `paths` is empty unless the run was limited to them.
     `checked` and `deep-checked` are the ends of the last complete checks of the whole volume. A
-    repair keeps what it replaces for `kept-days`. `cause` is crash, outage or rebalance if the run
-    is automatic, and `due` is the cause of an automatic check that has yet to finish. `warnings`
+    repair keeps what it replaces for `kept-days`. `cause` is crash, outage, rebalance or upgrade if
+    the run is automatic, and `due` is the cause of an automatic check that has yet to finish. `warnings`
     names dangers that are not damage.
     """
 

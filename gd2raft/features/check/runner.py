@@ -12,7 +12,7 @@ import structlog
 from msgspec.structs import replace
 
 from gd2raft.core import model, plan
-from gd2raft.core.volumes import heal_blockers, jobs
+from gd2raft.core.volumes import heal_blockers, jobs, new_copies
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Key, KeyedController
@@ -157,7 +157,7 @@ class Execution:
             return commands.STOPPED
         if volume.state is not model.VolumeState.STARTED:
             return "the volume was stopped"
-        emptied = set(records.unfilled(view, own.volume)).difference(self._bricks.unfilled)
+        emptied = set(new_copies.unfilled(view, own.volume)).difference(self._bricks.unfilled)
         if records.layout_of(volume) != own.layout or emptied:
             return "the bricks of the volume were changed"
         if jobs.under_way(view, volume):

@@ -112,7 +112,10 @@ class Walk:
         return Stretch(await self._confirmed(await self._suspects(triage)), "", len(paths))
 
     async def uneven_names(self, directory: str) -> AsyncIterator[set[str]]:
-        """Yield the paths in a directory that only some bricks of a set have."""
+        """Yield the paths in a directory that only some bricks of a set have.
+
+        In the root, also yield the directories that only some sets have.
+        """
         start = requests.ListPage(top=directory, names_only=True)
         read = partial(self._bricks.ask, type_=requests.Page)
         async for window in windows(read, self._bricks.online, start):
@@ -120,6 +123,11 @@ class Walk:
                 names = [{e.path for e in window.entries[subvol.bricks[n]]} for n in subvol.online]
                 if names and (uneven := names[0].union(*names) - names[0].intersection(*names)):
                     yield uneven
+            by_brick = [
+                {e.path for e in each if e.is_directory} for each in window.entries.values()
+            ]
+            if uneven := set[str]().union(*by_brick) - by_brick[0].intersection(*by_brick):
+                yield uneven
 
     async def _suspects(self, triage: Triage) -> list[tuple[Probe, Case]]:
         within = await all_of(self._in_set(subvol, triage) for subvol in self._bricks.sets)

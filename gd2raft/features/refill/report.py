@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.monitoring.exposition import Families
-from gd2raft.core.volumes import heal_blockers, refills
+from gd2raft.core.volumes import heal_blockers, new_copies, refills
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.refill import progress
 from gd2raft.rest.call import Call
@@ -28,11 +28,13 @@ HELP = {
 
 
 class RefillInfo(Shape, frozen=True, kw_only=True):
-    """A new brick that self-heal is filling. The sizes are in bytes.
+    """A new brick that self-heal is filling, or that has yet to be compared. The sizes are in bytes.
 
     They include the holes of files only on a dispersed volume.
     `estimated` means that the figures come from a sample of the files. `fraction` never decreases.
     `waiting` means that self-heal cannot work now. `time-left-s` is null while it is unknown.
+    The brick is `uncompared` until it has been found to lack nothing that the rest of its set has.
+    `files-compared` is the progress of that comparison, and `obstacle` says why it cannot continue.
     """
 
     volume: str
@@ -47,6 +49,9 @@ class RefillInfo(Shape, frozen=True, kw_only=True):
     estimated: bool
     waiting: bool
     time_left_s: int | None
+    uncompared: bool
+    files_compared: int
+    obstacle: str
 
 
 @ROUTES.read(
@@ -70,14 +75,22 @@ async def collect(context: FeatureContext) -> Iterable[str]:
 
 
 def _volumes(view: model.View) -> list[model.Volume]:
-    names = (key.removeprefix(refills.PROGRESS) for key, _ in view.reader.list(refills.PROGRESS))
-    return list(filter(None, map(view.volume, names)))
+    names = set[str]()
+    for prefix in (refills.PROGRESS, new_copies.FILLING):
+        names.update(key.removeprefix(prefix) for key, _ in view.reader.list(prefix))
+    return list(filter(None, map(view.volume, sorted(names))))
 
 
 def _of_volume(view: model.View, volume: model.Volume) -> Iterator[RefillInfo]:
     is_started = volume.state is model.VolumeState.STARTED
-    for number, brick, refill in refills.running(view, volume):
-        works = is_started and heal_blockers.can_heal(view, volume, volume.subvols[number])
+    measured = refills.stored(view, volume.name)
+    uncompared = new_copies.uncompared(view, volume)
+    running = [brick for _, brick, _ in refills.running(view, volume)]
+    for brick in dict.fromkeys((*running, *uncompared)):
+        unmeasured = refills.Refill(brick=brick.id, peer_id=brick.peer_id, epoch=brick.epoch)
+        refill = measured.of(brick) or unmeasured
+        comparison = new_copies.comparison_of(view, volume.name, brick)
+        works = is_started and heal_blockers.can_heal(view, volume, volume.subvol_of(brick))
         yield RefillInfo(
             volume=volume.name,
             peer_id=brick.peer_id,
@@ -91,4 +104,7 @@ def _of_volume(view: model.View, volume: model.Volume) -> Iterator[RefillInfo]:
             estimated=refill.estimated,
             waiting=not works,
             time_left_s=progress.time_left_s(refill, time.time()) if works else None,
+            uncompared=brick in uncompared,
+            files_compared=comparison.files,
+            obstacle=comparison.obstacle,
         )

@@ -14,11 +14,10 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.volumes import refills
+from gd2raft.core.volumes import new_copies, refills
 from gd2raft.core.volumes.refills import PROGRESS, Refill, Refills
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import records as checks
 from gd2raft.features.refill import progress
 from gd2raft.features.refill.sampling import DISK_S, SAMPLE, TALLY, File, SampleQuery
 
@@ -30,7 +29,7 @@ COMMIT_S = 10.0
 
 async def _reconcile(context: FeatureContext, key: Key) -> float | None:
     view, began, at = context.view(), time.monotonic(), PROGRESS + key.subject
-    volume, unfilled = view.volume(key.subject), checks.unfilled(view, key.subject)
+    volume, unfilled = view.volume(key.subject), new_copies.unfilled(view, key.subject)
     if volume is None or not unfilled:
         await context.store.commit(Commit((), (), (at,)), timeout_s=COMMIT_S)
         return None
@@ -76,7 +75,7 @@ def _source(
     view: model.View, volume: model.Volume, bricks: tuple[model.Brick, ...]
 ) -> model.Brick | None:
     """Return a brick of the set that has all data, which may itself have just been filled."""
-    unfilled, known = checks.unfilled(view, volume.name), refills.stored(view, volume.name)
+    unfilled, known = new_copies.unfilled(view, volume.name), refills.stored(view, volume.name)
     lost = conditions.lost_bricks(view, bricks)
     for brick in bricks if volume.state is model.VolumeState.STARTED else ():
         is_filled = brick.index not in unfilled or ((own := known.of(brick)) and own.finished)
@@ -87,19 +86,21 @@ def _source(
 
 def _keys(context: FeatureContext, name: str) -> list[Key]:
     get = context.view().reader.get
-    return [Key(name)] if get(checks.FILLING + name) or get(PROGRESS + name) else []
+    return [Key(name)] if get(new_copies.FILLING + name) or get(PROGRESS + name) else []
 
 
 def _volumes(context: FeatureContext) -> set[str]:
     reader = context.view().reader
-    return {key.removeprefix(p) for p in (checks.FILLING, PROGRESS) for key, _ in reader.list(p)}
+    return {
+        key.removeprefix(p) for p in (new_copies.FILLING, PROGRESS) for key, _ in reader.list(p)
+    }
 
 
 CONTROLLER = KeyedController(
     name="progress of refills",
     keys=_keys,
     reconcile=_reconcile,
-    watches=(checks.FILLING,),
+    watches=(new_copies.FILLING,),
     subjects=_volumes,
     leader_only=True,
 )

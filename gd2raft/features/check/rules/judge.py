@@ -23,6 +23,7 @@ from gd2raft.features.check.rules.verdicts import CHOSEN, Choice, Loss, Verdict,
 from gd2raft.features.check.rules.within_set import INDEPENDENT, Outcome
 
 UNLINKED = "clients cannot open it by name, because its link file in another subvolume is missing"
+UNLISTED = "no listing shows this directory, because the subvolume that lists it does not have it"
 OTHER_PROCESSOR = (
     "some clients may be unable to open it by name, because older versions of GlusterFS look for "
     "this name on another set on ARM than on x86. If your machines mix these processors, set "
@@ -178,7 +179,7 @@ def _judge_across_sets(
             entries[set_index] = _prevailing(evidence.sets[set_index], file, verdicts[set_index])
             if any(map(holds_data, file.copies.values())):
                 filled.append(set_index)
-    spread = distribution.judge(evidence.subvolumes, entries, filled)
+    spread = distribution.judge(evidence.subvolumes, entries, filled) or _unlisted(evidence, files)
     if spread is None or (spread.kind == "lost" and _are_disused(evidence, files.values())):
         _add_lookups(evidence, files, verdicts)
         return verdicts
@@ -200,6 +201,16 @@ def _judge_across_sets(
     if holder is not None:
         settled = _keep_chosen_set(evidence, spread, verdicts, entries, filled, holder)
     return settled or _leave_open(spread, verdicts, files)
+
+
+def _unlisted(evidence: Evidence, files: Mapping[int, File]) -> Spread | None:
+    """Find a directory that no listing shows. Clients list it from the set that its name hashes to."""
+    if evidence.path == "/.shard" or not any(file.is_directory for file in files.values()):
+        return None
+    for set_index, found in enumerate(evidence.sets):
+        if found.looks and all(look.hashed for look in found.looks.values()):
+            return Spread("directory", UNLISTED, (set_index,), "spread")
+    return None
 
 
 def _all_have_remedies(verdicts: BySet) -> bool:

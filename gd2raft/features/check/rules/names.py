@@ -59,6 +59,8 @@ def decide_by_proof(found: SetEvidence, around: Around) -> Naming:
     is_only_file = len(files) == 1
     if is_only_file and _was_missed_by_minority(found, first):
         return Naming(first, "the marks of its directory say that the others have missed it")
+    if is_only_file and around.is_shard and _can_be_read(found, first):
+        return Naming(first, "its file would have a hole without this shard")
     if all(file.is_disused for file in files):
         return Naming(None, "the link file holds no data, and no client uses it")
     for file in files:
@@ -77,6 +79,13 @@ def decide_by_proof(found: SetEvidence, around: Around) -> Naming:
     if is_only_file and first.is_foreign and not fragmentary:
         return Naming(first, "it exists nowhere else")
     return Naming()
+
+
+def _can_be_read(found: SetEvidence, file: File) -> bool:
+    """Return whether a file's data is on bricks on which no crash can have brought it back."""
+    holders = file.named - found.crashed - {found.shape.arbiter}
+    is_data = file.is_regular and not file.is_foreign and not file.is_pointer
+    return is_data and len(holders) >= found.shape.fragments
 
 
 def _was_missed_by_minority(found: SetEvidence, file: File) -> bool:

@@ -21,6 +21,9 @@ class Placement(NamedTuple):
     def bypasses(self, name: bytes) -> bool:
         return name_hash.is_elsewhere(name, self.layout)
 
+    def holds(self, name: bytes) -> bool:
+        return bool(self.layout) and not self.bypasses(name)
+
     def seeks(self, name: bytes) -> bool | None:
         return not self.bypasses(name) if self.is_trusted else None
 

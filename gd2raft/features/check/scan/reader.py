@@ -119,8 +119,11 @@ class Reader:
             with opened(parent, own_name) as directory:
                 names = () if directory is None else sorted_names(directory, after)
                 for name, _, _ in names:
-                    if top or not is_internal(name):
+                    if top:
                         yield Entry(f"{top}/{name}", 0)
+                    elif not is_internal(name):
+                        status = status_of(name.encode("latin-1"), self._tree.root)
+                        yield Entry(f"/{name}", stat.S_IFMT(status.st_mode) if status else 0)
 
     def _from_top(self, wanted: ListPage) -> Walk:
         with self._tree.parent_of(wanted.top) as (directory, name):
@@ -297,6 +300,7 @@ class Reader:
             found,
             bypassed=bool(entry and entry.is_link_file) and placed.bypasses(name),
             sought=placed.seeks(name),
+            hashed=found.entry is None and placed.holds(name),
             other_processor=placed.suits_other_processor(name),
             immutable=bool(flags.protecting(name if found.entry else b".")),
         )

@@ -39,7 +39,8 @@ class ListPage(Request, frozen=True, kw_only=True):
     """Returns the Page of `top` and its contents that follows the path `after`.
 
     Files that have changed after the time `changed_since` are listed as recent, unless it is 0.
-    With `names_only`, it lists the names directly in `top`, and reads none of their files.
+    With `names_only`, it lists the names directly in `top`, and reads none of their files. Only
+    the names in the root have a type.
     """
 
     top: str = "/"

@@ -5,7 +5,12 @@ import { bar, card, table, volume_link } from "./parts.js";
 
 const number = (n) => n.toLocaleString("en");
 const share = (refill, key, format) => `${format(refill[`${key}-done`])} of ${refill.estimated ? "about " : ""}${format(refill[key])}`;
-const pace = ({ waiting, "time-left-s": left }) => (waiting ? "waiting for self-heal" : left ? `about ${duration(left)} left` : "no estimate of the time");
+function pace({ waiting, uncompared, obstacle, fraction, "files-compared": compared, "time-left-s": left }) {
+  if (obstacle) return `waiting: ${obstacle}`;
+  if (uncompared && (fraction >= 1 || compared > 0)) return `comparing, ${number(compared)} files so far`;
+  if (waiting) return "waiting for self-heal";
+  return left ? `about ${duration(left)} left` : "no estimate of the time";
+}
 
 export const refill_card = (refills) =>
   refills.length > 0 && card("Filling new bricks", table(["Volume", "Brick", "Progress", "Files", "Data"], refills.map((refill) => ({
