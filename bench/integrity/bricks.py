@@ -50,7 +50,7 @@ def read_brick(name: str, root: str) -> Brick:
             link_files.add(path)
             continue
         gfid = read("trusted.gfid")
-        size = read("trusted.ec.size") or read("trusted.glusterfs.shard.file-size")[:8]
+        size = read("trusted.glusterfs.shard.file-size")[:8] or read("trusted.ec.size")
         copies[path] = Copy(
             entry,
             str(uuid.UUID(bytes=gfid)) if gfid else "",
@@ -151,18 +151,23 @@ def _compare_entry(
             elif faults := _faults(kind, brick.copies[path], wanted, content):
                 yield f"{brick.name}: {path!r} has {', '.join(faults)}"
     if kind.sharded and stat.S_ISREG(wanted.mode) and gfids:
-        yield from _compare_shards(sets, path, min(gfids), wanted.content)
+        yield from _compare_shards(kind, sets, path, min(gfids), wanted.content)
 
 
 def _contents(kind: VolumeType, wanted: Entry) -> list[bytes]:
     """Return what each brick of a set stores under the entry's own name."""
     if not stat.S_ISREG(wanted.mode):
         return [wanted.content] * kind.width
+    return _stored(kind, wanted.content[:SHARD] if kind.sharded else wanted.content)
+
+
+def _stored(kind: VolumeType, data: bytes) -> list[bytes]:
+    """Return what each brick of a set stores for a file or a shard with this data."""
     if kind.data_bricks:
-        return fragments.encode(wanted.content, kind.data_bricks, kind.width)
+        return fragments.encode(data, kind.data_bricks, kind.width)
     if kind.arbiter:
-        return [wanted.content, wanted.content, b""]
-    return [wanted.content[:SHARD] if kind.sharded else wanted.content] * kind.width
+        return [data, data, b""]
+    return [data] * kind.width
 
 
 def _faults(kind: VolumeType, copy: Copy, wanted: Entry, content: bytes) -> list[str]:
@@ -191,7 +196,7 @@ def _padded(data: bytes, other: bytes) -> bytes:
 
 
 def _compare_shards(
-    sets: Sequence[Sequence[Brick]], path: str, gfid: str, content: bytes
+    kind: VolumeType, sets: Sequence[Sequence[Brick]], path: str, gfid: str, content: bytes
 ) -> Iterator[str]:
     """A shard may be shorter than its part of the file, or absent. The rest reads as zeros."""
     for number, start in enumerate(range(SHARD, len(content), SHARD), 1):
@@ -199,7 +204,11 @@ def _compare_shards(
         holders = _holders(sets, name)
         if not holders and any(part):
             yield f"shard {number} of {path!r} is on no brick"
-        for brick in (brick for members in holders for brick in members):
-            stored = brick.copies[name].entry.content if name in brick.copies else b""
-            if wrong := wrong_bytes(_padded(stored, part), part):
-                yield f"{brick.name}: shard {number} of {path!r} has {wrong}"
+        for members in holders:
+            for brick, wanted in zip(members, _stored(kind, part), strict=True):
+                if name not in brick.copies and any(part):
+                    yield f"{brick.name}: shard {number} of {path!r} is missing"
+                    continue
+                stored = brick.copies[name].entry.content if name in brick.copies else b""
+                if wrong := wrong_bytes(_padded(stored, wanted), wanted):
+                    yield f"{brick.name}: shard {number} of {path!r} has {wrong}"

@@ -22,6 +22,16 @@ EXIT_FAILED, EXIT_CONFLICT = 1, 5
 ANSWERED = " answered by:"
 OPEN_FILES, OPEN_FILES_WARNING = "OPEN_FILES_AT_RISK", "a new graph"
 DAMAGED, STUCK = "VOLUME_DAMAGED", "HEAL_STUCK"
+WITHOUT_HEALS = (
+    *(
+        f"--xlator-option=*-replicate-*.{part}-self-heal=off"
+        for part in ("data", "metadata", "entry")
+    ),
+    "--xlator-option=*-disperse-*.background-heals=0",
+    "--xlator-option=*-disperse-*.heal-wait-qlength=0",
+)
+"""With these options, a mount leaves what it looks at for the next one to find."""
+CLOSED_PORT = 1
 
 
 class Refused(Exception):
@@ -107,10 +117,14 @@ class Cell:
         self.limits_met: dict[str, str] = {}
         """An example of a difference, by the reason of the limit that explains it."""
 
-    def set_up(self, seed: str, sets: int, applications: Sequence[str] = ()) -> None:
+    def set_up(
+        self, seed: str, sets: int, applications: Sequence[str] = (), crowded: bool = False
+    ) -> None:
         self.pool.create(self.kind, sets)
         self.mount = self.pool.fresh_mount(self.volume)
         self.workload = self.pool.clients.workload(self.mount, seed, self.kind, applications)
+        if crowded:
+            self.workload.crowd_top()
         self.workload.populate()
 
     def expect_outage(self) -> None:
@@ -276,16 +290,45 @@ class Cell:
         pool: Pool | None = None,
         options: Sequence[str] = (),
         names: Collection[str] = (),
+        offline: Sequence[str] = (),
     ) -> Tree:
-        """Compare a fresh mount with the model, and return what it shows."""
+        """Compare a fresh mount with the model, and return what it shows.
+
+        `offline` names the client xlators whose bricks the mount cannot reach.
+        """
+        cuts = [f"--xlator-option={xlator}.remote-port={CLOSED_PORT}" for xlator in offline]
+        with self._fresh_mount(volume, pool, *options, *cuts) as path:
+            if options or offline:  # They choose the bricks to read, so there is no redundancy.
+                self.pool.clients.until_connected(path, but=len(offline))
+            found, faults = self.workload.inspect(path, recording, names)
+        self.require_none(f"a fresh mount of {what}", faults)
+        return found
+
+    @contextlib.contextmanager
+    def _fresh_mount(self, volume: str, pool: Pool | None, *options: str) -> Iterator[str]:
         path = (pool or self.pool).fresh_mount(volume or self.volume, *options)
         try:
-            if options:  # They choose the bricks to read, so the mount has no redundancy.
-                self.pool.clients.until_connected(path)
-            found, faults = self.workload.inspect(path, recording, names)
+            yield path
         finally:
             self.pool.clients.unmount(path)
-        self.require_none(f"a fresh mount of {what}", faults)
+
+    def judge_top(self, what: str) -> None:
+        """List the top of a fresh mount. This changes nothing, so the workload can keep running."""
+        with self._fresh_mount("", None) as path:
+            self.require_none(f"a fresh mount of {what}", self.workload.unlisted_at_top(path))
+
+    def _spare_bricks(self, servers: dict[str, str]) -> dict[str, list[str]]:
+        """Return, for each peer, the client xlators of the bricks that their sets can spare."""
+        kind = self.kind
+        spare = kind.width - kind.data_bricks if kind.data_bricks else min(1, kind.width - 1)
+        xlators = sorted(servers, key=lambda name: int(name.rpartition("-")[2]))
+        found: dict[str, list[str]] = {}
+        for first in range(0, len(xlators), kind.width):
+            members = xlators[first : first + kind.width]
+            for server in {servers[name] for name in members}:
+                own = [name for name in members if servers[name] == server]
+                if len(own) <= spare:
+                    found.setdefault(server, []).extend(own)
         return found
 
     def judge(
@@ -297,8 +340,10 @@ class Cell:
     ) -> Tree:
         """Pause the workload, and judge the mount and every copy as soon as health says healthy.
 
-        The bricks are read first, because a client heals what it looks at. They are compared with
-        the mount, which has settled the outcome of any incomplete change.
+        A client heals what it looks at, so the order matters. The bricks are read first. Then a mount
+        lists all names, because a lookup brings a hidden directory back. Then each peer is left out
+        in turn, because the other copies hide an incomplete one. Everything is compared with the
+        last mount, which has settled the outcome of any incomplete change.
         """
         pool, volume = pool or self.pool, volume or self.volume
         self.workload.pause()
@@ -306,7 +351,21 @@ class Cell:
         copies = pool.read_bricks(volume)
         what = f"{what}, which health calls healthy"
         names = {path for copy in copies for path in copy.copies if not path.startswith(".")}
+        with self._fresh_mount(volume, pool, *WITHOUT_HEALS) as path:
+            listed = self.workload.list_names(path)
+            servers = self.pool.clients.servers_of(path)
+        # Two replicas have a quorum without the first one only if they need none.
+        no_quorum = (
+            ["--xlator-option=*-replicate-*.quorum-type=none"] if self.kind.width == 2 else []
+        )
+        for server, xlators in sorted(self._spare_bricks(servers).items()):
+            options = (*WITHOUT_HEALS, *no_quorum)
+            self.judge_mount(
+                f"{what}, without {server}", volume, recording, pool, options, names, xlators
+            )
         found = self.judge_mount(what, volume, recording, pool, names=names)
+        unlisted = [f"{path!r} is not listed" for path in sorted(found.keys() - listed)]
+        self.require_none(f"the first listing of {what}", unlisted)
         self.require_none(f"the bricks of {what}", bricks.differences(self.kind, copies, found))
         return found
 

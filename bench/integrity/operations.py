@@ -18,7 +18,7 @@ from bench.integrity import (
 )
 from bench.integrity.cell import Cell
 from bench.integrity.pool import PEERS, Pool
-from bench.integrity.volume_types import TYPES, VolumeType
+from bench.integrity.volume_types import ALL_TYPES, TYPES, VolumeType
 from bench.rig.pool import GD2RAFT, GLUSTERD
 
 
@@ -30,6 +30,8 @@ class Operation:
     """Without a second copy, the operation loses data by its nature, so it has no such cell."""
     has_outage: bool = False
     """Bricks go offline. In any other row, a failed call of the client fails the cell."""
+    adds_bricks: bool = False
+    """An empty brick or set arrives. The volume's top is crowded, and every type also has shards."""
     applications: tuple[str, ...] = ("sqlite", "git")
     least_sets: int = 1
     file_system: str = disks.XFS
@@ -41,7 +43,8 @@ class Operation:
 
     @property
     def types(self) -> list[VolumeType]:
-        return [kind for kind in TYPES.values() if kind.redundant or not self.needs_redundancy]
+        kinds = ALL_TYPES if self.adds_bricks else TYPES
+        return [kind for kind in kinds.values() if kind.redundant or not self.needs_redundancy]
 
 
 def steady(cell: Cell) -> None:
@@ -72,11 +75,13 @@ OPERATIONS = {
         Operation("snapshot", snapshots.snapshot, file_system=disks.BTRFS),
         Operation("clone", snapshots.clone, file_system=disks.BTRFS),
         Operation("restore-snapshot", snapshots.restore, file_system=disks.BTRFS),
-        Operation("grow", reshaping.grow),
+        Operation("grow", reshaping.grow, adds_bricks=True),
         Operation("shrink", reshaping.shrink, least_sets=2),
-        Operation("replace-brick", reshaping.replace_brick, needs_redundancy=True),
+        Operation(
+            "replace-brick", reshaping.replace_brick, needs_redundancy=True, adds_bricks=True
+        ),
         Operation("kill-daemons", daemon_kills.reshape, applications=(), cells_per_pool=4),
-        _outage("reset-brick", reshaping.reset_brick),
+        _outage("reset-brick", reshaping.reset_brick, adds_bricks=True),
         _outage("maintenance", outages.maintenance),
         _outage("power-cut-one", outages.power_cut_one),
         _outage(

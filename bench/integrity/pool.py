@@ -82,8 +82,8 @@ class Mounter:
         self.host.run(["glusterfs", *options, *more, target])
         return str(target)
 
-    def until_connected(self, path: str) -> None:
-        """Wait until a mount has reached all its bricks.
+    def until_connected(self, path: str, but: int = 0) -> None:
+        """Wait until a mount has reached all its bricks, except for `but` of them.
 
         When two handshakes end at once, a client of a snapshot can reject one with "volume-id
         changed", although the ids are equal. It then mounts without that brick, and tries again.
@@ -92,9 +92,15 @@ class Mounter:
 
         def is_connected() -> bool:
             lines = self.host.run(["sh", "-c", script, path]).stdout.splitlines()
-            return all(line.endswith("1") for line in lines)
+            return sum(not line.endswith("1") for line in lines) <= but
 
         wait_for(f"{path} has reached all its bricks", is_connected, every=POLL_S)
+
+    def servers_of(self, path: str) -> dict[str, str]:
+        """Return the server of each protocol/client in a mount's graph, by the xlator's name."""
+        script = 'cd "$0"/.meta/graphs/active && grep -H . *-client-*/options/remote-host'
+        lines = self.host.run(["sh", "-c", script, path]).stdout.splitlines()
+        return dict(line.split("/options/remote-host:") for line in lines)
 
     def unmount(self, path: str) -> None:
         self.host.run(["umount", "--lazy", "--no-canonicalize", path], check=False)

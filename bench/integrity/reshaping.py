@@ -12,7 +12,9 @@ COMMIT_ATTEMPTS = 4
 
 
 def grow(cell: Cell) -> None:
-    add_set(cell)
+    add_bricks(cell)
+    cell.judge_top("the volume before its rebalance")
+    _rebalance(cell)
     cell.judge()
 
 
@@ -23,6 +25,10 @@ def shrink(cell: Cell) -> None:
 
 def add_set(cell: Cell) -> None:
     add_bricks(cell)
+    _rebalance(cell)
+
+
+def _rebalance(cell: Cell) -> None:
     _move_files(cell, "volume", "rebalance", cell.volume)
     cell.workload.work(10)
 

@@ -11,7 +11,7 @@ import msgspec
 from bench.common import records, report
 from bench.integrity import limits
 from bench.integrity.operations import OPERATIONS
-from bench.integrity.volume_types import TYPES
+from bench.integrity.volume_types import ALL_TYPES
 
 PASSED, LIMIT, REFUSED, FAILED = "ok", "limit", "refused", "FAILED"
 INTERRUPTED = "interrupted"
@@ -97,7 +97,7 @@ def _cell(row: Sequence[Attempt], volume_type: str) -> str:
     if own := [each for each in row if each.volume_type == volume_type]:
         return f"{max((each.outcome for each in own), key=BY_SEVERITY.index)} {_passes(own)}"
     operation = OPERATIONS.get(row[0].operation)
-    return "not run" if operation and TYPES[volume_type] in operation.types else "-"
+    return "not run" if operation and ALL_TYPES[volume_type] in operation.types else "-"
 
 
 def table(attempts: Sequence[Attempt], types: Sequence[str]) -> list[list[str]]:

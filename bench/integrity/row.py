@@ -22,7 +22,7 @@ from bench.integrity.cell import Cell, Refused, Rendezvous, WrongBytes
 from bench.integrity.operations import OPERATIONS, Operation
 from bench.integrity.pool import pools
 from bench.integrity.results import FAILED, LIMIT, PASSED, REFUSED, Result
-from bench.integrity.volume_types import TYPES
+from bench.integrity.volume_types import ALL_TYPES
 
 DEADLINE_S = 1500.0
 REASON_MAX = 700
@@ -46,7 +46,7 @@ def run_row(
             pool.fast_failover = operation.has_outage
             operation.prepare(pool)
         for name in types:
-            cell = Cell(TYPES[name], made, rendezvous, victim)
+            cell = Cell(ALL_TYPES[name], made, rendezvous, victim)
             threading.Thread(target=run, args=[cell], daemon=True).start()
         deadline = time.monotonic() + DEADLINE_S
         for _ in types:
@@ -58,7 +58,7 @@ def _run_cell(operation: Operation, cell: Cell, seed: str, directory: Path) -> R
     result = Result(operation.name, cell.volume, PASSED)
     try:
         sets = max(cell.kind.sets, operation.least_sets)
-        cell.set_up(f"{seed}/{result.name}", sets, operation.applications)
+        cell.set_up(f"{seed}/{result.name}", sets, operation.applications, operation.adds_bricks)
         if operation.has_outage:
             cell.expect_outage()
         try:

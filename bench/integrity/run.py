@@ -22,7 +22,7 @@ from bench.integrity import results
 from bench.integrity.operations import OPERATIONS
 from bench.integrity.results import FAILED, INTERRUPTED, REFUSED, Attempt, Result
 from bench.integrity.versus import run as versus
-from bench.integrity.volume_types import TYPES
+from bench.integrity.volume_types import ALL_TYPES
 from bench.peers.against import environment_of
 from bench.rig import namespaces, theirs
 from bench.rig.pool import GLUSTERD
@@ -126,7 +126,7 @@ class Runner:
     def _run_rows(self, cells: Sequence[str]) -> None:
         rows = []
         for name, operation in reversed(OPERATIONS.items()):  # The slowest ones are last.
-            types = [kind for kind in TYPES if f"{name}/{kind}" in cells]
+            types = [kind for kind in ALL_TYPES if f"{name}/{kind}" in cells]
             count = -(-len(types) // operation.cells_per_pool)
             rows += [(name, types[first::count]) for first in range(count)]
         threads = ThreadPoolExecutor(self._options.jobs)
@@ -207,7 +207,9 @@ def main(words: list[str]) -> int:
     found = log.attempts if options.render else _run(options, log)
     for version, own in records.grouped(found, lambda each: each.glusterfs).items():
         print()
-        report.show(results.table(own, [t for t in TYPES if any(a.volume_type == t for a in own)]))
+        report.show(
+            results.table(own, [t for t in ALL_TYPES if any(a.volume_type == t for a in own)])
+        )
         print(f"\nGlusterFS {version}: {results.totals(own)}")
     failed = [each for each in found if each.outcome == FAILED]
     for (seed, against), own in records.grouped(failed, lambda a: (a.seed, a.against)).items():

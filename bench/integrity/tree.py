@@ -41,6 +41,17 @@ def read_entry(path: str) -> Entry:
     return Entry(status.st_ino, status.st_mode, owner, content, attributes, int(status.st_mtime))
 
 
+def list_names(root: str, skip: tuple[str, ...] = ()) -> set[str]:
+    """Return the paths that listings show. A lookup of any other name could make it appear."""
+    names = set[str]()
+    for directory, subdirectories, files in os.walk(root):
+        above = directory.removeprefix(root).lstrip("/")
+        subdirectories[:] = [d for d in subdirectories if above or not d.startswith(skip)]
+        paths = (os.path.join(above, name) for name in (*subdirectories, *files))
+        names.update(path for path in paths if not path.startswith(skip))
+    return names
+
+
 def read_by_name(root: str, paths: Iterable[str]) -> dict[str, bytes | str]:
     """Return the content or the error of each path, without listing any directory."""
     found: dict[str, bytes | str] = {}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 
 @dataclass(frozen=True)
@@ -37,3 +37,10 @@ TYPES = {
         VolumeType("sharded", "replica 3", 3, sharded=True),
     )
 }
+SHARDED_TYPES = {
+    f"{kind.name}-sharded": replace(kind, name=f"{kind.name}-sharded", sharded=True)
+    for kind in TYPES.values()
+    if kind.name not in ("replica3", "sharded")
+}
+"""The other types with shards. Only the operations that add an empty brick or set have them."""
+ALL_TYPES = TYPES | SHARDED_TYPES

@@ -19,9 +19,10 @@ from bench.integrity.applications.git import Git
 from bench.integrity.applications.postgres import Postgres
 from bench.integrity.applications.sqlite import Sqlite
 from bench.integrity.changes import Changes, Effect, Steps
+from bench.integrity.crowd import Crowd
 from bench.integrity.late_writes import LateWrites
 from bench.integrity.pacing import Paced, Stuck
-from bench.integrity.tree import Tree, read_by_name, read_tree
+from bench.integrity.tree import Tree, list_names, read_by_name, read_tree
 from bench.integrity.volume_types import VolumeType
 from bench.integrity.writer import Writer
 
@@ -65,6 +66,10 @@ class Workload:
         self._all: list[Paced] = [*self._writers, *self._applications]
         self._recordings: list[Recording] = []
         self._promised: list[Promise] = []
+        self._crowd = Crowd()
+
+    def crowd_top(self) -> None:
+        self._crowd = Crowd.create(self._mixed.changes.root, sharded=self._kind.sharded)
 
     def populate(self) -> None:
         mixed, hot = self._mixed, self._hot
@@ -158,6 +163,15 @@ class Workload:
         self._recordings.append(Recording([w.stop_recording() for w in self._writers], promises))
         return len(self._recordings) - 1
 
+    def list_names(self, root: str) -> set[str]:
+        return list_names(root, HIDDEN)
+
+    def unlisted_at_top(self, root: str) -> list[str]:
+        """Return the names at the top that a listing lacks. This looks no name up."""
+        tops = {w.changes.top for w in self._writers if w.changes.top in w.changes.tree}
+        tops.update(path for path in self._crowd.entries if "/" not in path)
+        return [f"{name!r} is not listed" for name in sorted(tops - set(os.listdir(root)))]
+
     def inspect(
         self, root: str, recording: int | None = None, names: Collection[str] = ()
     ) -> tuple[Tree, list[str]]:
@@ -166,6 +180,7 @@ class Workload:
         The model's files and `names` are first opened by name, because a listing can heal them.
         """
         known = {path for writer in self._writers for path in writer.changes.tree}
+        known.update(self._crowd.entries)
         unlisted = read_by_name(root, sorted(known.union(names)))
         found, errors = read_tree(root, HIDDEN)
         faults = [f"{path!r} cannot be read: {error}" for path, error in sorted(errors.items())]
@@ -176,6 +191,8 @@ class Workload:
         ]
         tops = [w.changes.top for w in self._writers] + [a.name for a in self._applications]
         surplus = [path for path in found if path.partition("/")[0] not in tops]
+        surplus = [path for path in surplus if path not in self._crowd.entries]
+        faults += self._crowd.faults(found)
         if recording is None:
             states = Recording([[w.changes.tree] for w in self._writers], self._promises())
             surplus += [p for each in self._applications for p in each.leftovers() if p in found]
