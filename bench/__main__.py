@@ -78,6 +78,10 @@ BENCHMARKS = {
         "bench.files.caches",
         "Check that a client with read-mostly sees another client's changes within 3 seconds.",
     ),
+    "refill": (
+        "bench.refill.run",
+        "Time the refill and the comparison of a replaced brick, beside an earlier release.",
+    ),
     "wsync": (
         "bench.wsync.run",
         "Measure what the bricks' mount option wsync costs clients.",

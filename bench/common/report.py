@@ -26,7 +26,18 @@ DOCS = ROOT / "docs"
 RESULTS = ROOT / "bench" / "results"
 PAGE = ROOT / "bench" / "RESULTS.md"
 HEADING = "# Benchmark results\n\nWritten by `./dev bench NAME --write-docs`; every section says how to repeat it.\n"
-FILE_WORK = ("share", "check", "repair", "moves", "wsync", "size-", "diagnose-", "files", "caches-")
+FILE_WORK = (
+    "share",
+    "check",
+    "repair",
+    "moves",
+    "refill",
+    "wsync",
+    "size-",
+    "diagnose-",
+    "files",
+    "caches-",
+)
 """Sections whose names begin like this measure work on files, and have a page of their own."""
 ONLY_STORED = ("commands-basic",)
 """These sections would repeat another table, so they stay in the records."""

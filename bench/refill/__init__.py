@@ -1,0 +1,1 @@
+"""Measures how long a replaced brick takes to become full."""
