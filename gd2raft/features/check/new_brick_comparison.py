@@ -80,6 +80,7 @@ class Comparer:
             progress = new_copies.comparison_of(view, volume.name, brick)
             self._work[key] = Work(volume.name, brick, progress)
         work = self._work[key]
+        work.progress = replace(work.progress, obstacle="")
         pause_s = work.pause_s
         try:
             if not work.progress.walked and (online := await self._ready_bricks(volume, work)):
@@ -161,7 +162,7 @@ class Comparer:
             work.check = ""
             if run.stopping:
                 raise Impossible(f"the older bricks differ, and their check ended: {run.stopping}")
-            work.progress = replace(work.progress, disputed=(), obstacle="")
+            work.progress = replace(work.progress, disputed=())
             return
         gfids = () if ROOT_GFID in work.progress.disputed else work.progress.disputed
         paths = tuple(f"<gfid:{gfid}>" for gfid in gfids)
@@ -174,7 +175,6 @@ class Comparer:
             return
         if started := records.run_of(self._context.view(), work.volume):
             work.check = started.id
-            work.progress = replace(work.progress, obstacle="")
 
     async def _save(self, work: Work) -> None:
         """Store the progress. The next look repeats a commit that has met another peer's."""
@@ -206,7 +206,6 @@ def advanced(progress: Comparison, stretch: Stretch) -> Comparison:
         files=progress.files + stretch.files,
         walked=not stretch.end,
         disputed=tuple(sorted(disputed)),
-        obstacle="",
     )
 
 
