@@ -149,7 +149,8 @@ def test_a_missing_comparison_holds_up_only_the_loss_of_a_working_brick(
     (pool.mount("v").path / "file").write_text("data")
     replace(pool, "v", 1, "v", "new")
     until(lambda: pool[0].gd2("peer", "ok-to-stop", pool[0].address).code == 0, "a reboot is safe")
-    assert [each["uncompared"] for each in pool[0].get("/v1/refills")] == [True]
+    assert [each["uncompared"] for each in pool[0].get("/v1/volumes/v/heal-count")] == [False, True]
+    until(lambda: "comparing the new brick" in pool[0].gd2("status").prose, "the status says so")
 
     bricks = pool[0].brick("v"), pool[0].brick("new")
     command = ("volume", "replace-brick", "v", *bricks, "commit", "force")

@@ -204,7 +204,7 @@ def until_healed(session: Session, volume: str) -> Response:
                 down = [brick["name"] for brick in summary.data if not brick["connected"]]
                 if not down and not (left := _healable(volume, summary.data)):
                     require_no_blocker(session, volume, LASTING)  # A brick may have just started.
-                    if not _awaits_comparison(poll, volume):
+                    if not any(brick.get("uncompared") for brick in counts.data):
                         return summary
             if down:
                 poll.tolerate(_unreachable(down[0]))
@@ -227,17 +227,6 @@ def until_healed(session: Session, volume: str) -> Response:
             fraction = 1 - left / most if filled is None else filled
             bar.show(f"heal of {volume}: {text}", None if down else fraction)
     raise AssertionError
-
-
-def _awaits_comparison(poll: Poll, volume: str) -> bool:
-    """Return whether a new brick has yet to be compared. A daemon that is silent proves nothing."""
-    try:
-        answer = poll.get("refills", query={"volume": volume})
-    except Problem as problem:
-        if problem.exit_code == NOT_FOUND:  # An older daemon does not know the route.
-            return False
-        raise
-    return answer is None or any(each.get("uncompared") for each in answer.data)
 
 
 def _require_no_obstacle(session: Session, volume: str) -> None:

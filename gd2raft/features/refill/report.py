@@ -75,20 +75,18 @@ async def collect(context: FeatureContext) -> Iterable[str]:
 
 
 def _volumes(view: model.View) -> list[model.Volume]:
-    names = set[str]()
-    for prefix in (refills.PROGRESS, new_copies.FILLING):
-        names.update(key.removeprefix(prefix) for key, _ in view.reader.list(prefix))
-    return list(filter(None, map(view.volume, sorted(names))))
+    names = (key.removeprefix(refills.PROGRESS) for key, _ in view.reader.list(refills.PROGRESS))
+    return list(filter(None, map(view.volume, names)))
 
 
 def _of_volume(view: model.View, volume: model.Volume) -> Iterator[RefillInfo]:
     is_started = volume.state is model.VolumeState.STARTED
     measured = refills.stored(view, volume.name)
     uncompared = new_copies.uncompared(view, volume)
-    running = [brick for _, brick, _ in refills.running(view, volume)]
-    for brick in dict.fromkeys((*running, *uncompared)):
-        unmeasured = refills.Refill(brick=brick.id, peer_id=brick.peer_id, epoch=brick.epoch)
-        refill = measured.of(brick) or unmeasured
+    for brick in volume.bricks():
+        refill = measured.of(brick)
+        if refill is None or (refill.finished and brick not in uncompared):
+            continue
         comparison = new_copies.comparison_of(view, volume.name, brick)
         works = is_started and heal_blockers.can_heal(view, volume, volume.subvol_of(brick))
         yield RefillInfo(

@@ -14,7 +14,7 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused
-from gd2raft.core.volumes import heal_blockers
+from gd2raft.core.volumes import heal_blockers, new_copies
 from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS, HealBlocker
 from gd2raft.queries import built_in
 from gd2raft.queries.built_in import PendingOnBrick
@@ -80,12 +80,14 @@ class BrickHealInfo(schemas.Shape, frozen=True, kw_only=True):
 class HealCount(schemas.Shape, frozen=True, kw_only=True):
     """The number of entries that a brick has marked as possibly missing from the other copies.
 
-    `entries` is null if the brick could not be queried, and `error` then gives the reason.
+    `entries` is null if the brick could not be queried, and `error` then gives the reason. A new
+    brick is `uncompared` until it has been found to lack nothing that the rest of its set has.
     """
 
     info: schemas.BrickInfo
     entries: int | None = None
     error: str = ""
+    uncompared: bool = False
 
 
 class Crawl(schemas.Shape, frozen=True, kw_only=True):
@@ -258,9 +260,15 @@ async def get_count(call: Call) -> Reply:
     """Show how many entries each brick has marked as needing heal."""
     volume = healable(call)
     found = await built_in.HEAL_COUNT.send(call, volume, {}, timeout_s=ASK_S)
+    uncompared = {brick.id for brick in new_copies.uncompared(call.view(), volume)}
     return Reply(
         body=[
-            HealCount(info=info, entries=known.get("entries"), error=known.get("error", ""))
+            HealCount(
+                info=info,
+                entries=known.get("entries"),
+                error=known.get("error", ""),
+                uncompared=info.id in uncompared,
+            )
             for info, known in by_brick(call, volume, found, volume.bricks())
         ]
     )
