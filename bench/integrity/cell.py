@@ -317,6 +317,12 @@ class Cell:
         with self._fresh_mount("", None) as path:
             self.require_none(f"a fresh mount of {what}", self.workload.unlisted_at_top(path))
 
+    def save_from_new_mount(self) -> None:
+        """Save and delete a small file. A new client's first write tries to create `.shard`."""
+        script = 'echo saved > "$0"/newcomer && sync "$0"/newcomer && rm "$0"/newcomer'
+        with self._fresh_mount("", None) as path:
+            self.pool.client.run(["sh", "-c", script, path], timeout_s=SETTLE_S)
+
     def _spare_bricks(self, servers: dict[str, str]) -> dict[str, list[str]]:
         """Return, for each peer, the client xlators of the bricks that their sets can spare."""
         kind = self.kind
@@ -354,14 +360,9 @@ class Cell:
         with self._fresh_mount(volume, pool, *WITHOUT_HEALS) as path:
             listed = self.workload.list_names(path)
             servers = self.pool.clients.servers_of(path)
-        # Two replicas have a quorum without the first one only if they need none.
-        no_quorum = (
-            ["--xlator-option=*-replicate-*.quorum-type=none"] if self.kind.width == 2 else []
-        )
         for server, xlators in sorted(self._spare_bricks(servers).items()):
-            options = (*WITHOUT_HEALS, *no_quorum)
             self.judge_mount(
-                f"{what}, without {server}", volume, recording, pool, options, names, xlators
+                f"{what}, without {server}", volume, recording, pool, WITHOUT_HEALS, names, xlators
             )
         found = self.judge_mount(what, volume, recording, pool, names=names)
         unlisted = [f"{path!r} is not listed" for path in sorted(found.keys() - listed)]

@@ -58,10 +58,18 @@ def _succeeded(done: Done) -> Done:
 
 
 def _virt(kind: VolumeType) -> list[str]:
-    """Both daemons refuse the group for a dispersed volume, which gets its other options instead."""
-    if not kind.data_bricks:
+    """Return the arguments that set the group `virt`, or those of its options that suit the type.
+
+    Both daemons refuse the group for a volume without replicas. With its client quorum, two replicas
+    would refuse all calls while the first one is being replaced.
+    """
+    if kind.width == 3 and not kind.data_bricks:
         return ["group", "virt"]
     options = tomllib.loads((ROOT / "volgen/gd2volgen/groups.toml").read_text())["virt"]
+    if not kind.data_bricks:
+        options = {
+            name: value for name, value in options.items() if not name.startswith("cluster.")
+        }
     return [word for pair in options.items() if pair[0] not in ONLY_REPLICAS for word in pair]
 
 

@@ -106,15 +106,21 @@ def _progress(cell: Cell, *command: str) -> list[ET.Element]:
 
 
 def replace_brick(cell: Cell) -> None:
-    exchange_brick(cell)
+    _replace(cell)
+    cell.save_from_new_mount()
+    cell.workload.work(25)
     cell.judge()
 
 
 def exchange_brick(cell: Cell) -> None:
+    _replace(cell)
+    cell.workload.work(25)
+
+
+def _replace(cell: Cell) -> None:
     old = cell.pool.bricks_of(cell.volume)[cell.victim]
     (new,) = cell.pool.new_bricks(cell.volume, range(cell.victim, cell.victim + 1), "-new")
     cell.change_bricks("volume", "replace-brick", cell.volume, old, new, "commit", "force")
-    cell.workload.work(25)
 
 
 def reset_brick(cell: Cell) -> None:
@@ -127,5 +133,6 @@ def reset_brick(cell: Cell) -> None:
         cell.workload.work(25)
         cell.pool.run("mv", path, f"{path}.old", at=at)
     cell.pool.gd2("volume", "reset-brick", cell.volume, brick, brick, "commit", "force")
+    cell.save_from_new_mount()
     cell.workload.work(25)
     cell.judge()
