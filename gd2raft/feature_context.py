@@ -7,7 +7,9 @@ from pathlib import Path
 from typing import Any, Protocol, TypeVar
 
 from gd2raft.core import model
+from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Request
+from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
@@ -84,11 +86,20 @@ class FeatureContext(Membership, Protocol):
         """
         ...
 
-    async def run_command(self, command: str, request: Request, timeout_s: float) -> None:
-        """Run a command on the daemon's own behalf, without admission. Raises CommandError.
+    async def run_command(
+        self,
+        command: str,
+        request: Request,
+        timeout_s: float,
+        consent: Consent = Consent.ASK,
+        *,
+        expect: tuple[Expect, ...] = (),
+    ) -> list[str]:
+        """Run a command on the daemon's own behalf, and return its warnings. Raises CommandError.
 
-        It is refused if it would give mounts with open files a new graph, unless it replaces a
-        brick that is lost or on a failed device.
+        It passes the same admission and rules as a client's command. By default, a warning about
+        harm refuses it. Pass WARN if an administrator has accepted that, or if waiting is worse.
+        It raises Moved if a key in `expect` has changed by the time of the plan.
         """
         ...
 

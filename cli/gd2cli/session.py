@@ -22,6 +22,12 @@ from gd2cli.transport.client import Client, Response
 
 SHAPE_ERRORS = (KeyError, TypeError, AttributeError, IndexError, ValueError, RecursionError)
 
+QUESTIONS = {
+    "open-files": "\nStop these programs first, or restart them right afterwards.",
+    "needs-consent": "",
+}
+"""The error codes with which the daemon asks about a harm, each with the advice that follows it."""
+
 
 class Session:
     """The context of one command. `what` is the command's name, for use in messages."""
@@ -65,9 +71,10 @@ class Session:
         if_match: str = "",
         confirm: str = "",
     ) -> Response:
-        """Send a change. At a terminal, ask once if it would endanger files that are open.
+        """Send a change. At a terminal, ask once if it can harm data or programs.
 
         `confirm` is a warning that the user must confirm first, unless the change would be refused.
+        The daemon's account of what becomes of the files is added to it.
         """
 
         def send() -> Response:
@@ -80,32 +87,33 @@ class Session:
 
         if not self.client.open_files and self.can_ask():
             self.client.open_files = "ask"
+            self.client.asks_about_all = True
         if confirm and not self.settings.script:
-            self._raise_refusal(method, path, body)
-            self.confirm(confirm)
+            storage = self._preview(method, path, body).get("storage", ())
+            self.confirm("\n".join([confirm, *(f"This {clean(text)}." for text in storage)]))
         try:
             return send()
         except Problem as problem:
-            if problem.code != "open-files" or self.client.open_files != "ask":
+            if problem.code not in QUESTIONS or self.client.open_files != "ask":
                 raise
             risk = clean(problem.message)
+            advice = QUESTIONS[problem.code]
         self.client.writing = False
-        self.confirm(
-            f"{risk[:1].upper()}{risk[1:]}.\nStop these programs first, or restart them right afterwards."
-        )
+        self.confirm(f"{risk[:1].upper()}{risk[1:]}.{advice}")
         self.client.open_files = "accept"
         return send()
 
-    def _raise_refusal(self, method: str, path: tuple[str, ...], body: Any) -> None:
-        """Raise the Problem that a dry run of the change ends with, so that nobody confirms in vain."""
+    def _preview(self, method: str, path: tuple[str, ...], body: Any) -> dict[str, Any]:
+        """Return a dry run of the change, or raise its Problem so that nobody confirms in vain."""
         try:
             with progress(self.what):
-                self.client.preview(method, *path, body=body)
+                return dict(self.client.preview(method, *path, body=body).data or {})
         except OutcomeUnknown:
-            return  # The dry run got no answer, which says nothing about the change.
+            return {}  # The dry run got no answer, which says nothing about the change.
         except Problem as problem:
             if not older_daemons.lacks_dry_run(problem.code, problem.message):
                 raise
+        return {}
 
     def can_ask(self) -> bool:
         """Return whether a person can confirm a risk, or could without --dry-run."""

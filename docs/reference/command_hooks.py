@@ -1,4 +1,4 @@
-"""Finds the files that attach a check or a change to each command, for command-hooks.md."""
+"""Finds the files that attach a check or a change to each effect and command, for command-hooks.md."""
 
 from __future__ import annotations
 
@@ -6,11 +6,12 @@ import functools
 import inspect
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, get_args
 from unittest.mock import Mock
 
 import gd2raft
 from gd2raft.core import amend
+from gd2raft.core.guards.effects import Effect
 from gd2raft.daemon.admission import built_in
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
@@ -62,8 +63,17 @@ def _built_in_entries() -> list[Admission]:
     """No hook is called, so the parts of a running daemon are not needed."""
     unused = Mock()
     peer_lookup = PeerLookup(unused, unused, unused, unused, unused, "")
-    new_copies = NewCopies(unused, unused, unused)
-    return built_in.entries(unused, peer_lookup, new_copies, unused, unused)
+    return built_in.entries(unused, peer_lookup, unused, unused)
+
+
+def rules_by_effect() -> dict[type, list[tuple[str, str]]]:
+    """Return the summary and the file of each rule."""
+    unused = Mock()
+    rules = built_in.rules(NewCopies(unused, unused, unused), unused, registry().rules)
+    return {
+        effect: [(r.summary, next(_files([r.amend, r.check]))) for r in rules if r.effect is effect]
+        for effect in get_args(Effect)
+    }
 
 
 def _files(hook: Any) -> Iterator[str]:

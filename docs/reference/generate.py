@@ -90,22 +90,31 @@ def _help(command: click.Command, parameter: click.Parameter) -> tuple[str, str]
 
 
 def command_hooks() -> str:
-    found = runpy.run_path(str(HERE / "command_hooks.py"))["files_by_command"]()
+    hooks = runpy.run_path(str(HERE / "command_hooks.py"))
     parts = [
-        "# The parts of each command",
-        "This page is for contributors. It lists the files that attach a check or a change to each"
-        " command. Paths are below `gd2raft/`. The plan, its amendments and added commands run on the"
-        " leader. The other parts are [admission hooks](../../gd2raft/extension/admission.py), which"
-        " run on the peer that received the request. In addition,"
-        " [graph_switch.py](../../gd2raft/daemon/admission/graph_switch.py) checks every command for"
-        " whether it gives clients a new graph.",
+        "# Rules and the parts of each command",
+        "This page is for contributors. Paths are below `gd2raft/`.",
+        "## Rules by effect",
+        "A [rule](../porting-guide.md#rules) applies to every plan that has its"
+        " [effect](../../gd2raft/core/guards/effects.py), whoever runs the command.",
     ]
-    for name, stages in found.items():
+    for effect, rules in hooks["rules_by_effect"]().items():
+        rows = [(summary, f"[{file}](../../gd2raft/{file})") for summary, file in rules]
+        meaning = effect.__doc__.splitlines()[0]
+        parts += [f"### `{effect.__name__}`", meaning, _table(("rule", "file"), rows)]
+    parts += [
+        "## Parts by command",
+        "These files attach a check or a change to single commands. The plan, its amendments and"
+        " added commands run on the leader. The other parts are"
+        " [admission hooks](../../gd2raft/extension/admission.py), which run on the peer that"
+        " received the request.",
+    ]
+    for name, stages in hooks["files_by_command"]().items():
         rows = []
         for stage, files in stages.items():
             if files:
                 rows.append((stage, ", ".join(f"[{f}](../../gd2raft/{f})" for f in files)))
-        parts += [f"## `{name}`", _table(("part", "files"), rows)]
+        parts += [f"### `{name}`", _table(("part", "files"), rows)]
     return "\n\n".join(parts)
 
 

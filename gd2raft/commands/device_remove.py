@@ -8,7 +8,7 @@ from gd2raft.commands import lookup, refusals
 from gd2raft.commands.step_kinds import DROP_DEVICE, DropDevice
 from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.wording import counted, some
 
 
@@ -26,7 +26,18 @@ class DeviceRemove(Request, frozen=True, kw_only=True):
 def plan_remove(view: View, request: DeviceRemove, ids: Ids) -> Plan:
     device = lookup.device(view, request.peer, request.device)
     held = devices.spaces(view, device.id)
-    check_empty(device, held, request.force, view.host(device.peer_id))
+    # A space that only holds snapshots or clones is never cleaned up. A rule names those.
+    with_copies = {
+        copy.space for copy in disk_copies.of_peer(view, device.peer_id) if not copy.leaving
+    }
+    awaited = [
+        space
+        for space in held
+        if not space.leaving
+        or space.is_kept
+        or devices.space_key(device.id, space.brick) not in with_copies
+    ]
+    check_empty(device, awaited, request.force, view.host(device.peer_id))
     if not request.force:
         who = f"peer {view.host(device.peer_id)} of device {device.path}"
         hint = "start its daemon, or use force to remove the device without cleaning up the disk"

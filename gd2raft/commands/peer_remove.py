@@ -14,7 +14,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.monitoring import conditions, recovery_advice
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import former_peers, secret_rotation
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import devices, drains
 from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.volumes import misplaced, suspect_copies
 from gd2raft.core.wording import counted, some
@@ -86,7 +86,7 @@ def check_removable(view: View, peer: model.Peer, force: bool) -> None:
             http=403,
         )
     found = devices.of_peer(view, peer.id)
-    if found and not force and peer.drain is not None:
+    if not force and peer.drain is not None:
         _check_drained(view, peer, found)
     elif found and not force:
         raise Refused(
@@ -116,10 +116,11 @@ def _advise_emptying(peer: model.Peer) -> str:
 
 def _check_drained(view: View, peer: model.Peer, found: list[devices.Device]) -> None:
     """Raise Refused while the peer keeps old bricks, which the set may need after another fault."""
-    kept = [space for each in found for space in devices.spaces(view, each.id) if space.is_kept]
+    kept = sum(space.is_kept for each in found for space in devices.spaces(view, each.id))
+    kept += sum(1 for successor in drains.moved_directories(view, peer).values() if successor)
     if kept and peer.id in view.online:
         raise Refused(
-            f"peer {peer.hostname} keeps the files of {counted(len(kept), 'moved brick')} until "
+            f"peer {peer.hostname} keeps the files of {counted(kept, 'moved brick')} until "
             "self-heal has filled the new ones",
             hint=f"wait with `gd2 peer drain {peer.hostname} status --wait`",
             code="has-devices",

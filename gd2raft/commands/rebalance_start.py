@@ -5,6 +5,8 @@ With fix-layout, only the directory layouts are updated and no files are moved.
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from gd2raft.commands import lookup, shrink
 from gd2raft.commands.job_start import new_job
 from gd2raft.commands.option_checks import distributed_over
@@ -12,6 +14,7 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security.inputs import VolumeText
+from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.volumes import jobs
 
 HOW = {"": jobs.How.PLAIN, "fix-layout": jobs.How.FIX_LAYOUT, "force": jobs.How.FORCE}
@@ -21,11 +24,13 @@ class RebalanceStart(Request, frozen=True, kw_only=True):
     """`option` is "", "fix-layout" or "force".
 
     With "fix-layout", no files are moved. With "force", files are moved even to bricks that have
-    less free space, and the careful mover also moves open files that are not locked.
+    less free space, and the careful mover also moves open files that are not locked. `accept_loss`
+    proceeds even if a check has found damaged files.
     """
 
     volume: str
     option: VolumeText = ""
+    accept_loss: Annotated[bool, ADDED] = False
 
 
 def plan_rebalance(view: View, request: RebalanceStart, ids: Ids) -> Plan:

@@ -159,11 +159,7 @@ def check_moved(view: View, job: jobs.Job | None) -> None:
 def checks(
     view: View, request: RemoveBrickCommit, volume: Volume, leaving: list[Brick]
 ) -> tuple[plan.Barrier, ...]:
-    if not request.force:
-        return (tuple(look_into(volume, b) for b in leaving),)
-    if shrink.reduces(volume, request.replica) and not request.accept_loss:
-        return brick_change.nothing_lost(view, volume, leaving)
-    return ()
+    return () if request.force else (tuple(look_into(volume, b) for b in leaving),)
 
 
 def look_into(volume: Volume, brick: Brick) -> plan.Step:

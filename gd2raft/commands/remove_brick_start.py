@@ -15,17 +15,16 @@ from gd2raft.commands.job_start import new_job
 from gd2raft.commands.step_kinds import BRICK_ONLINE, BrickOnline
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
-from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import ADDED
-from gd2raft.core.volumes import jobs, known_damage
+from gd2raft.core.volumes import jobs
 
 
 class RemoveBrickStart(Request, frozen=True, kw_only=True):
     """`bricks` holds PEER:/path entries, in complete sets for a replicate or disperse volume.
 
-    `accept_loss` proceeds even if a check has found damaged files on these bricks. `force`
+    `accept_loss` proceeds even if a check has found damaged files in the sets that it reads. `force`
     proceeds even if their files do not fit on the other bricks.
     """
 
@@ -50,8 +49,6 @@ def plan_start(view: View, request: RemoveBrickStart, ids: Ids) -> Plan:
         )
     peers = tuple(dict.fromkeys(b.peer_id for b in leaving))
     shrink.check_online(view, peers, "bricks to be removed are")
-    if not request.accept_loss:
-        check_undamaged(view, volume, leaving)
     marked = msgspec.structs.replace(
         volume,
         subvols=shrink.marked(volume, {b.id for b in leaving}, decommissioned=True),
@@ -77,21 +74,6 @@ def plan_start(view: View, request: RemoveBrickStart, ids: Ids) -> Plan:
         result={"volume": volume.name, "job": job.id},
         hook=around("remove-brick", volume),
     )
-
-
-def check_undamaged(view: View, volume: model.Volume, leaving: list[model.Brick]) -> None:
-    """Raise Refused for known damage, because a migration reads any one copy and deletes all."""
-    found = known_damage.of_volume(view.glance, volume)
-    if brick := next((brick for brick in leaving if brick.id in found), None):
-        damage = found[brick.id]
-        raise Refused(
-            f"the files of volume {volume.name} cannot be migrated safely, because brick "
-            f"{brick_name(view, brick)} {damage.why}",
-            hint=f"{damage.do}, and then repeat this command. The migration could keep a damaged "
-            "copy and delete the good ones. To accept that, repeat the command using `gd2` and add "
-            "accept-loss",
-            code="copies-damaged",
-        )
 
 
 COMMAND = Command(

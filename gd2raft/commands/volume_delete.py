@@ -1,6 +1,6 @@
 """volume delete: delete a volume and release its brick claims.
 
-The data and the volume-id marks stay on the bricks. Bricks that were placed on devices are the
+The data and the volume-id marks stay on the bricks. Bricks on devices and those of a clone are the
 exception. They are destroyed with their data, so that the space can be reused.
 """
 
@@ -61,5 +61,5 @@ COMMAND = Command(
     plan=plan_delete,
     route=Route("DELETE", "/v1/volumes/{volume}", 204, "none"),
     summary="Delete a stopped volume. Its files stay on the bricks, except that bricks placed on "
-    "devices are destroyed.",
+    "devices and the bricks of a clone are destroyed.",
 )

@@ -92,17 +92,12 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
     new = brick_aliases.for_replacement(view, old, new, is_mounted=not request.unmounted)
     # Until the commit, the name still belongs to the old brick.
     reserved = claim(volume.name, msgspec.structs.replace(new, alias=""))
-    checks: tuple[plan.Barrier, ...] = ()
-    if not request.accept_loss:
-        checks += brick_change.nothing_lost(view, volume, [old])
-        checks += brick_change.nothing_interrupted(view, volume, position, can_wait=bool(spots))
     make = sizing.make(spots)
     changed = brick_change.with_brick(volume, old, new)
     made = Plan(
         locks=(f"volume/{volume.name}",),
         claims=(reserved, *sizing.claims(volume.name, spots, filling=True)),
         before=(
-            *checks,
             *((make,) if make else ()),
             (prepare_step(volume, new, request.force, request.flags, empty=True),),
             (HOLD_BRICK.at(old.peer_id, HoldBrick(volume=volume.name, path=old.path), must=False),),
@@ -110,7 +105,7 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
         ),
         changes=(
             plan.put(view, model.volume_key(volume.name), changed),
-            *claims_with_facts(view, volume, [new], sum(map(len, checks)) + len(make)),
+            *claims_with_facts(view, volume, [new], len(make)),
             plan.delete(model.brick_key(old.peer_id, old.path)),
             *devices.given_back(view, [old], replaced=True),
             *brick_change.reset_rebalance(view, volume, "replace-brick"),

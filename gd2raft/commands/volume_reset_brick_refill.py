@@ -61,13 +61,10 @@ def plan_refill(view: View, request: VolumeResetBrickRefill, ids: Ids) -> Plan:
     back = replace(generations.emptied(brick), reset=False)
     changed = brick_change.with_brick(volume, brick, back)
     checks: tuple[plan.Barrier, ...] = ()
-    if not request.accept_loss:
-        checks += brick_change.nothing_lost(view, volume, [brick])
-        checks += brick_change.nothing_interrupted(view, volume, position, can_wait=False)
     if owner := misplaced.brick_with_id(volume, misplaced.stamp_at(view.glance, brick)):
         # The directory is a mere copy only if the brick that it names runs from another one.
         running = BrickOnline(volume=volume.name, path=owner.path)
-        checks = ((BRICK_ONLINE.at(owner.peer_id, running),), *checks)
+        checks = ((BRICK_ONLINE.at(owner.peer_id, running),),)
     hold = HoldBrick(volume=volume.name, path=brick.path)
     aside = SetAside(volume=volume.name, path=brick.path, name=str(back.epoch))
     commit = VolumeResetBrickCommit(volume=volume.name, peerid="", path=brick.path, force=True)

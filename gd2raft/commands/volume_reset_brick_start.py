@@ -54,10 +54,8 @@ def plan_start(view: View, request: VolumeResetBrickStart, ids: Ids) -> Plan:
     if not (redundant and shrink.pauses_jobs(view, brick)):
         shrink.check_not_migrating(view, volume, brick)
     changed = brick_change.with_brick(volume, brick, msgspec.structs.replace(brick, reset=True))
-    guarded = redundant and not request.accept_loss
     return Plan(
         locks=(f"volume/{volume.name}",),
-        before=brick_change.nothing_lost(view, volume, [brick]) if guarded else (),
         changes=(plan.put(view, model.volume_key(volume.name), changed),),
         after=(follow_on_peers(volume, peers=(brick.peer_id,)),),
         result={"volume": volume.name},

@@ -96,12 +96,14 @@ class Drain(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     since, ordered: When the order was first given, and when it was last repeated.
     bricks: How many bricks the peer had at first.
-    accept: The volumes whose working bricks may move although files are open.
+    accept: The volumes whose working bricks may move despite warnings, such as open files.
     former_state: The peer's state before the drain, which a cancellation restores.
     was_offline, dead: Whether the peer was offline at the latest order, and the ids of the bricks
         that it had reported as dead then. Only those bricks move without regard to open files.
     directories: The places of the peer's bricks in directories, each as a volume's name and the
         brick's index. A place stays listed until its brick has moved and the new one is full.
+    to: The id of the peer that gets the bricks in directories at the same paths, or "".
+    mount_points: The mount points of that peer that are accepted for any brick.
     """
 
     since: float
@@ -112,6 +114,8 @@ class Drain(Record, frozen=True, kw_only=True, omit_defaults=True):
     was_offline: bool = False
     dead: tuple[str, ...] = ()
     directories: tuple[tuple[str, int], ...] = ()
+    to: str = ""
+    mount_points: tuple[str, ...] = ()
 
 
 class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):

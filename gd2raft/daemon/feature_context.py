@@ -9,9 +9,11 @@ from pathlib import Path
 from typing import Any, TypeVar, cast
 
 from gd2raft.core import model
+from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Request
+from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.volume_services import VolumeService
-from gd2raft.daemon.admission.graph_switch import GraphCheck
+from gd2raft.daemon.admission.gate import Gate
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.feature_context import FeatureContext, Operation
 from gd2raft.gluster.diagnostics.query import QueryFailed
@@ -52,11 +54,13 @@ class DaemonFeatureContext:
         self._pool = pool
         self._instances: dict[object, object] = {}
 
-    def connect(self, gluster: Reconciler, queries: VolumeQueries, graph_check: GraphCheck) -> None:
+    def connect(self, gluster: Reconciler, queries: VolumeQueries) -> None:
         """Supply the parts that were themselves built with this context."""
         self._gluster = gluster
         self._queries = queries
-        self._graph_check = graph_check
+
+    def connect_gate(self, gate: Gate) -> None:
+        self._gate = gate
 
     def connect_monitoring(
         self,
@@ -132,9 +136,16 @@ class DaemonFeatureContext:
         except BrickOpFailed as error:
             raise QueryFailed(str(error)) from error
 
-    async def run_command(self, command: str, request: Request, timeout_s: float) -> None:
-        await self._graph_check.admit_own(command, request)
-        await self._pool.run(command, request, timeout_s)
+    async def run_command(
+        self,
+        command: str,
+        request: Request,
+        timeout_s: float,
+        consent: Consent = Consent.ASK,
+        *,
+        expect: tuple[Expect, ...] = (),
+    ) -> list[str]:
+        return await self._gate.run_own(command, request, timeout_s, consent, expect)
 
     async def query_peers(
         self,

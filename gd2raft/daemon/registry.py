@@ -19,11 +19,14 @@ from gd2raft import __version__
 from gd2raft.core.amend import amended
 from gd2raft.core.extensions import load_all
 from gd2raft.core.follow_ups import followed
+from gd2raft.core.guards import holdings
 from gd2raft.core.monitoring import feature_checks
 from gd2raft.core.plan import BadExtension, Command
 from gd2raft.core.pool import duties, feature_levels
 from gd2raft.core.volumes import known_damage
 from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
+from gd2raft.daemon.admission import free_space, last_copies
+from gd2raft.daemon.admission.guards import guarded
 from gd2raft.daemon.controllers import fragments
 from gd2raft.extension.checks import check_feature
 from gd2raft.extension.feature import Feature
@@ -65,6 +68,7 @@ class Registry:
         self.records = tuple(records.values())
         self.sections = tuple(sections.values())
         self.admission = tuple(entry for f in features for entry in f.admission)
+        self.rules = tuple(rule for f in features for rule in f.rules)
         self.controllers = tuple(entry for f in features for entry in f.controllers)
         self.metrics = tuple(entry for f in features for entry in f.metrics)
         self.endpoints = (
@@ -78,6 +82,7 @@ class Registry:
                 )
             for name, amend in feature.amend.items():
                 self.commands[name] = amended(self._extended(feature, name), amend)
+        self.commands = {name: guarded(each, self.rules) for name, each in self.commands.items()}
         for feature in features:
             for name, further in feature.follow_ups.items():
                 self.commands[name] = followed(
@@ -102,6 +107,7 @@ def registry() -> Registry:
     features = [_built_in(), *(manifest.FEATURE for manifest in manifests), *installed]
     feature_checks.register(check for feature in features for check in feature.health)
     known_damage.register(source for feature in features for source in feature.damage)
+    holdings.register(source for feature in features for source in feature.holdings)
     duties.register(source for feature in features for source in feature.duties)
     return Registry(features)
 
@@ -128,6 +134,7 @@ def _built_in() -> Feature:
             *(module.STEP for module in step_modules if hasattr(module, "STEP")),
             *(step for module in step_modules for step in getattr(module, "STEPS", ())),
         ],
+        rules=(*last_copies.RULES, *free_space.RULES),
         replies=REPLIES,
         gluster_cli=PROCEDURES,
         queries=(

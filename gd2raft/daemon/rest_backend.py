@@ -30,8 +30,8 @@ from gd2raft.core.plan import (
 from gd2raft.core.security import export_secrets
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes.options import OptionTable
-from gd2raft.daemon.admission.graph_switch import GraphCheck
-from gd2raft.daemon.admission.runner import AdmissionRunner, Resolved
+from gd2raft.daemon.admission.gate import Gate
+from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.daemon.registry import Registry
@@ -78,7 +78,7 @@ class DaemonApi:
         gluster: Reconciler,
         queries: VolumeQueries,
         admission: AdmissionRunner,
-        graph_check: GraphCheck,
+        gate: Gate,
         machine: Machine,
         tokens: TokenJoin,
         network: NetworkChecks,
@@ -92,7 +92,7 @@ class DaemonApi:
         self._peers = peers
         self._gluster = gluster
         self._admission = admission
-        self._graph_check = graph_check
+        self._gate = gate
         self._machine = machine
         self._tokens = tokens
         self._registry = registry
@@ -263,33 +263,7 @@ class DaemonApi:
         await self._pool.switched()
         self._pool.member.require_one_history()
         await self._follow_earlier_attempt(context)
-
-        async def execute(prepared: Request, resolved: Resolved) -> Done:
-            always = self._admission.reviews(prepared)
-            plan = self._graph_check.expected_plan(command, prepared, resolved, always=always)
-            prepared, warnings = await self._admission.review(
-                self._admission.context, prepared, plan, context.user
-            )
-            warnings += await self._graph_check.admit(plan, context.open_files, context.timeout_s)
-            left_s = context.timeout_s - (loop_time() - context.received)
-            done = await self._pool.member.initiator.run(
-                command,
-                prepared,
-                request_id=context.request_id,
-                user=context.user,
-                timeout_s=max(0.1, left_s),
-                idempotency_key=context.idempotency_key,
-                expect=context.expect,
-                resolved=resolved,
-                consent=context.open_files,
-                waits_for_walks=not context.shows_progress,
-            )
-            warnings = [text for text in warnings if text not in done.warnings]
-            return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
-
-        return await self._admission.run(
-            request, execute, timeout_s=context.timeout_s, shows_warnings=context.shows_warnings
-        )
+        return await self._gate.run(command, request, context)
 
     async def _follow_earlier_attempt(self, context: RequestContext) -> None:
         """Wait if the request's command is walking a brick. Admission must not refuse it now."""

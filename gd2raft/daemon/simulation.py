@@ -10,27 +10,38 @@ import asyncio
 import time
 import uuid
 from collections.abc import Sequence
-from typing import Any, NoReturn, cast
+from typing import Any, NamedTuple, NoReturn, cast
 
 import msgspec
 
+from gd2raft.commands.plan_effects import effects_of
 from gd2raft.core import model
+from gd2raft.core.guards import harms
+from gd2raft.core.guards.effects import DisksGivenUp, Effect
+from gd2raft.core.guards.harms import Concern
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Step, View
 from gd2raft.core.transactions import effects
 from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.options import OptionTable
-from gd2raft.daemon.admission.graph_switch import check_later_moves, check_open_files
+from gd2raft.daemon.admission.guards import all_effects
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.registry import Registry
+from gd2raft.extension.rule import Caller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.client_graph import switches
 from gd2raft.steps import previews
 from gd2raft.steps.step import Facts
+from gd2raft.tasks import loop_time
 from gd2raft.transaction.plan_checks import broken_plans, checked_plan
 
-CHECK_S = 10.0
 CHECKS_AT_ONCE = 16
+
+
+class _Examined(NamedTuple):
+    request: Request
+    plan: Plan
+    facts: list[Facts]
+    found: list[Concern]
 
 
 class DaemonSimulation:
@@ -54,7 +65,24 @@ class DaemonSimulation:
         self.view.resolved = {**self.view.resolved, **await self._admission.look_up(hosts)}
 
     async def run(self, name: str, request: Request, consent: Consent) -> effects.Preview:
-        command, view = self._registry.commands[name], self.view
+        view = self.view
+        consent = Consent.ACCEPT if consent is Consent.ASK else consent  # A person could confirm.
+        request, plan, facts, found = await self._examine(name, request, consent)
+        warnings = harms.settle(found, consent, asks_about_all=False)
+        preview = effects.preview(view, name, plan, effects_of(view.glance, plan))
+        created = (change.key for change in preview.changes if change.action == "create")
+        view.online |= {k.removeprefix(model.PEERS) for k in created if k.startswith(model.PEERS)}
+        self.state.carry_out(plan, facts)
+        warnings += await self._admission.cautions(view, request)
+        cautions = [f"warning: {text}" for text in warnings]
+        return msgspec.structs.replace(preview, effects=[*preview.effects, *cautions])
+
+    async def examine(self, name: str, request: Request, consent: Consent) -> list[Concern]:
+        return (await self._examine(name, request, consent)).found
+
+    async def _examine(self, name: str, request: Request, consent: Consent) -> _Examined:
+        command = self._registry.commands[name]
+        view = self.view
         request.check_body()
         request, resolved = await self._admission.preview(self._context, request)
         view.resolved = {**view.resolved, **resolved}
@@ -63,17 +91,17 @@ class DaemonSimulation:
             plan = checked_plan(view, command, request, ids, self._registry.step_kinds)
         facts = await self._check_on_peers(plan)
         _, warnings = await self._admission.review(self._context, request, plan)
-        preview = effects.preview(view, name, plan)
-        created = (change.key for change in preview.changes if change.action == "create")
-        view.online |= {k.removeprefix(model.PEERS) for k in created if k.startswith(model.PEERS)}
-        found = switches(self._context.view(), plan)
-        consent = Consent.ACCEPT if consent is Consent.ASK else consent  # A person could confirm.
-        warnings += await check_open_files(self._admission.context, found, consent)
-        warnings += await check_later_moves(self._admission.context, plan, consent)
-        self.state.carry_out(plan, facts)
-        warnings += await self._admission.cautions(view, request)
-        cautions = [f"warning: {text}" for text in warnings]
-        return msgspec.structs.replace(preview, effects=[*preview.effects, *cautions])
+        guards = self._admission.guards
+        caller = Caller(request=request, consent=consent, began=loop_time(), is_preview=True)
+        real = list(filter(self._has_real_bricks, all_effects(self._context.view(), plan)))
+        found = [*warnings, *await guards.check(self._context, real, caller)]
+        found += await guards.foresee(self._context, plan, caller)
+        return _Examined(request, plan, facts, found)
+
+    def _has_real_bricks(self, effect: Effect) -> bool:
+        """Return False for a volume that only an earlier simulated command has created."""
+        volume = None if isinstance(effect, DisksGivenUp) else effect.volume
+        return volume is None or self._context.store.get(model.volume_key(volume.name)) is not None
 
     async def _check_on_peers(self, plan: Plan) -> list[Facts]:
         """Check the steps before the commit, and return the facts that each would supply."""
@@ -97,17 +125,7 @@ class DaemonSimulation:
                 hint="start its daemon; `gd2 peer status` shows which peers are online",
                 code="peer-offline",
             )
-        if step.kind not in previews.CHECKS:
-            return {}
-        question = previews.Question(step.kind, step.arguments)
-        replies = await previews.QUERY.send(
-            self._context, None, question, peers=[peer_id], timeout_s=CHECK_S
-        )
-        if replies.failures:  # The peer has not joined yet, or runs an older version.
-            return {}
-        if (verdict := replies.values[peer_id]).problem:
-            raise Refused(f"peer {host}: {verdict.problem}", hint=verdict.hint, code="step-failed")
-        return verdict.facts
+        return await previews.check(self._context, step)
 
 
 class _SimulatedContext:
@@ -126,7 +144,9 @@ class _SimulatedContext:
     def online(self) -> frozenset[str]:
         return self._view.online
 
-    async def run_command(self, command: str, request: Request, timeout_s: float) -> NoReturn:
+    async def run_command(
+        self, command: str, request: Request, *_: object, **__: object
+    ) -> NoReturn:
         raise AssertionError(
             f"internal error: a check tried to run {command} in a dry run; it needs a preview hook"
         )

@@ -33,14 +33,16 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True):
     the order of registration, before the next hook starts.
 
     Admission runs on the peer that received the request, and the state may change before the leader
-    plans the command. A rule that must always hold therefore belongs in the plan. An
+    plans the command. Whatever concerns an effect on data or clients belongs in a `Rule` instead. An
     exception in a hook that runs after the command is logged and does not change the outcome.
     """
 
     requests: tuple[type[Request], ...]
     prepare: Callable[[FeatureContext, Any], Awaitable[Request | None]] | None = None
     """Checks the request, and raises CommandError to refuse it. Returns a copy of the request with
-    the facts that it looked up, or None to leave the request unchanged.
+    the facts that it looked up, or None to leave the request unchanged. Mark such fields as FOUND
+    (core/transactions/requests.py). The hook is then repeated if a volume that the plan locks has
+    changed in the meantime, unless the entry has a `preview`.
     """
     preview: Callable[[FeatureContext, Any], Awaitable[Request | None]] | None = None
     """Replaces `prepare` in a dry run, in which no other hook but `host_names`, `review` and

@@ -9,6 +9,7 @@ import msgspec
 
 from gd2raft.core.amend import Amend
 from gd2raft.core.follow_ups import FollowUps
+from gd2raft.core.guards.holdings import HoldingSource
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.plan import Command
@@ -17,6 +18,7 @@ from gd2raft.core.pool_file import Section
 from gd2raft.core.volumes.known_damage import DamageSource
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import AnyController
+from gd2raft.extension.rule import Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import AnyQuery
 from gd2raft.gluster.services import Service, Volfiles
@@ -47,6 +49,10 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     health: Sequence[HealthCheck] = ()
     damage: Sequence[DamageSource] = ()
     """The damage that it knows of. A damaged brick does not count as a complete copy."""
+    holdings: Sequence[HoldingSource] = ()
+    """What it keeps on bricks or disks, for the commands that give those up."""
+    rules: Sequence[Rule] = ()
+    """Guards for effects. Their checks run on the peer that received the request."""
     duties: Sequence[DutySource] = ()
     """The work for which it needs a peer. `ok-to-stop` and maintenance respect it."""
     pool_file: Sequence[Section] = ()

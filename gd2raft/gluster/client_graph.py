@@ -6,28 +6,12 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from gd2raft.core import model
+from gd2raft.core.guards.effects import NewGraph
 from gd2raft.core.plan import Plan
 from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.transactions.transaction import steps_of
 from gd2raft.gluster.volgen_input import Describer
 from gd2volgen.graph import client_topology
-
-
-class Switch(NamedTuple):
-    """A started volume whose clients get a new graph, or lose a brick, or both.
-
-    `moved` holds the ids of the bricks that remain, but that clients reach at another host.
-    """
-
-    before: model.Volume
-    after: model.Volume
-    new_graph: bool
-    moved: frozenset[str]
-
-    @property
-    def leaving(self) -> list[model.Brick]:
-        remaining = {brick.id for brick in self.after.bricks()}
-        return [brick for brick in self.before.bricks() if brick.id not in remaining]
 
 
 class Graph(NamedTuple):
@@ -58,22 +42,27 @@ def hosts(view: model.View, volume: model.Volume) -> tuple[str, ...]:
     )
 
 
-def switches(view: model.View, plan: Plan) -> list[Switch]:
+def new_graphs(view: model.View, plan: Plan) -> list[NewGraph]:
     """Carry the plan out on a copy of the state, and compare the volumes before and after."""
-    keys = {change.key for change in (*plan.claims, *plan.changes, *plan.last)}
-    if not (volumes := list(_concerned(view, keys))):
+    if not (volumes := list(concerned(view, plan))):
         return []
+    keys = _changed_keys(plan)
     state = SimulatedState(view.reader)
     state.carry_out(plan, [{} for _ in steps_of(plan.before)])
     later = model.View(state, here=view.here)
     found = (
         _compare(view, later, volume, model.volume_key(volume.name) in keys) for volume in volumes
     )
-    return [switch for switch in found if switch and (switch.new_graph or switch.leaving)]
+    return [effect for effect in found if effect is not None]
 
 
-def _concerned(view: model.View, keys: set[str]) -> Iterator[model.Volume]:
-    """Yield the started volumes among the keys, and those that use a known peer that changes."""
+def _changed_keys(plan: Plan) -> set[str]:
+    return {change.key for change in (*plan.claims, *plan.changes, *plan.last)}
+
+
+def concerned(view: model.View, plan: Plan) -> Iterator[model.Volume]:
+    """Yield the started volumes that the plan changes, or that use a known peer that changes."""
+    keys = _changed_keys(plan)
     names = {key.removeprefix(model.VOLUMES) for key in keys if key.startswith(model.VOLUMES)}
     known = (key for key in keys if key.startswith(model.PEERS) and view.reader.get(key))
     peers = {key.removeprefix(model.PEERS) for key in known}
@@ -86,16 +75,18 @@ def _concerned(view: model.View, keys: set[str]) -> Iterator[model.Volume]:
 
 def _compare(
     view: model.View, later: model.View, before: model.Volume, is_written: bool
-) -> Switch | None:
+) -> NewGraph | None:
     after = later.volume(before.name) if is_written else before
     if after is None or not _is_started(after):
         return None
     if after == before and hosts(view, before) == hosts(later, after):
         return None
+    if topology(view, before) == topology(later, after):
+        return None
     places = {b.id: (b.peer_id, view.brick_host(b)) for b in before.bricks()}
     now = {b.id: (b.peer_id, later.brick_host(b)) for b in after.bricks()}
     moved = frozenset(key for key, place in now.items() if places.get(key, place) != place)
-    return Switch(before, after, topology(view, before) != topology(later, after), moved)
+    return NewGraph(before, after, moved)
 
 
 def _is_started(volume: model.Volume) -> bool:

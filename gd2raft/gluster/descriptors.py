@@ -39,6 +39,17 @@ def of_brick(pid: int, brick: str, files_max: int | None = None) -> Descriptors:
     return {gfid: frozenset(numbers) for gfid, numbers in found.items()}
 
 
+def still_open(pid: int, earlier: Descriptors) -> Descriptors:
+    """Return those of the descriptors that still refer to the same files."""
+    found = dict[str, set[str]]()
+    for gfid, numbers in earlier.items():
+        for number in numbers:
+            with contextlib.suppress(OSError):  # It was closed, or is now one of the brick's own.
+                if os.getxattr(link(pid, number), "trusted.gfid") == uuid.UUID(gfid).bytes:
+                    found.setdefault(gfid, set()).add(number)
+    return {gfid: frozenset(numbers) for gfid, numbers in found.items()}
+
+
 def link(pid: int, number: str) -> str:
     return f"/proc/{pid}/fd/{number}"
 

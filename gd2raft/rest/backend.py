@@ -13,6 +13,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.findings import Finding
+from gd2raft.core.guards.harms import Concern
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import Command, CommandError, Request, View
 from gd2raft.core.pool.links import Survey
@@ -59,6 +60,8 @@ class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
     expect: tuple[Expect, ...] = ()
     shows_warnings: bool = True
     open_files: Consent = Consent.WARN
+    asks_about_all: bool = False
+    """`open_files` applies to every harm (core/guards/harms.py)."""
     shows_progress: bool = False
     """The client repeats its request while the command walks a brick, so it is answered early."""
 
@@ -152,6 +155,10 @@ class Simulation(Protocol):
 
     async def run(self, name: str, request: Request, consent: Consent) -> Preview:
         """Simulate the command with this name. Raises CommandError, also for `consent`."""
+        ...
+
+    async def examine(self, name: str, request: Request, consent: Consent) -> list[Concern]:
+        """Return what the rules find, without applying the command. Raises CommandError."""
         ...
 
 

@@ -128,7 +128,8 @@ async def run(
         expect=await expected(call),
         shows_warnings=call.shows_warnings,
         open_files=consent_of(call),
-        shows_progress=asks_for_progress(call),
+        asks_about_all=_is_set(call, "X-Gluster-All-Harms"),
+        shows_progress=_is_set(call, "X-Gluster-Progress"),
     )
     if is_dry_run(call):
         await call.api.linearizable(call.limits.catch_up_s)
@@ -147,11 +148,9 @@ async def run(
     return reply_to(call, command, reply, done)
 
 
-def asks_for_progress(call: Call) -> bool:
-    if (text := call.headers.get("X-Gluster-Progress", "false")) not in ("true", "false"):
-        raise Refused(
-            f"X-Gluster-Progress {text[:40]!r} is neither true nor false", code="bad-header"
-        )
+def _is_set(call: Call, header: str) -> bool:
+    if (text := call.headers.get(header, "false")) not in ("true", "false"):
+        raise Refused(f"{header} {text[:40]!r} is neither true nor false", code="bad-header")
     return text == "true"
 
 

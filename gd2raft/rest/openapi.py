@@ -215,6 +215,14 @@ def _parameters(endpoint: Endpoint) -> list[Json]:
         )
         found.append(
             _header(
+                "X-Gluster-All-Harms",
+                "With `true`, `X-Gluster-Open-Files: ask` also refuses a command that can harm data "
+                "or programs in another way. The error's code is then `needs-consent`.",
+                "^(true|false)$",
+            )
+        )
+        found.append(
+            _header(
                 "X-Gluster-Progress",
                 "With `true`, a command that is still walking a brick answers after a few seconds "
                 "with the status 202, this header, and the fields `transaction` and `progress`. "

@@ -11,13 +11,16 @@ import msgspec
 
 from gd2raft.commands.disk_copies import RESTORE_BRICK
 from gd2raft.commands.step_kinds import PREPARE_BRICK, SET_UP_DEVICE, PrepareBrick, SetUpDevice
-from gd2raft.core.plan import StepKind
+from gd2raft.core.plan import Refused, Step, StepKind
 from gd2raft.devices import lvm
 from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.gluster.diagnostics.query import DiskQuery
+from gd2raft.gluster.evidence.open_files import Inquirer
 from gd2raft.steps import brick_contents, brick_paths, copy_steps
 from gd2raft.steps.step import Facts, StepFailed, StepRefused
 from gd2raft.steps.threads import in_thread
+
+CHECK_S = 10.0
 
 
 class Question(msgspec.Struct, frozen=True):
@@ -35,10 +38,13 @@ class Verdict(msgspec.Struct, frozen=True):
 
 def _brick(brick: PrepareBrick) -> Facts:
     path = brick.path
-    if brick.provisioned or brick_paths.volume_id_of(path) == uuid.UUID(brick.volume_id).bytes:
+    if brick.provisioned:
         return {}
-    if brick.empty:
+    is_ours = brick_paths.volume_id_of(path) == uuid.UUID(brick.volume_id).bytes
+    if brick.empty and not (is_ours and brick.keep):
         brick_contents.check_empty(path, strict=not brick.force)
+    if is_ours:
+        return {}
     brick_paths.check_no_state(path)
     if not (brick.reuse or brick.force):
         brick_paths.check_free(path)
@@ -83,3 +89,17 @@ async def _answer(question: Question) -> Verdict:
 
 
 QUERY = DiskQuery("step-preview", _answer, Question)
+
+
+async def check(context: Inquirer, step: Step) -> Facts:
+    """Return the facts that a step would supply, or raise Refused if its peer would refuse it."""
+    if step.kind not in CHECKS:
+        return {}
+    question = Question(step.kind, step.arguments)
+    replies = await QUERY.send(context, None, question, peers=[step.peer_id], timeout_s=CHECK_S)
+    if replies.failures:  # The peer has not joined yet, or runs an older version.
+        return {}
+    if (verdict := replies.values[step.peer_id]).problem:
+        host = context.view().host(step.peer_id)
+        raise Refused(f"peer {host}: {verdict.problem}", hint=verdict.hint, code="step-failed")
+    return verdict.facts

@@ -5,21 +5,17 @@ Its volumes were unlocked, perhaps for days, so neither its plan nor its checks 
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
-
-from gd2raft.core.plan import CommandError, Plan, Refused
+from gd2raft.core.plan import CommandError
 from gd2raft.core.transactions import walks
-from gd2raft.core.transactions.phases import StepProblem, Transaction
+from gd2raft.core.transactions.phases import Transaction
 from gd2raft.core.transactions.transaction import Instruction, TransactionMachine, steps_of
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.membership import Membership
+from gd2raft.transaction.messages import CheckClients as CheckClients
+from gd2raft.transaction.messages import as_problem
 from gd2raft.transaction.planner import Planner
 
 PASSING = ("peer-offline", "no-server-quorum", "in-maintenance")
 """A reboot of a peer causes these refusals, so the command waits and keeps its result."""
-
-CheckClients = Callable[[Plan, Consent], Awaitable[Sequence[str]]]
-"""Returns warnings about the open files that a plan endangers, or raises Refused."""
 
 
 def is_due(membership: Membership, record: Transaction) -> bool:
@@ -45,17 +41,12 @@ async def wake(
         if not needed <= membership.online():
             return None
         risks = (
-            await check_clients(machine.plan, replay.consent) if replay and check_clients else ()
+            await check_clients(machine.plan, replay.consent, is_final=False)
+            if replay and check_clients
+            else ()
         )
     except CommandError as error:
         if error.code in PASSING:
             return None
-        refusal = StepProblem(
-            peer_id="",
-            step="",
-            error=error.message,
-            hint=error.hint,
-            refused=isinstance(error, Refused),
-        )
-        return old, old.undo_after_walks(revision, [refusal])
+        return old, old.undo_after_walks(revision, [as_problem(error)])
     return machine, machine.repeat_after_walks(revision, risks)

@@ -37,7 +37,7 @@ from gd2raft.store.interface import OutcomeUnknown as StoreOutcomeUnknown
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks
 from gd2raft.timeouts import scaled
-from gd2raft.transaction.messages import NotLeader, RunStep, StepCall
+from gd2raft.transaction.messages import CheckClients, NotLeader, RunStep, StepCall, as_problem
 from gd2raft.transaction.results import unavailable
 
 LOOK_EVERY_S = 0.5
@@ -59,7 +59,9 @@ class Driver:
         run_step: RunStep,
         commands: Mapping[str, Command[Any]],
         step_kinds: Mapping[str, StepKind[Any]],
+        check_clients: CheckClients | None = None,
     ) -> None:
+        self._check_clients = check_clients
         self._membership = membership
         self._store = membership.store
         self._run_step = run_step
@@ -88,9 +90,10 @@ class Driver:
                     instruction = await self._propose(machine, instruction.commit)
                 else:
                     outcomes = await self._run(machine, instruction)
-                    instruction = (
-                        machine.taken_over() if outcomes is None else machine.ran(outcomes)
-                    )
+                    if outcomes is None:
+                        instruction = machine.taken_over()
+                    else:
+                        instruction = machine.ran(outcomes, await self._objection(machine))
         finally:
             self.driven.discard(identity)
         if instruction.outcome == "stuck":
@@ -101,6 +104,17 @@ class Driver:
                 problems=[describe(p) for p in instruction.problems],
             )
         return instruction
+
+    async def _objection(self, machine: TransactionMachine) -> StepProblem | None:
+        """Look at open files once more, because a program may have started while the steps ran."""
+        consent = machine.consent_to_commit
+        if self._check_clients is None or consent is None:
+            return None
+        try:
+            await self._check_clients(machine.plan, consent, is_final=True)
+        except Refused as error:
+            return as_problem(error)
+        return None
 
     async def _propose(self, machine: TransactionMachine, commit: Commit) -> Instruction:
         begun = machine.revision > 0

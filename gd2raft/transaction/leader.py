@@ -81,7 +81,7 @@ class LeaderEngine:
         self._store = membership.store
         self._step_kinds = step_kinds
         self._planner = Planner(membership, commands, step_kinds, options)
-        self._driver = Driver(membership, run_step, commands, step_kinds)
+        self._driver = Driver(membership, run_step, commands, step_kinds, check_clients)
         self._running: dict[str, asyncio.Task[Done]] = {}
         self._digests: dict[str, str] = {}  # The digests of the running requests.
         self._queue = LockQueue()

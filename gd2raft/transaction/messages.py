@@ -7,8 +7,8 @@ from typing import Any, Protocol
 import msgspec
 
 from gd2raft.core.kv import Expect
-from gd2raft.core.plan import CommandError
-from gd2raft.core.transactions.phases import StepOutcome
+from gd2raft.core.plan import CommandError, Plan, Refused
+from gd2raft.core.transactions.phases import StepOutcome, StepProblem
 from gd2raft.core.volumes.open_files import Consent
 
 
@@ -28,7 +28,7 @@ class CommandCall(msgspec.Struct, frozen=True, array_like=True):
     digest: str = ""
     expect: tuple[Expect, ...] = ()  # If-Match: keys that must still be at these revisions
     resolved: dict[str, tuple[str, ...]] = {}  # Addresses of the request's names (model.View)
-    consent: Consent = Consent.WARN  # For the files that clients open during a walk
+    consent: Consent = Consent.WARN  # For the files that clients open while the steps run
 
 
 class Done(msgspec.Struct, frozen=True, array_like=True):
@@ -59,6 +59,21 @@ class RunStep(Protocol):
     """Runs a step locally or by RPC. It never raises, and reports failures as a StepProblem."""
 
     async def __call__(self, peer_id: str, call: StepCall) -> StepOutcome: ...
+
+
+class CheckClients(Protocol):
+    """Returns warnings about the open files that a plan endangers, or raises Refused.
+
+    `is_final` means that the plan's steps have run, and that its commit comes next.
+    """
+
+    async def __call__(self, plan: Plan, consent: Consent, *, is_final: bool) -> list[str]: ...
+
+
+def as_problem(error: CommandError) -> StepProblem:
+    """Return the cause with which the leader itself has a begun transaction undone."""
+    refused = isinstance(error, Refused)
+    return StepProblem(peer_id="", step="", error=error.message, hint=error.hint, refused=refused)
 
 
 class NotLeader(CommandError):

@@ -7,28 +7,40 @@ from collections import Counter
 from collections.abc import Sequence
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import msgspec
 from devices_kit import GIB, device, spaces
 from pool_kit import Pool, host, peer_id, peer_record
 
 from gd2raft.core import model
-from gd2raft.core.kv import Commit
-from gd2raft.core.plan import delete, make_commit
+from gd2raft.core.guards import harms
+from gd2raft.core.guards.harms import Concern
+from gd2raft.core.kv import Commit, Expect
+from gd2raft.core.plan import Moved, Plan, delete, make_commit
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.brick_survey import BrickReport, revision_of, started_volumes
+from gd2raft.core.volumes.free_space import Usage
 from gd2raft.core.volumes.heal_sources import Marks
+from gd2raft.core.volumes.open_files import Consent
+from gd2raft.daemon.admission import built_in
+from gd2raft.daemon.admission.guards import Guards, all_effects
+from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
+from gd2raft.daemon.registry import registry
+from gd2raft.extension.rule import Caller
 from gd2raft.gluster.evidence.zone_reports import VolumeReports
 from gd2raft.rest.backend import Answered
+from gd2raft.tasks import loop_time
 
 
 class Fleet:
     """The leader's FeatureContext. Each peer has one device, and is in its entry of `zones`.
 
     `stopped` and `stale` hold brick ids. `listening` holds the peers whose bricks outlive a daemon.
-    `in_use` holds the names of the volumes with an open file.
+    `in_use` holds the names of the volumes with an open file. `firewalled`, `disks` and `unusable` are keyed by
+    peer id.
     """
 
     def __init__(self, peers: int, zones: Sequence[str] = ()) -> None:
@@ -39,13 +51,17 @@ class Fleet:
         self.stale: set[str] = set()
         self.listening: set[str] = set()
         self.in_use: set[str] = set()
+        self.firewalled: set[str] = set()
+        self.disks: dict[str, Usage] = {}
+        self.unusable: dict[str, str] = {}
+        self.timeout_s = 0.0
         self.moved: list[str] = []
         self.queries = Counter[str]()
         self.store = SimpleNamespace(
             get=self.pool.get,
             list=self.pool.list,
             commit=self._commit,
-            status=lambda: SimpleNamespace(voters=(), leader=""),
+            status=lambda: SimpleNamespace(voters=(), leader="", quorum=True),
         )
         self._reconcile = Evacuation().controller().reconcile
         for number in range(1, peers + 1):
@@ -96,6 +112,10 @@ class Fleet:
         assert found is not None
         return found.note
 
+    def fill(self) -> None:
+        """Let self-heal finish on all new bricks."""
+        self.stale.clear()
+
     def kept(self) -> list[str]:
         return [space.brick for space in spaces(self.pool) if space.is_kept]
 
@@ -114,7 +134,32 @@ class Fleet:
     async def _commit(self, commit: Commit, timeout_s: float) -> None:
         self.pool.commit(commit)
 
-    async def run_command(self, command: str, request: Any, timeout_s: float) -> None:
+    async def examine(self, plan: Plan, request: Any, consent: Consent) -> list[Concern]:
+        """Return what the daemon's own rules find."""
+        context: Any = self
+        new_copies = NewCopies(Mock(), Mock(context=self), Mock())
+        guards = Guards(built_in.rules(new_copies, context, registry().rules))
+        caller = Caller(
+            request=request, consent=consent, began=loop_time(), timeout_s=self.timeout_s
+        )
+        found = await guards.check(context, all_effects(self.view(), plan), caller)
+        return [*found, *await guards.foresee(context, plan, caller)]
+
+    async def is_alive(self, peer: model.Peer) -> bool:
+        return True
+
+    async def run_command(
+        self,
+        command: str,
+        request: Any,
+        timeout_s: float,
+        consent: Consent = Consent.ASK,
+        expect: Sequence[Expect] = (),
+    ) -> None:
+        plan = self.pool.plan(command, **msgspec.structs.asdict(request))
+        harms.settle(await self.examine(plan, request, consent), consent, asks_about_all=True)
+        if any(self.pool.get(each.key).modified != each.modified for each in expect):
+            raise Moved("the order has changed")
         before = {brick.id for brick in self.volume(request.volume).bricks()}
         assert self.pool.do(command, None, **msgspec.structs.asdict(request)).outcome == "done"
         self.stale |= {brick.id for brick in self.volume(request.volume).bricks()} - before
@@ -128,6 +173,15 @@ class Fleet:
         for peer in set(peers) & self.pool.online:
             if name == "zone-copies":
                 answers[peer] = Answered(value=msgspec.to_builtins(self._reports_of(peer)))
+            elif name == "brick-usage":
+                usage = self.disks.get(peer, Usage(disk="sda", capacity=GIB, free=GIB))
+                answers[peer] = Answered(value=msgspec.to_builtins(usage))
+            elif name == "step-preview":
+                answers[peer] = Answered(value={"problem": self.unusable.get(peer, "")})
+            elif name == "be-reached":
+                problem = "port 49152 is closed" if peer in self.firewalled else ""
+                problems = dict.fromkeys(arguments["by"], problem)
+                answers[peer] = Answered(value={"problems": problems})
             elif name == "brick-port":
                 brick = next(b for b in volume.bricks() if b.id == arguments["brick"])
                 answers[peer] = Answered(value={"listening": brick.peer_id in self.listening})

@@ -8,9 +8,9 @@ import pytest
 from pool_kit import TABLE, Pool
 
 from gd2raft.core import model
-from gd2raft.core.plan import Conflict, NotFound, Refused
+from gd2raft.core.plan import NotFound, Refused
 from gd2raft.core.volumes import multi_client, open_files, read_mostly
-from gd2raft.core.volumes.open_files import Consent, OpenFiles
+from gd2raft.core.volumes.open_files import OpenFiles
 from gd2raft.core.volumes.read_mostly import GROUP
 
 pytestmark = pytest.mark.fast
@@ -65,9 +65,8 @@ def test_locking_replaces_read_mostly_but_not_the_reverse() -> None:
 
 
 def test_with_lazy_open_only_an_unmounted_volume_is_known_to_have_no_open_files() -> None:
-    lazy = {"v": create(Pool(), group=GROUP, options={open_files.PROTECT: "on"})}
-    mounted = {"v": OpenFiles(mounts=("client",))}
-    assert not open_files.judge({"v": create(Pool())}, mounted, Consent.ASK)
-    assert not open_files.judge(lazy, {"v": OpenFiles()}, Consent.ASK)
-    with pytest.raises(Conflict, match=r"unknown which files are open.*lazy-open"):
-        open_files.judge(lazy, mounted, Consent.WARN)
+    lazy = create(Pool(), group=GROUP)
+    mounted = OpenFiles(mounts=("client",))
+    assert not open_files.files_at_risk(create(Pool()), mounted)
+    assert not open_files.files_at_risk(lazy, OpenFiles())
+    assert "open, because performance.lazy-open" in open_files.files_at_risk(lazy, mounted)

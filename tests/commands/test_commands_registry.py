@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 from typing import Any
 
 import msgspec
@@ -145,7 +146,7 @@ def test_a_broken_command_of_a_package_is_refused_at_startup(
     wrong: dict[str, Any], why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     install(monkeypatch, THEIRS)
-    assert loaded().commands["their-word"] is THEIRS
+    assert inspect.unwrap(loaded().commands["their-word"].plan) is THEIRS.plan
     install(monkeypatch, msgspec.structs.replace(THEIRS, **wrong))
     with pytest.raises(BadExtension) as caught:
         loaded()

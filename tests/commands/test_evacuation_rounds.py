@@ -173,7 +173,7 @@ def test_a_failed_device_does_not_wait_for_open_files(fleet):
 
 
 def test_a_hold_says_what_needs_an_administrator_and_ends_with_its_cause(fleet, monkeypatch):
-    async def refuse(*_: Any) -> None:
+    async def refuse(*_: Any, **__: Any) -> None:
         raise Refused("it is locked")
 
     monkeypatch.setattr(fleet, "run_command", refuse)

@@ -13,18 +13,20 @@ from evacuation_kit import Fleet
 from pool_kit import host, peer_id
 from shapes_kit import report_brick, shaped
 
+from gd2raft.commands.plan_effects import later_effects
 from gd2raft.commands.step_kinds import BRICK_SPARE, BrickSpare
 from gd2raft.core import model
+from gd2raft.core.guards import harms
+from gd2raft.core.guards.effects import NewGraph
 from gd2raft.core.monitoring.conditions import POOL, Condition, Conditions, key_of
-from gd2raft.core.plan import Change, Plan, put
+from gd2raft.core.plan import Change, Conflict, Plan, Request, put
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.records import Maintenance
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.open_files import Conflict, Consent
+from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.rating import Damaged, Fault, Unconfirmed
 from gd2raft.daemon.admission import device_moves
-from gd2raft.daemon.admission.graph_switch import GraphCheck
 from gd2raft.gluster import spare_copies
 from gd2raft.gluster.survey import Surveyor
 from gd2raft.rest.heketi import operations
@@ -299,7 +301,7 @@ def test_failing_a_device_says_which_bricks_stay_and_which_mounts_switch() -> No
     record_offline(fleet, 3)
     edit = {"peer": host(2), "device": "/disk", "state": "failed"}
     plan = fleet.pool.plan("device-edit", **edit)
-    assert [v.name for v in device_moves.volumes_to_switch(fleet.view(), plan)] == ["v"]
+    assert switched_later(fleet, plan) == ["v"]
     assert device_moves.ENTRY.cautions is not None
     request = fleet.pool.request("device-edit", **edit)
     warnings = " ".join(device_moves.ENTRY.cautions(fleet.view(), request))
@@ -310,18 +312,26 @@ def test_failing_a_device_says_which_bricks_stay_and_which_mounts_switch() -> No
     )
     fleet.pool.store(devices.device_key(second.id), second)
     fleet.pool.do("volume-stop", None, volume="single")
-    assert not device_moves.volumes_to_switch(fleet.view(), plan), "the brick stays on its peer"
+    assert not switched_later(fleet, plan), "the brick stays on its peer"
+
+
+def switched_later(fleet: Fleet, plan: Plan) -> list[str]:
+    return [e.volume.name for e in later_effects(fleet.view(), plan) if isinstance(e, NewGraph)]
+
+
+def admit(fleet: Fleet, plan: Plan, consent: Consent) -> list[str]:
+    found = asyncio.run(fleet.examine(plan, Request(), consent))
+    return harms.settle(found, consent, asks_about_all=True)
 
 
 def test_failing_a_device_asks_first_if_its_moves_would_endanger_open_files() -> None:
     fleet = replicated(4)
     plan = fleet.pool.plan("device-edit", peer=host(2), device="/disk", state="failed")
-    check = GraphCheck(fleet, None, None)  # type: ignore[arg-type]
-    assert asyncio.run(check.admit(plan, Consent.ASK, 10)) == []
+    assert admit(fleet, plan, Consent.ASK) == []
     fleet.in_use.add("v")
     with pytest.raises(Conflict, match="/db"):
-        asyncio.run(check.admit(plan, Consent.ASK, 10))
-    (warning,) = asyncio.run(check.admit(plan, Consent.WARN, 10))
+        admit(fleet, plan, Consent.ASK)
+    (warning,) = admit(fleet, plan, Consent.WARN)
     assert "/db" in warning
 
 
@@ -333,7 +343,7 @@ def test_no_consent_is_needed_for_a_device_state_that_starts_no_move(
     if has_failed:
         fleet.fail(2)
     plan = fleet.pool.plan("device-edit", peer=host(2), device="/disk", state=state)
-    assert not device_moves.volumes_to_switch(fleet.view(), plan)
+    assert not switched_later(fleet, plan)
 
 
 def test_a_failed_device_is_noticed_after_other_changes_of_the_same_plan() -> None:
@@ -342,7 +352,7 @@ def test_a_failed_device_is_noticed_after_other_changes_of_the_same_plan() -> No
     removed = Change(devices.device_key(device(7).id))
     added = put(fleet.view(), devices.device_key(device(8).id), device(8))
     plan = Plan(changes=(removed, added, *failing.changes))
-    assert device_moves.volumes_to_switch(fleet.view(), plan) == [fleet.volume()]
+    assert switched_later(fleet, plan) == ["v"]
 
 
 def test_one_of_two_copies_can_be_replaced_while_only_its_daemon_is_down(

@@ -61,8 +61,6 @@ def test_other_changes_copy_nothing():
     leaving = shrinking(distributed, 3)
     for before, after in (
         (shaped(), shaped(sets=2)),
-        (shaped(), replaced(shaped(), device="placed-by-size")),
-        (shaped(width=2), with_brick(shaped(), "b3", device="placed-by-size")),
         (distributed, replaced(distributed)),
         (leaving, leaving),
     ):
@@ -180,7 +178,10 @@ def test_a_migration_is_never_certain_to_lack_inodes():
     assert outcome(before, shrinking(before, 1), **usages) == "doubtful"
 
 
-def test_a_brick_that_was_placed_by_size_does_not_hide_the_next_new_one():
-    after = with_brick(shaped(width=4), "b3", device="placed-by-size")
-    (found,) = free_space.transfers(shaped(width=2), after)
-    assert found.targets == ((brick(4),),)
+def test_a_brick_that_is_placed_by_size_has_all_of_that_size_free():
+    after = replaced(shaped(), device="placed-by-size", size=1000)
+    (found,) = free_space.transfers(shaped(), after)
+    assert found.targets[0][0].id == "b7"
+    assert {k: u.free for k, u in free_space.of_unmade_bricks(shaped(), after).items()} == {
+        "b7": 1000
+    }

@@ -14,7 +14,7 @@ from pool_kit import Pool
 
 from gd2raft.core.kv import Commit
 from gd2raft.core.plan import Ids, Request, make_commit
-from gd2raft.daemon.registry import commands
+from gd2raft.daemon.registry import commands, registry
 from gd2raft.extension import scheduler
 
 
@@ -50,9 +50,16 @@ class SimulatedLeader:
     async def commit(self, commit: Commit, timeout_s: float) -> None:
         self.pool.commit(commit)
 
-    async def run_command(self, command: str, request: Request, timeout_s: float) -> None:
+    async def run_command(
+        self, command: str, request: Request, timeout_s: float, *_: object
+    ) -> list[str]:
+        context: Any = self
+        for entry in registry().admission:
+            if entry.prepare and entry.applies_to(request):
+                request = await entry.prepare(context, request) or request
         plan = commands()[command].plan(self.view(), request, self.pool.ids())
         self.pool.commit(make_commit(self.pool.state, (), plan.changes))
+        return []
 
     def lead_until(self, end: str) -> None:
         """Run a new scheduler, as after a change of leader, and sleep as long as it asks."""

@@ -2,16 +2,27 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
 
 import pytest
 from msgspec.structs import replace
-from pool_kit import Pool
+from pool_kit import Pool, peer_id
 from shapes_kit import Initiator, replaced, report_brick, shaped, shrinking, with_brick
 
-from gd2raft.core.plan import Refused, Request
+from gd2raft.commands.job_start import new_job
+from gd2raft.commands.plan_effects import effects_of
+from gd2raft.commands.remove_brick_start import RemoveBrickStart
+from gd2raft.commands.step_kinds import SET_ASIDE, SetAside
+from gd2raft.commands.volume_reset_brick_refill import VolumeResetBrickRefill
+from gd2raft.core import model
+from gd2raft.core.model import Volume
+from gd2raft.core.plan import Plan, Refused, Request, put
+from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.daemon.admission import free_space
+from gd2raft.daemon.admission.guards import Guards
+from gd2raft.extension.rule import Caller
 from gd2raft.gluster_cli.call import USER as GLUSTER_USER
 
 pytestmark = pytest.mark.fast
@@ -33,8 +44,30 @@ def request(command: str, **fields: Any) -> Request:
     return made
 
 
-def peer(**disks: Usage) -> Initiator:
-    return Initiator(free_space.ENTRIES, {int(name[1:]): usage for name, usage in disks.items()})
+class Examiner(Initiator):
+    def warnings(
+        self, request: Request, before: Volume, after: Volume, user: str = ""
+    ) -> list[str]:
+        """Apply the rules to a plan that stores `after`, and that has what else the command needs."""
+        self.pool.store(model.volume_key("v"), before)
+        changes = []
+        steps = ()
+        if isinstance(request, VolumeResetBrickRefill):
+            steps = ((SET_ASIDE.at(peer_id(3), SetAside(volume="v", path="/b3", name="1")),),)
+        if isinstance(request, RemoveBrickStart):
+            fields = {"kind": jobs.Kind.REMOVE_BRICK, "how": jobs.How.FORCE, "peers": (peer_id(1),)}
+            _, job, changes = new_job(self.view(), before, self.pool.ids(), bricks=[], **fields)
+            after = replace(after, job=job.id)
+        plan = Plan(
+            before=steps, changes=(put(self.view(), model.volume_key("v"), after), *changes)
+        )
+        caller = Caller(request=request, user=user)
+        checks = Guards(free_space.RULES).check(self, effects_of(self.view(), plan), caller)
+        return list(map(str, asyncio.run(checks)))
+
+
+def peer(**disks: Usage) -> Examiner:
+    return Examiner((), {int(name[1:]): usage for name, usage in disks.items()})
 
 
 @pytest.mark.parametrize(
@@ -50,29 +83,31 @@ def peer(**disks: Usage) -> Initiator:
 def test_a_copy_that_cannot_fit_needs_force(command, fields, before, after):
     initiator = peer(b1=FILLED, b2=FILLED, b3=SMALL, b7=SMALL)
     with pytest.raises(Refused, match="volume v: the data does not fit") as raised:
-        initiator.review(request(command, **fields), before, after)
+        initiator.warnings(request(command, **fields), before, after)
     assert raised.value.code == "does-not-fit"
-    (warning,) = initiator.review(request(command, **fields, force=True), before, after).warnings
+    (warning,) = initiator.warnings(request(command, **fields, force=True), before, after)
     assert "does not fit" in warning
 
 
 def test_the_force_that_gluster_always_sends_does_not_apply():
     forced = request("volume-replace-brick", **MOVE, force=True)
     with pytest.raises(Refused):
-        peer(b3=FILLED, b7=SMALL).review(forced, shaped(), replaced(shaped()), GLUSTER_USER)
+        peer(b3=FILLED, b7=SMALL).warnings(forced, shaped(), replaced(shaped()), GLUSTER_USER)
 
 
 def test_a_copy_that_may_fit_only_warns():
     initiator = peer(b3=replace(FILLED, size=Bounds(0, 800)), b7=SMALL)
-    review = initiator.review(request("volume-replace-brick", **MOVE), shaped(), replaced(shaped()))
-    assert len(review.warnings) == 1 and "may not fit" in review.warnings[0]
+    found = initiator.warnings(
+        request("volume-replace-brick", **MOVE), shaped(), replaced(shaped())
+    )
+    assert len(found) == 1 and "may not fit" in found[0]
 
 
 def test_a_copy_that_fits_does_not_hide_the_next_one():
     before = shaped(width=2, sets=2)
     after = replaced(replaced(before, 1, 7), 3, 8)
     with pytest.raises(Refused, match="node8:/b8"):
-        peer(b1=SMALL, b3=FILLED, b7=SMALL, b8=SMALL).review(
+        peer(b1=SMALL, b3=FILLED, b7=SMALL, b8=SMALL).warnings(
             request("volume-replace-brick", **MOVE), before, after
         )
 
@@ -83,30 +118,30 @@ def test_any_disk_may_replace_a_lost_brick(loss):
     if loss == "failed":
         report_brick(initiator.pool, 3, "DISK_FAILED")
     before = with_brick(shaped(), "b3", reset=loss == "reset")
-    review = initiator.review(request("volume-replace-brick", **MOVE), before, replaced(before))
-    assert len(review.warnings) == 1 and "does not fit" in review.warnings[0]
+    found = initiator.warnings(request("volume-replace-brick", **MOVE), before, replaced(before))
+    assert len(found) == 1 and "does not fit" in found[0]
 
 
 def test_the_files_of_a_brick_count_as_free_only_if_it_keeps_them():
     initiator = peer(b1=FILLED, b3=replace(FILLED, inodes_free=0))
     commit = request("volume-reset-brick-commit", **BRICK)
-    assert initiator.review(commit, shaped(), EMPTIED).warnings == []
+    assert initiator.warnings(commit, shaped(), EMPTIED) == []
     with pytest.raises(Refused):
-        initiator.review(request("volume-reset-brick-refill", **BRICK), shaped(), EMPTIED)
+        initiator.warnings(request("volume-reset-brick-refill", **BRICK), shaped(), EMPTIED)
 
 
 def test_a_brick_that_keeps_its_files_can_still_lack_inodes_or_be_silent():
     commit = request("volume-reset-brick-commit", **BRICK)
     few_inodes = replace(FILLED, inodes=Bounds(4, 4), inodes_free=4)
     with pytest.raises(Refused, match="about 9 inodes, and there is room for 8"):
-        peer(b1=FILLED, b3=few_inodes).review(commit, shaped(), EMPTIED)
-    (warning,) = peer(b1=FILLED).review(commit, shaped(), EMPTIED).warnings
+        peer(b1=FILLED, b3=few_inodes).warnings(commit, shaped(), EMPTIED)
+    (warning,) = peer(b1=FILLED).warnings(commit, shaped(), EMPTIED)
     assert "node3:/b3 did not answer" in warning
 
 
 def test_new_sets_warn_about_bricks_that_have_reached_their_reserve():
     initiator = peer(b1=replace(FILLED, free=10), b2=replace(FILLED, free=11))
     expand = request("volume-expand", bricks=["node4:/b4"])
-    (warning,) = initiator.review(expand, shaped(), shaped(sets=2)).warnings
+    (warning,) = initiator.warnings(expand, shaped(), shaped(sets=2))
     assert "full ones: node1:/b1;" in warning
-    assert initiator.review(expand, shaped(), shaped()).warnings == []
+    assert initiator.warnings(expand, shaped(), shaped()) == []

@@ -8,15 +8,13 @@ from typing import Any
 import pytest
 from evacuation_kit import Fleet
 from pool_kit import host, peer_id
-from shapes_kit import report_offline
 
 from gd2raft.core import model
-from gd2raft.core.plan import Conflict, Plan
-from gd2raft.core.records import Drain
+from gd2raft.core.guards import harms
+from gd2raft.core.plan import Conflict, Plan, Request
 from gd2raft.core.volumes.open_files import PROTECT, Consent
 from gd2raft.daemon.admission import graph_switch
 from gd2raft.daemon.admission.graph_switch import ELECTION_S, ERRORS, SPLIT_BRAIN, WAIT_S
-from gd2raft.daemon.registry import commands
 from gd2raft.gluster.rebalance.brick_readiness import AGAIN_S
 from gd2raft.tasks import loop_time
 from tests.store.simworld import SimLoop
@@ -34,8 +32,7 @@ class Initiator(Fleet):
         self.return_after_s = 1000.0
         self.has_quorum = True
         self.waited_s = 0.0
-        self.store.status = lambda: SimpleNamespace(quorum=self.has_quorum)
-        self.check = graph_switch.GraphCheck(self, SimpleNamespace(commands=commands()), self)
+        self.store.status = lambda: SimpleNamespace(quorum=self.has_quorum, voters=(), leader="")
 
     def run(self, work: Any) -> Any:
         loop = SimLoop()
@@ -46,8 +43,10 @@ class Initiator(Fleet):
             self.waited_s = loop.now - 100.0
             loop.close()
 
-    def admit(self, plan: Plan | None, consent: Consent = Consent.ASK, timeout_s: float = 60):
-        return self.run(self.check.admit(plan, consent, timeout_s))
+    def admit(self, plan: Plan, consent: Consent = Consent.ASK, timeout_s: float = 60):
+        self.timeout_s = timeout_s
+        found = self.run(self.examine(plan, Request(), consent))
+        return harms.settle(found, consent, asks_about_all=False)
 
     def new_graph(self) -> Plan:
         return self.pool.plan("volume-set", volume="v", options={"features.shard": "on"})
@@ -57,14 +56,6 @@ class Initiator(Fleet):
 
     def protect(self) -> None:
         assert self.pool.do("volume-set", None, volume="v", options={PROTECT: "on"})
-
-    def refuses_own_move(self) -> bool:
-        request = self.pool.request("volume-replace-brick", **self.eviction())
-        try:
-            self.run(self.check.admit_own("volume-replace-brick", request))
-        except Conflict:
-            return True
-        return False
 
     async def is_alive(self, peer: model.Peer) -> bool:
         self.asked.append(peer.name)
@@ -86,11 +77,10 @@ def test_open_files_refuse_a_new_graph_unless_the_caller_consents(peer):
     plan = peer.new_graph()
     assert peer.admit(plan) == []
     peer.in_use.add("v")
-    assert peer.admit(None) == []
     with pytest.raises(Conflict, match="/db"):
         peer.admit(plan)
     with pytest.raises(Conflict, match="/db"):
-        peer.run(peer.check.admit_again(plan, Consent.ASK))
+        peer.run(graph_switch.look_again(peer, plan, Consent.ASK, is_final=False))
     (warning,) = peer.admit(plan, Consent.WARN)
     assert "/db" in warning
 
@@ -105,43 +95,25 @@ def test_a_script_may_fail_a_device_of_a_protected_volume(peer):
 
 
 @pytest.mark.parametrize(
-    ("reason", "is_refused", "is_refused_if_protected"),
-    [
-        ("none", True, True),
-        ("failed device", False, True),
-        ("accepted drain", False, True),
-        ("offline peer", False, False),
-    ],
+    ("consent", "is_refused", "is_refused_if_protected"),
+    [(Consent.ASK, True, True), (Consent.WARN, False, True), (Consent.ACCEPT, False, False)],
 )
-def test_the_daemon_endangers_open_files_only_for_a_reason(
-    peer, reason, is_refused, is_refused_if_protected
+def test_the_last_look_refuses_a_file_that_was_opened_since(
+    peer, consent, is_refused, is_refused_if_protected
 ):
+    def refuses() -> bool:
+        try:
+            peer.run(graph_switch.look_again(peer, peer.new_graph(), consent, is_final=True))
+        except Conflict:
+            return True
+        return False
+
     peer.create("v", (1, 2, 3), replica=3)
-    assert not peer.refuses_own_move()
+    assert not refuses()
     peer.in_use.add("v")
-    if reason == "failed device":
-        peer.fail(2)
-    elif reason == "accepted drain":
-        peer.edit_peer(2, drain=Drain(since=1.0, ordered=1.0, accept=("v",)))
-    elif reason == "offline peer":
-        report_offline(peer.pool, 2)
-    assert peer.refuses_own_move() == is_refused
+    assert refuses() == is_refused
     peer.protect()
-    assert peer.refuses_own_move() == is_refused_if_protected
-
-
-def test_a_command_is_judged_although_it_must_wait_for_an_offline_peer(peer):
-    peer.create("v", (1, 2, 3), replica=3)
-    peer.in_use.add("v")
-    peer.switch_off(4)
-    assert peer.refuses_own_move()
-
-
-def test_the_first_volume_is_planned_only_on_request(peer):
-    request = peer.pool.request("volume-create", name="v", bricks=["node1:/a", "node2:/b"])
-    assert peer.check.expected_plan("volume-create", request, {}) is None
-    plan = peer.check.expected_plan("volume-create", request, {}, always=True)
-    assert model.volume_key("v") in {change.key for change in plan.changes}
+    assert refuses() == is_refused_if_protected
 
 
 def test_a_daemon_that_the_volume_can_spare_is_neither_asked_nor_awaited(peer):

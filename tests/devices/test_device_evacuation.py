@@ -57,7 +57,7 @@ class World:
         evacuation = Evacuation()
         self.runner = ControllerRunner(self.known, [evacuation.controller()])  # type: ignore[arg-type]
 
-    async def run(self, command: str, request: Any, timeout_s: float) -> None:
+    async def run(self, command: str, request: Any, timeout_s: float, *_: Any, **__: Any) -> None:
         if command == "device-remove":
             key = devices.device_key(request.device)
             await self.commit(make_commit(self.store, (), (delete(key),)))
@@ -92,6 +92,14 @@ class World:
         await self.commit(make_commit(self.store, (), (put(model.View(self.store), key, record),)))
 
     async def device(self, state: State, *paths: str) -> None:
+        if paths:
+            bricks = (
+                model.Brick(id=p[1:], peer_id="p1", path=p, index=0, device=DEVICE) for p in paths
+            )
+            subvol = model.Subvolume(type=model.SubvolumeType.REPLICATE, bricks=tuple(bricks))
+            fields: dict[str, Any] = {"username": "", "password": "", "subvols": (subvol,)}
+            volume = Volume(id="v", name="v", state=model.VolumeState.CREATED, **fields)
+            await self.store_record(model.volume_key("v"), volume)
         for path in paths:
             await self.store_record(
                 devices.space_key(DEVICE, path[1:]),

@@ -5,14 +5,13 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-import subprocess
 from pathlib import Path
 from typing import Any
 
 import pytest
 from kit.judges import Counter, Judges, verdict
 from kit.moves import known_at, other_address
-from kit.peer import BIN, PEER_PORT, REST_PORT, Peer
+from kit.peer import PEER_PORT, REST_PORT, Peer, at_terminal
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.waiting import pause, until
 
@@ -54,22 +53,6 @@ def await_switch(mount: Mount) -> None:
 
 def has_new_graph(peer: Peer) -> bool:
     return "performance.io-cache" in peer.get("/v1/volumes/v")["options"]
-
-
-def at_terminal(peer: Peer, answer: str, *words: str) -> tuple[int, str]:
-    """Run gd2 on a pseudo-terminal, and return its exit code and output."""
-    ours, theirs = os.openpty()
-    options = [f"--endpoints=http://{peer.address}:{REST_PORT}", f"--secret-file={peer.state}/auth"]
-    os.write(ours, f"{answer}\n".encode())
-    streams = {"stdin": theirs, "stdout": theirs, "stderr": theirs}
-    code = subprocess.call([BIN / "gd2", *options, *words], timeout=90, **streams)
-    os.close(theirs)
-    shown = b""
-    with contextlib.suppress(OSError):
-        while more := os.read(ours, 4096):
-            shown += more
-    os.close(ours)
-    return code, " ".join(shown.decode().split())
 
 
 @pytest.mark.parametrize("shape", [{"replica": 3}, {"disperse": 3}], ids=str)

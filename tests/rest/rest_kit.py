@@ -31,6 +31,7 @@ from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, marks
 from gd2raft.core.pool.links import Link, Pair, State, Survey
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes import jobs
+from gd2raft.daemon.admission import graph_switch
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.event_loop import Loop
 from gd2raft.daemon.registry import commands, registry
@@ -261,7 +262,7 @@ class MemoryApi:
         return Done(revision, made.result, self.warnings)
 
     def simulation(self) -> DaemonSimulation:
-        """Return the daemon's own simulation, without admission entries."""
+        """Return the daemon's own simulation, with no check but that of open files."""
         context: Any = SimpleNamespace(
             store=self.state,
             peer_id=self.peer_id,
@@ -269,7 +270,7 @@ class MemoryApi:
             online=lambda: frozenset(self.pids),
             query_peers=self.ask,
         )
-        admission = AdmissionRunner(context, self.look_up, ())
+        admission = AdmissionRunner(context, self.look_up, (), [graph_switch.OPEN_FILES])
         return DaemonSimulation(admission, registry(), self.option_table)
 
     async def keep(self, key: str, record: model.Record | None, revision: int) -> None:

@@ -29,10 +29,12 @@ from gd2raft.core import model, plan
 from gd2raft.core.storage import devices, heketi
 from gd2raft.core.storage.devices import hex_of
 from gd2raft.core.storage.heketi import Operation
+from gd2raft.features.snapshot.records import Snapshot
 from gd2raft.rest.backend import RequestContext
 from gd2raft.rest.heketi import requests
 from gd2raft.rest.heketi.queue import WAITING_MAX
 from gd2raft.rest.heketi.replies import Invalid, NotOffered
+from gd2raft.rest.heketi.work import Work
 
 pytestmark = pytest.mark.fast
 
@@ -290,6 +292,26 @@ def test_only_a_failed_device_without_bricks_is_removed(rest: Rest) -> None:
 
 
 # volumes
+
+
+def test_a_refused_delete_leaves_the_volume_started(rest: Rest, monkeypatch: Any) -> None:
+    equipped(rest)
+    made = created(rest)
+    volume = record(rest, made["id"])
+    snapshot = Snapshot(id="s", name="s", volume_id="s", source=volume, created=1.0, copies={})
+    view = rest.api.view()
+    rest.api.apply(plan.make_commit(view.reader, (), (plan.put(view, snapshot.key, snapshot),)))
+    status, text = refusal(waited(rest, ask(rest, "DELETE", f"/volumes/{made['id']}")))
+    assert status == 500 and "has 1 snapshot" in text and record(rest, made["id"]) == volume
+
+    async def too_early(*_: object) -> None:
+        """Stand for a check that ran before the snapshot was taken."""
+
+    monkeypatch.setattr(Work, "check", too_early)
+    assert (
+        "has 1 snapshot" in refusal(waited(rest, ask(rest, "DELETE", f"/volumes/{made['id']}")))[1]
+    )
+    assert record(rest, made["id"]).state is model.VolumeState.STARTED
 
 
 def test_a_volume_is_created_started_expanded_and_deleted(rest: Rest) -> None:

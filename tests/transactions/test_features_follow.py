@@ -23,6 +23,7 @@ from gd2raft.core import model
 from gd2raft.core.monitoring.health_checks import findings
 from gd2raft.core.monitoring.observations import PoolObservation
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.storage import devices, drains
 from gd2raft.core.users import EVERYTHING
 from gd2raft.core.volumes import jobs, refills
 from gd2raft.core.volumes.open_files import OpenFiles
@@ -172,6 +173,7 @@ def pool() -> Pool:
     for key, record in {
         diagnose.SLOW + "v1": diagnose.Outliers(layout=""),
         subdirectories.SHARDED + "v1": subdirectories.Mounted(paths=("/d",)),
+        drains.HOLDS + brick.id: devices.Hold(reason="open-files"),
         smart.DISKS + node2: smart.Disks(),
         kept.USAGE + node2: kept.Usage(bricks=(usage,)),
         share.NODES + node2: share.Node(address="10.0.0.2"),

@@ -119,10 +119,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
         body["replica"] = words.count("replica")
     warning = ""
     if action == "force":
-        session.confirm(
-            "Files that exist only on these bricks will disappear from the volume (they stay in "
-            "the brick directories)."
-        )
+        warning = "Files that exist only on these bricks will disappear from the volume."
         if words.count("replica"):
             confirm_outage(session, name, bricks, words.count("replica"))
         body |= {"force": True, **words.given("accept-loss")}
@@ -173,7 +170,7 @@ def rebalance(session: Session, words: Parsed) -> None:
     if action == "status":
         show_job(session, words, session.get("volumes", name, "rebalance"))
         return
-    body = {}
+    body: dict[str, Any] = {}
     if action == "start":
         if words.flag("fix-layout") and words.flag("force"):
             raise WordError(
@@ -181,6 +178,7 @@ def rebalance(session: Session, words: Parsed) -> None:
                 "of them"
             )
         body = {"option": next(filter(words.flag, ("fix-layout", "force")), "")}
+        body |= words.given("accept-loss")
     answer = session.write("POST", "volumes", name, "rebalance", action, body=body)
     hint = (
         f"\ncheck the progress with: gd2 volume rebalance {name} status"
@@ -307,7 +305,9 @@ def clock(seconds: Any) -> str:
 
 
 REMOVE_USAGE = "VOLUME [replica N] BRICK... start|stop|status|commit|force [accept-loss] [--wait]"
-REBALANCE_USAGE = "VOLUME [fix-layout] start [force] [--wait] | stop | status [--wait]"
+REBALANCE_USAGE = (
+    "VOLUME [fix-layout] start [force] [accept-loss] [--wait] | stop | status [--wait]"
+)
 COMMANDS = {
     "add-brick": Spec(
         Grammar(
@@ -386,6 +386,7 @@ COMMANDS = {
                 Word("fix-layout", help="Let new files use the new bricks, but move no files."),
                 *flags(REBALANCE_ACTIONS),
                 Word("force", help="Also move open files, and move files to fuller bricks."),
+                Word("accept-loss", help="Move files although a check has found damaged ones."),
                 WAIT,
             ),
         ),

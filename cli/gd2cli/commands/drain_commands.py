@@ -25,6 +25,8 @@ STATUS, CANCEL = "status", "cancel"
 EVERYONE = PeerSelection()
 PATIENCE_S = {"blocked": 10.0, "waiting": 300.0}
 """How long --wait tolerates these states. The leader looks at a brick again every five seconds."""
+HELD_S = 45.0
+"""The leader looks at a brick that a warning holds up only every 30 seconds."""
 
 
 def drain(session: Session, words: Parsed) -> None:
@@ -33,8 +35,9 @@ def drain(session: Session, words: Parsed) -> None:
         selection, action = EVERYONE, STATUS
     if selection.peers == (CANCEL,) and not action:
         raise WordError("name the peers whose drain is to end", "gd2 peer drain PEER cancel")
-    if action and words.text("accept"):
-        raise WordError(f"accept cannot be used with {action}")
+    for word in ("accept", "to", "mount-point"):
+        if action and words.text(word):
+            raise WordError(f"{word} cannot be used with {action}")
     if action == CANCEL and words.flag("wait"):
         raise WordError("--wait cannot be used with cancel")
     if action == CANCEL:
@@ -55,8 +58,14 @@ def _start(session: Session, selection: PeerSelection, words: Parsed) -> bool:
     """Show the preview, ask, and order the drain. Return False for a dry run."""
     accept = [name for name in words.text("accept").split(",") if name]
     body = {**selection.body(), "accept": accept}
-    session.client.preview("POST", "drain", body=body)  # Nobody should confirm in vain.
     query = _query(selection) | ({"accept": ",".join(accept)} if accept else {})
+    if target := words.text("to"):
+        body["to"] = target
+        query["to"] = target
+    if mount_points := words.text("mount-point"):
+        body["mount-points"] = mount_points.split(",")
+        query["mount-points"] = mount_points
+    session.client.preview("POST", "drain", body=body)  # Nobody should confirm in vain.
     answer = session.get("drain", "preview", query=query)
 
     def text(preview: dict[str, Any]) -> str:
@@ -70,6 +79,8 @@ def _start(session: Session, selection: PeerSelection, words: Parsed) -> bool:
         question += "\n\nFiles that are open in the accepted volumes can lose changes."
     session.confirm(question)
     session.write("POST", "drain", body=body)
+    if session.settings.script:  # It has not seen the question.
+        session.warn(tuple(drain_text.notes(answer.data)))
     return True
 
 
@@ -120,10 +131,16 @@ def _until_ended(session: Session, selection: PeerSelection) -> Response:
                 return answer
             if status["state"] != state:
                 state, state_at = status["state"], now
-            if state != "moving" and now >= state_at + PATIENCE_S.get(state, 0.0):
+            if state != "moving" and now >= state_at + _patience_s(status):
                 return answer
             bar.show(f"drain: {drain_text.summary(status)}", _fraction(status))
     raise AssertionError
+
+
+def _patience_s(status: dict[str, Any]) -> float:
+    patience_s = PATIENCE_S.get(status["state"], 0.0)
+    may_be_outdated = not {"open-files", "warning"}.isdisjoint(status["staying"])
+    return max(patience_s, HELD_S) if may_be_outdated else patience_s
 
 
 def _fraction(status: dict[str, Any]) -> float:
@@ -136,6 +153,7 @@ COMMANDS = {
     "drain": Spec(
         Grammar(
             "(PEER... | zone ZONE) [accept VOLUME[,VOLUME...]] [--wait] | "
+            "PEER to NEWPEER [mount-point PATH[,PATH...]] [accept VOLUME[,VOLUME...]] [--wait] | "
             "(PEER... | zone ZONE) cancel | [PEER... | zone ZONE] status [--wait]",
             names=("PEER",),
             rest="PEER",
@@ -143,7 +161,18 @@ COMMANDS = {
                 Word(
                     "accept",
                     "text",
-                    help="Volumes that may move although files are open, or `all`.",
+                    help="Volumes that may move despite warnings such as open files, or `all`.",
+                ),
+                Word(
+                    "to",
+                    "text",
+                    help="The peer that gets the bricks in directories, at the same paths.",
+                ),
+                Word(
+                    "mount-point",
+                    "text",
+                    help="Accept new bricks below these mount points, although the old ones are "
+                    "below another.",
                 ),
                 Word(
                     "wait",
@@ -157,11 +186,12 @@ COMMANDS = {
         "working or dead.\n\n"
         "The command first shows which bricks move, and what stays until you act. --dry-run shows "
         "only that. Bricks on devices then move in the background, and self-heal fills the new "
-        "ones. For a brick in a directory, the command prints the replace-brick to run.\n\n"
-        "A working brick waits while files of its volume are open, unless accept names the "
-        "volume. `cancel` stops further moves, and moves nothing back.",
+        "ones. With `to`, bricks in directories move too, and their old directories are kept.\n\n"
+        "A working brick waits while its move has a warning, such as open files, unless accept "
+        "names the volume. `cancel` stops further moves, and moves nothing back.",
         drain,
         examples=(
+            "gd2 peer drain node3 to node4 --wait",
             "gd2 peer drain node7 node8 --dry-run",
             "gd2 peer drain zone rack3 --wait",
             "gd2 peer drain status",

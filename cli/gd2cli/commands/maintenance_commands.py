@@ -255,9 +255,10 @@ def _wait_s(words: Parsed) -> int:
 def confirm_outage(session: Session, volume: str, bricks: Sequence[str], replica: int = 0) -> None:
     """Ask before bricks are taken away if the volume cannot spare them.
 
-    With -y there is no question, and the daemon's answer to the command carries a warning.
+    With -y there is no question, and the daemon's answer to the command carries a warning. At a
+    terminal, the daemon asks about this together with any other harm.
     """
-    if session.settings.script:
+    if session.settings.script or session.can_ask():
         return
     query = {"bricks": "\n".join(bricks), **({"replica": str(replica)} if replica else {})}
     try:

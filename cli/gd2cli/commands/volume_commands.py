@@ -74,10 +74,7 @@ def stop(session: Session, words: Parsed) -> None:
 
 def delete(session: Session, words: Parsed) -> None:
     name = words.name(0)
-    warning = (
-        f"Volume {name} will be deleted. The files on its bricks are kept, but bricks on devices "
-        "are destroyed with their files."
-    )
+    warning = f"Volume {name} will be deleted."
     answer = session.write(
         "DELETE", "volumes", name, body={"force": words.flag("force")}, confirm=warning
     )
@@ -232,9 +229,9 @@ COMMANDS = {
             words=flags({"force": "Delete the volume even if one of its peers is offline."}),
         ),
         "Delete a stopped volume.\n\n"
-        "The files on its bricks are kept, except that bricks on devices are destroyed with "
-        "their files. With force, the volume is deleted even if a peer with one of its bricks is "
-        "offline.",
+        "The files on its bricks are kept, except that bricks on devices and the bricks of a clone "
+        "are destroyed with their files. The question says which applies. With force, the volume "
+        "is deleted even if a peer with one of its bricks is offline.",
         delete,
         examples=("gd2 volume delete data",),
     ),

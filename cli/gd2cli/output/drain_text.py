@@ -10,6 +10,7 @@ from gd2cli.problems import clean
 from gd2cli.times import ago
 
 ROWS_MAX, STAYS_MAX, PEERS_MAX = 12, 8, 6
+NOTES_MAX = 32
 STATES = {
     "moving": "is under way",
     "waiting": "is waiting",
@@ -23,16 +24,19 @@ def preview_text(what: str, preview: dict[str, Any], paint: Paint) -> str:
     moves = preview["moves"]
     lines = _offline_lines(preview["peers"])
     if moves:
-        fit = "All bricks fit." if preview["fits"] else paint("bad", "Not all bricks fit.")
-        amount = f"{counted(preview['moving'], 'brick')} ({size(preview['moving-size'])})"
-        rows = [[m["volume"], _host(m["brick"]), size(m["size"]), m["target"]] for m in moves]
-        lines += [f"A drain of {what} moves {amount}. {fit}", ""]
+        fit = "" if preview["staying"] else " All bricks fit."
+        if not preview["fits"]:
+            fit = " " + paint("bad", "Not all bricks fit.")
+        amount = counted(preview["moving"], "brick")
+        if all(move["size"] for move in moves):
+            amount += f" ({size(preview['moving-size'])})"
+        rows = [[m["volume"], _host(m["brick"]), _size(m), m["target"]] for m in moves]
+        lines += [f"A drain of {what} moves {amount}.{fit}", ""]
         lines += [table(["Volume", "From", "Size", "To"], rows[:ROWS_MAX], paint)]
         lines += _more(preview["moving"] - ROWS_MAX)
-        notes = [
-            f"note: brick {m['brick']} of {m['volume']}: {m['note']}" for m in moves if m["note"]
-        ]
-        lines += map(clean, notes[:STAYS_MAX])
+        noted = notes(preview)
+        lines += [f"note: {clean(note)}" for note in noted[:NOTES_MAX]]
+        lines += _more(len(noted) - NOTES_MAX)
     elif preview["staying"]:
         lines.append(f"A drain of {what} moves no brick automatically.")
     else:
@@ -40,10 +44,17 @@ def preview_text(what: str, preview: dict[str, Any], paint: Paint) -> str:
     lines += _stay_lines(preview)
     if preview["unexamined"]:
         volumes = counted(preview["unexamined"], "more volume")
-        lines += ["", f"The open files of {volumes} are looked up before their bricks move."]
+        lines += ["", f"The moves of {volumes} are checked when their turn comes."]
     if preview["paused"]:
         lines += ["", "All moves are paused, because evacuation.per-peer is 0."]
     return "\n".join(lines)
+
+
+def notes(preview: dict[str, Any]) -> list[str]:
+    """Return what the administrator should know about the moves, including their warnings."""
+    return [
+        f"brick {m['brick']} of {m['volume']}: {m['note']}" for m in preview["moves"] if m["note"]
+    ]
 
 
 def _offline_lines(peers: list[dict[str, Any]]) -> list[str]:
@@ -71,12 +82,8 @@ def status_text(status: dict[str, Any], paint: Paint) -> str:
         return "\n".join(lines) or "No peer is being drained."
     named = _names([peer["name"] for peer in status["peers"]])
     lines.append(f"The drain of {named} {STATES[status['state']]}: {summary(status)}.")
-    rows = [
-        [w["volume"], _host(w["brick"]), size(w["size"]), _filling(w)] for w in status["refills"]
-    ]
-    rows += [
-        [w["volume"], _host(w["brick"]), size(w["size"]), _queued(w)] for w in status["queued"]
-    ]
+    rows = [[w["volume"], _host(w["brick"]), _size(w), _filling(w)] for w in status["refills"]]
+    rows += [[w["volume"], _host(w["brick"]), _size(w), _queued(w)] for w in status["queued"]]
     if rows:
         lines += ["", table(["Volume", "Peer", "Size", "State"], rows[:ROWS_MAX], paint)]
         lines += _more(status["left"] + status["filling"] - _staying_bricks(status) - ROWS_MAX)
@@ -128,6 +135,11 @@ def _names(names: list[str]) -> str:
 
 def _more(count: int) -> list[str]:
     return [f"... and {count} more"] if count > 0 else []
+
+
+def _size(item: dict[str, Any]) -> str:
+    """A brick in a directory has no allocated size."""
+    return size(item["size"]) if item["size"] else "-"
 
 
 def _host(brick: str) -> str:

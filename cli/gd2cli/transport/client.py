@@ -97,6 +97,7 @@ class Client:
         self.silent: set[Endpoint] = set()
         self.walking = ""  # The id of the transaction for whose walks a write is waiting.
         self.open_files = ""
+        self.asks_about_all = False
         """What a write should do if it endangers open files: "ask", "accept" or the default."""
 
     def endpoints(self) -> list[Endpoint]:
@@ -322,6 +323,8 @@ class _Attempt:
             headers[PROGRESS] = "true"
         if self.write and self.client.open_files:
             headers["X-Gluster-Open-Files"] = self.client.open_files
+        if self.write and self.client.asks_about_all:
+            headers["X-Gluster-All-Harms"] = "true"
         return Request(self.method, self.path + self._query(), headers, self.body)
 
     def _query(self) -> str:

@@ -121,7 +121,7 @@ class Emptying:
             return f"{adopt}. If the disk is lost too, {give_up}" if adopt else give_up
         brick = lost[0]
         device = devices.find(view, brick.device) if brick.device else None
-        if device and device_choice.has_room_for(view, volume, brick, self._online):
+        if device and self._has_room_for(volume, brick):
             return self._by_evacuation(volume, device)
         target = self._choose_peer(volume, brick)
         is_free = all(each.peer_id != target for each in volume.subvol_of(brick).bricks)
@@ -138,6 +138,11 @@ class Emptying:
             f"for the brick of {volume.name}, and see `gd2 health` again. If you have no disk to "
             f"add, {into_directory}"
         )
+
+    def _has_room_for(self, volume: model.Volume, brick: model.Brick) -> bool:
+        if device_choice.has_room_for(self._view, volume, brick, self._online):
+            return True
+        return evacuation.kept_predecessor(self._view, volume, brick, self._online) is not None
 
     def _by_evacuation(self, volume: model.Volume, device: devices.Device) -> str:
         if device.state is not devices.State.FAILED and enabled(self._view, "drains"):

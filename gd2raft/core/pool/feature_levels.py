@@ -117,6 +117,7 @@ Feature = Literal[
     "upgrade-checks",
     "adopted-bricks",
     "listed-addresses",
+    "directory-drains",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -254,6 +255,8 @@ FEATURES: Mapping[Feature, int] = {
     "adopted-bricks": 10,
     # An older leader would refuse the field with which `gluster peer probe` lists an address.
     "listed-addresses": 10,
+    # A drain moves bricks in directories. An older leader would leave them where they are.
+    "directory-drains": 11,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

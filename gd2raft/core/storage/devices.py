@@ -88,6 +88,7 @@ class Hold(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     reason: str
     why: str = ""
+    hint: str = ""
     ordered: float = 0.0
 
 

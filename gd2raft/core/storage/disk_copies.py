@@ -41,6 +41,12 @@ class Location(Record, frozen=True, kw_only=True, omit_defaults=True):
     options: str = ""
 
 
+class CopyDamage(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The brick was known to be damaged when it was copied. See known_damage.py for `spreads`."""
+
+    spreads: bool = False
+
+
 class DiskCopy(Record, frozen=True, kw_only=True, omit_defaults=True):
     """A copy of one brick, on the same disk as the brick.
 
@@ -73,6 +79,7 @@ class DiskCopy(Record, frozen=True, kw_only=True, omit_defaults=True):
     location: Location | None = None
     pause_ms: float = 0.0
     lost: bool = False
+    damage: CopyDamage | None = None
 
     @property
     def key(self) -> str:

@@ -9,25 +9,42 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterator, Mapping
+from collections.abc import Set as AbstractSet
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.plan import CommandError
 from gd2raft.core.records import Drain
-from gd2raft.core.storage import devices, zones
+from gd2raft.core.storage import devices, disk_copies, zones
+from gd2raft.core.volumes.open_files import Consent
+
+HOLDS = f"{model.FEATURES}drain/holds/"
+"""With the id of a brick in a directory, the key of its Hold. Other bricks have it in their Space."""
 
 
 class Reason(enum.StrEnum):
     """Why something stays on a drained peer until an administrator acts."""
 
-    DIRECTORY = "directory"  # The brick is on no device, so nobody can choose its new path.
+    DIRECTORY = "directory"  # The brick is on no device, and the drain names no new peer.
+    MOUNT_POINT = "mount-point"
     DISTRIBUTE = "distribute"
     STOPPED = "stopped"
     SNAPSHOT = "snapshot"
     NO_SPACE = "no-space"
     ZONE = "zone"
     OPEN_FILES = "open-files"
+    WARNING = "warning"  # The move can do another harm, which the administrator can accept.
     REFUSED = "refused"  # The latest attempt was refused or has failed.
+
+
+class Cause(NamedTuple):
+    """Why a brick stays for now. There is no `reason` if that is the normal course of things."""
+
+    why: str
+    reason: Reason | None = None
+    hint: str = ""
 
 
 def of_peer(view: model.View, peer_id: str) -> Drain | None:
@@ -48,7 +65,7 @@ def is_evacuated(view: model.View, device_id: str) -> bool:
 
 
 def is_accepted(view: model.View, volume: model.Volume, brick: model.Brick) -> bool:
-    """Return whether the brick's drain may move it although files of the volume are open."""
+    """Return whether the brick's drain may move it despite warnings, such as open files."""
     drain = of_peer(view, brick.peer_id)
     return drain is not None and volume.name in drain.accept
 
@@ -61,10 +78,69 @@ def is_given_up(drain: Drain, brick: model.Brick) -> bool:
     return drain.was_offline or brick.reset or brick.id in drain.dead
 
 
+def consent(
+    view: model.View, volume: model.Volume, brick: model.Brick, *, is_urgent: bool
+) -> Consent:
+    """Return what a warning means for a move. It `is_urgent` if waiting leaves its set a copy short."""
+    return Consent.WARN if is_urgent or is_accepted(view, volume, brick) else Consent.ASK
+
+
+def cause_of(error: CommandError) -> Cause:
+    """Return why a brick stays whose move has ended with this error."""
+    if error.code in ("open-files", "open-files-protected"):
+        return Cause(error.fields.get("harm", error.message), Reason.OPEN_FILES)
+    if error.code == "needs-consent":
+        return Cause(error.message, Reason.WARNING)
+    reason = Reason.MOUNT_POINT if error.code == "other-mount-point" else Reason.REFUSED
+    return Cause(error.message, reason, error.hint)
+
+
 def current_hold(space: devices.Space, drain: Drain) -> devices.Hold | None:
-    """Return the brick's hold, unless the administrator has repeated the order since."""
-    is_current = space.hold is not None and space.hold.ordered == drain.ordered
-    return space.hold if is_current else None
+    return _unless_void(space.hold, drain)
+
+
+def hold_of(view: model.View, brick: model.Brick, drain: Drain) -> devices.Hold | None:
+    """Return the hold of a brick on a device or in a directory."""
+    if (space := devices.space_of(view, brick)) is not None:
+        return current_hold(space, drain)
+    return _unless_void(model.read(view.reader, HOLDS + brick.id, devices.Hold), drain)
+
+
+def _unless_void(hold: devices.Hold | None, drain: Drain) -> devices.Hold | None:
+    """Return the hold, unless the administrator has repeated the order since."""
+    return hold if hold is not None and hold.ordered == drain.ordered else None
+
+
+def bricks_on(
+    view: model.View, peer_ids: AbstractSet[str]
+) -> Iterator[tuple[model.Volume, model.Brick]]:
+    """Yield the bricks of these peers, ordered by volume."""
+    names = {name for peer_id in peer_ids for name in view.bricks_of(peer_id).volumes}
+    for volume in filter(None, map(view.volume, sorted(names))):
+        for brick in volume.bricks():
+            if brick.peer_id in peer_ids:
+                yield volume, brick
+
+
+def directories_of(view: model.View, peer_id: str) -> Iterator[tuple[model.Volume, model.Brick]]:
+    """Yield the peer's bricks that are on no device, and whose successors self-heal can fill."""
+    for volume, brick in bricks_on(view, {peer_id}):
+        if not brick.device and volume.kind != "distribute":
+            yield volume, brick
+
+
+def places_of_directories(view: model.View, peer_id: str) -> set[tuple[str, int]]:
+    return {(volume.name, brick.index) for volume, brick in directories_of(view, peer_id)}
+
+
+def can_keep_path(view: model.View, brick: model.Brick) -> bool:
+    """Return False for the brick of a clone, whose path exists only where its copy is mounted."""
+    return not disk_copies.is_mounted_by_daemon(view, brick)
+
+
+def successor_in_directory(brick: model.Brick, peer_id: str) -> model.Brick:
+    """Return a stand-in for the brick's successor, for queries and messages."""
+    return replace(brick, id=f"after-{brick.id}", peer_id=peer_id, host="", reset=False)
 
 
 def endangered_zone(
@@ -84,6 +160,11 @@ def endangered_zone(
     if any(zones.overlaps(after, named)) and not any(zones.overlaps(before, named)):
         return zone
     return ""
+
+
+def zone_warning(zone: str) -> str:
+    """Warn about a peer that the administrator has chosen, and can therefore accept."""
+    return f"its set then cannot lose zone {zone}"
 
 
 def with_brick_on(volume: model.Volume, brick: model.Brick, peer_id: str) -> model.Volume:

@@ -106,6 +106,20 @@ def awaited_comparison(
     return ", and ".join(f"{brick_name(view, each)} {new_copies.NOT_COMPARED}" for each in new)
 
 
+def kept_predecessor(
+    view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
+) -> Spot | None:
+    """Return the place of the old brick that is kept for this one, if a new brick could have it."""
+    for candidate in device_choice.candidates(view, online):
+        if candidate.rejected:
+            continue
+        for space in devices.spaces(view, candidate.device.id):
+            if (space.volume, space.kept_for) == (volume.name, brick.index):
+                sizes = {"size": space.size, "pool": space.pool, "metadata": space.metadata}
+                return Spot(brick=space.brick, device=candidate.device, arbiter=False, **sizes)
+    return None
+
+
 def is_progressing(
     view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
 ) -> bool:

@@ -11,14 +11,13 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.guards.effects import BricksGivenUp, Effect
+from gd2raft.core.guards.holdings import BRICKS_SHOWN as BRICKS_SHOWN  # Released here.
+from gd2raft.core.guards.holdings import describe_files, places
 from gd2raft.core.plan import Change, Plan
 from gd2raft.core.security import volume_tls
 from gd2raft.core.security.secret_options import shown_value
-from gd2raft.core.storage import devices
 from gd2raft.core.volumes import jobs
-from gd2raft.core.wording import listed
-
-BRICKS_SHOWN = 6
 
 
 class PlannedChange(msgspec.Struct, frozen=True):
@@ -37,24 +36,29 @@ class Preview(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
     """The result of a dry run.
 
     `checked` is false for a request that has no plan, such as starting a self-heal. Only its
-    permissions, its body and the volume in its path were checked.
+    permissions, its body and the volume in its path were checked. `storage` repeats those of the
+    `effects` that say what becomes of the files on bricks that are given up.
     """
 
     dry_run: bool = True
     command: str
     checked: bool = True
     effects: list[str] = []
+    storage: list[str] = []
     changes: list[PlannedChange] = []
     steps: list[PlannedStep] = []
 
 
-def preview(view: model.View, command: str, plan: Plan) -> Preview:
-    """Describe a plan. `view` is the state before it."""
+def preview(view: model.View, command: str, plan: Plan, effects: Iterable[Effect] = ()) -> Preview:
+    """Describe a plan with these effects. `view` is the state before it."""
+    given_up = (effect for effect in effects if isinstance(effect, BricksGivenUp))
+    storage = [text for effect in given_up for text in describe_files(view, effect)]
     final = {change.key: change for change in (*plan.claims, *plan.changes, *plan.last)}
     steps = (step for barrier in (*plan.before, *plan.after) for step in barrier)
     return Preview(
         command=command,
-        effects=[text for change in final.values() for text in _effects(view, change)],
+        effects=[*storage, *(text for c in final.values() for text in _effects(view, c))],
+        storage=storage,
         changes=[PlannedChange(key, _action(view, change)) for key, change in final.items()],
         steps=list(dict.fromkeys(PlannedStep(s.kind, view.host(s.peer_id)) for s in steps)),
     )
@@ -71,7 +75,7 @@ def _effects(view: model.View, change: Change) -> Iterator[str]:
     if key.startswith(model.VOLUMES):
         old = view.volume(key.removeprefix(model.VOLUMES))
         new = msgspec.convert(record, model.Volume) if record else None
-        yield from _of_storage(view, old, new)
+        yield from _of_new_storage(view, old, new)
         yield from _of_processes(view, old, new)
         if old and new:
             yield from _of_update(view, old, new)
@@ -82,16 +86,11 @@ def _effects(view: model.View, change: Change) -> Iterator[str]:
             yield f"formats {view.host(record['peer_id'])}:{record['path']} for LVM"
 
 
-def _of_storage(
+def _of_new_storage(
     view: model.View, old: model.Volume | None, new: model.Volume | None
 ) -> Iterator[str]:
-    added, removed = _only_in(new, old), _only_in(old, new)
-    if placed := [brick for brick in added if brick.device]:
-        yield f"creates bricks on {_places(view, placed)}"
-    if destroyed := [brick for brick in removed if brick.device]:
-        yield f"destroys the bricks on {_places(view, destroyed)} with their files"
-    if kept := [brick for brick in removed if not brick.device]:
-        yield f"leaves the files on {_places(view, kept)}, which no longer belong to a volume"
+    if placed := [brick for brick in _only_in(new, old) if brick.device]:
+        yield f"creates bricks on {places(view, placed)}"
 
 
 def _of_processes(
@@ -99,11 +98,11 @@ def _of_processes(
 ) -> Iterator[str]:
     before, after = _running(old), _running(new)
     if starting := [brick for key, brick in after.items() if key not in before]:
-        yield f"starts the bricks on {_places(view, starting)}"
+        yield f"starts the bricks on {places(view, starting)}"
     if stopping := [brick for key, brick in before.items() if key not in after]:
-        yield f"stops the bricks on {_places(view, stopping)}"
+        yield f"stops the bricks on {places(view, stopping)}"
     if switched := [b for key, b in after.items() if key in before and before[key].tls != b.tls]:
-        yield f"restarts the bricks on {_places(view, switched)}"
+        yield f"restarts the bricks on {places(view, switched)}"
     if before and not after:
         yield "clients lose access to the volume"
 
@@ -117,7 +116,7 @@ def _of_update(view: model.View, old: model.Volume, new: model.Volume) -> Iterat
     sets = (s.bricks for s in new.subvols if s.type is not model.SubvolumeType.DISTRIBUTE)
     mixed = [bricks for bricks in sets if any(brick not in added for brick in bricks)]
     if filled := [brick for bricks in mixed for brick in bricks if brick in added]:
-        yield f"self-heal copies data to {_places(view, filled)}"
+        yield f"self-heal copies data to {places(view, filled)}"
     if pending := volume_tls.pending(new):
         yield pending
     elif _running(old) and _running(new) and (added or old.options != new.options):
@@ -133,10 +132,3 @@ def _running(volume: model.Volume | None) -> dict[tuple[str, str], model.Brick]:
     if volume is None or volume.state is not model.VolumeState.STARTED:
         return {}
     return {(brick.peer_id, brick.path): brick for brick in volume.bricks() if not brick.reset}
-
-
-def _places(view: model.View, bricks: Iterable[model.Brick]) -> str:
-    """Name each brick by its device if it has one, because its own path is generated."""
-    found = ((b, devices.find(view, b.device) if b.device else None) for b in bricks)
-    names = (f"{view.host(b.peer_id)}:{(device or b).path}" for b, device in found)
-    return listed(list(dict.fromkeys(names)), BRICKS_SHOWN)

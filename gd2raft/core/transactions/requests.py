@@ -44,6 +44,12 @@ def digest(command: str, request: msgspec.Struct) -> str:
     return hashlib.sha256(command.encode() + b"\0" + encoded(asked)).hexdigest()[:32]
 
 
+@cache
+def has_found_fields(type_: type[msgspec.Struct]) -> bool:
+    """Return whether the daemon adds what it has looked up to requests of this type."""
+    return any(_is_marked(field, FOUND) for field in msgspec.structs.fields(type_))
+
+
 def _leave_out(value: object, plain: Any) -> None:
     """Remove ADDED fields with default values from `plain`, the builtin form of `value`."""
     if isinstance(value, msgspec.Struct) and isinstance(plain, dict):

@@ -52,6 +52,7 @@ from gd2raft.core.transactions.phases import (
     details_of,
 )
 from gd2raft.core.transactions.phases import Leftover as Leftover  # Extensions import it here.
+from gd2raft.core.volumes.open_files import Consent
 
 
 class Propose(msgspec.Struct, frozen=True):
@@ -147,6 +148,12 @@ class TransactionMachine:
         """Return whether the last proposed commit ends the transaction's rollback."""
         return self._at is _At.ABORT
 
+    @property
+    def consent_to_commit(self) -> Consent | None:
+        """Return the caller's consent while the last steps before the commit run, or else None."""
+        is_last = self._at is _At.PREPARING and self._barrier == len(self.plan.before) - 1
+        return self._replay.consent if is_last and self._replay else None
+
     # entering
 
     def start(self) -> Instruction:
@@ -219,10 +226,16 @@ class TransactionMachine:
         self._at = _At.ENDED
         return Finish("lost", self.revision, moved=moved)
 
-    def ran(self, outcomes: tuple[StepOutcome, ...]) -> Instruction:
-        """Handle the outcomes of the last Run, given in the order of its steps."""
+    def ran(
+        self, outcomes: tuple[StepOutcome, ...], objection: StepProblem | None = None
+    ) -> Instruction:
+        """Handle the outcomes of the last Run, given in the order of its steps.
+
+        An `objection` of the driver has the command undone instead of committed.
+        """
         if self._at is _At.PREPARING:
-            return self._ran_before(self._explained(self.plan.before[self._barrier], outcomes))
+            explained = self._explained(self.plan.before[self._barrier], outcomes)
+            return self._ran_before(explained, objection)
         if self._at is _At.COMPLETING:
             return self._ran_after(self._explained(self.plan.after[self._barrier], outcomes))
         assert self._at is _At.UNDOING, (
@@ -265,7 +278,9 @@ class TransactionMachine:
             return self._ran_before((StepOutcome(),) * len(steps))
         return Run(steps, False, self.revision)
 
-    def _ran_before(self, outcomes: tuple[StepOutcome, ...]) -> Instruction:
+    def _ran_before(
+        self, outcomes: tuple[StepOutcome, ...], objection: StepProblem | None = None
+    ) -> Instruction:
         steps, offset = self.plan.before[self._barrier], self._offsets[self._barrier]
         self._facts += [o.facts for o in outcomes]
         grave = []
@@ -279,6 +294,8 @@ class TransactionMachine:
                 grave.append(problem)
         self._barrier += 1
         reached = max(self._barrier, self.record.reached)
+        if objection is not None and not grave:
+            grave.append(objection)
         if failures := [problem for problem in grave if problem.kind != WALKING]:
             self._problems, self._undo_from = failures, reached
             return self._enter_undoing()

@@ -53,6 +53,7 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     inodes: Bounds = Bounds()
     lengths: Bounds = Bounds()
     compresses: bool = False
+    mount_point: str = ""
 
 
 Usages = Mapping[str, Usage]
@@ -109,12 +110,17 @@ def _refills(bricks: Bricks, former: Mapping[int, model.Brick]) -> Iterator[Tran
             continue
         replaced = former.get(target.index)
         in_place = replaced is not None and replaced.id == target.id
-        if target.device and not in_place:
-            continue  # Placement gives a brick the size of its set, and it has no file system yet.
         sources = kept
         if replaced and not in_place:
             sources = (*kept, replaced)  # The old brick also shows how much data the set has.
         yield Transfer((sources,), ((target,),), replaced)
+
+
+def of_unmade_bricks(before: model.Volume, after: model.Volume) -> dict[str, Usage]:
+    """Return the figures of the new bricks on devices, which have no file system yet."""
+    known = {brick.id for brick in before.bricks()}
+    unmade = (brick for brick in after.bricks() if brick.device and brick.id not in known)
+    return {b.id: Usage(disk=b.id, capacity=b.size, free=b.size) for b in unmade}
 
 
 def _has_same_contents(brick: model.Brick, former: model.Brick | None) -> bool:

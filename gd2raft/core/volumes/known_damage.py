@@ -9,7 +9,9 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 from gd2raft.core import model
+from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.plan import Refused
 
 
 class Damage(NamedTuple):
@@ -72,3 +74,25 @@ def of_volume(view: model.View, volume: model.Volume) -> dict[str, Damage]:
             spreads = first.spreads or damage.spreads
             found[damage.brick] = first._replace(spreads=spreads, holders=holders)
     return found
+
+
+def check_migration(
+    view: model.View, volume: model.Volume, read: Iterable[model.Brick], can_accept: bool
+) -> None:
+    """Raise Refused for known damage, because a migration reads any one copy and deletes all."""
+    found = of_volume(view, volume)
+    if (brick := next((brick for brick in read if brick.id in found), None)) is None:
+        return
+    damage = found[brick.id]
+    hint = (
+        f"{damage.do}, and then repeat this command. The migration could keep a damaged copy and "
+        "delete the good ones"
+    )
+    if can_accept:
+        hint += ". To accept that, repeat the command using `gd2` and add accept-loss"
+    raise Refused(
+        f"the files of volume {volume.name} cannot be migrated safely, because brick "
+        f"{brick_name(view, brick)} {damage.why}",
+        hint=hint,
+        code="copies-damaged",
+    )

@@ -7,12 +7,11 @@ Descriptors from before and after the switch then overwrite each other's changes
 from __future__ import annotations
 
 import enum
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Iterable
 
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.plan import Conflict
 from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.unknown import Incomplete, at_least
 from gd2raft.core.volumes.option_values import truth
@@ -32,10 +31,10 @@ NAMED_MAX = 5
 
 
 class Consent(enum.Enum):
-    """What a caller wants to happen if its command would endanger open files."""
+    """What a caller wants to happen if its command can cause harm (core/guards/harms.py)."""
 
     ASK = "ask"
-    """Refuse, so that the caller can ask a person."""
+    """Refuse, so that the caller can ask a person or wait."""
     WARN = "warn"
     """Proceed with a warning, unless the volume has the option PROTECT."""
     ACCEPT = "accept"
@@ -127,27 +126,6 @@ def is_protected(volume: model.Volume) -> bool:
     return truth(volume.options.get(PROTECT, "off")) is not False
 
 
-def judge(
-    volumes: Mapping[str, model.Volume],
-    found: Mapping[str, OpenFiles | Incomplete[OpenFiles]],
-    consent: Consent,
-) -> list[str]:
-    """Return the warnings for the open files of these volumes, or raise Conflict."""
-    risks = {name: risk for name, files in found.items() if (risk := _risk(volumes[name], files))}
-    stop = "stop the programs that use these files, and repeat the command"
-    if risks and consent is Consent.ASK:
-        raise Conflict(listed(list(risks.values()), NAMED_MAX, "; "), hint=stop, code="open-files")
-    for name in risks if consent is Consent.WARN else ():
-        if is_protected(volumes[name]):
-            raise Conflict(
-                risks[name],
-                hint=f"{stop}; because of {PROTECT}, only a person at a terminal or in the "
-                "dashboard can confirm it",
-                code="open-files-protected",
-            )
-    return [f"{risk}; restart the programs that use them" for risk in risks.values()]
-
-
 def _hides_idle_files(volume: model.Volume) -> bool:
     """Return whether an explicit option keeps even health from seeing them after a switch."""
     values = volume.options.get(LAZY_OPEN, "off"), volume.options.get(OPEN_BEHIND, "on")
@@ -164,13 +142,3 @@ def files_at_risk(volume: model.Volume, found: OpenFiles | Incomplete[OpenFiles]
     if seen.files:
         return f"{seen.describe()}, and possibly others, because {found.why}"
     return f"it is unknown which files are open, because {found.why}"
-
-
-def _risk(volume: model.Volume, found: OpenFiles | Incomplete[OpenFiles]) -> str:
-    if not (which := files_at_risk(volume, found)):
-        return ""
-    return (
-        f"this command gives the mounts of volume {volume.name} a new graph, after which open files "
-        f"can lose changes, and locked ones such as the images of virtual machines can become "
-        f"unusable: {which}"
-    )

@@ -1,6 +1,8 @@
-"""The admission entries of the built-in commands, in the order in which they run."""
+"""The admission entries of the built-in commands and the built-in rules, in the order in which they run."""
 
 from __future__ import annotations
+
+from collections.abc import Iterable
 
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_create import VolumeCreate
@@ -12,6 +14,7 @@ from gd2raft.daemon.admission import (
     data_fit,
     device_moves,
     free_space,
+    graph_switch,
     undurable_bricks,
     unmounted,
     volume_options,
@@ -22,14 +25,15 @@ from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.extension.admission import Admission
+from gd2raft.extension.rule import Rule
 from gd2raft.feature_context import FeatureContext
+from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.reach import Reach
 
 
 def entries(
     config: Config,
     peer_lookup: PeerLookup,
-    new_copies: NewCopies,
     reach: Reach,
     network: NetworkChecks,
 ) -> list[Admission]:
@@ -39,17 +43,26 @@ def entries(
         *volume_options.group_expansion(config.hooksdir),  # The checks below need all options.
         *client_compatibility.ENTRIES,
         volume_options.USER_XLATORS,
-        *new_copies.entries(),
         unmounted.ENTRY,
         device_moves.ENTRY,
         *zone_overlaps.ENTRIES,
-        *free_space.ENTRIES,
+        free_space.ENTRY,
         *data_fit.ENTRIES,
         undurable_bricks.ENTRY,
         *applied_options.ENTRIES,
         *command_warnings.client_list_entries(reach),
         *Connectivity(network).entries(),
         *command_warnings.ENTRIES,
+    ]
+
+
+def rules(new_copies: NewCopies, peers: PeerClient, registered: Iterable[Rule]) -> list[Rule]:
+    """Add the rules that need parts of the daemon. Open files come last, after any wait."""
+    return [
+        new_copies.rule(),
+        *registered,
+        *graph_switch.NeededDaemons(peers).rules(),
+        graph_switch.OPEN_FILES,
     ]
 
 

@@ -12,30 +12,12 @@ from gd2raft.commands.device_edit import DeviceEdit
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.plan import Plan, Refused
+from gd2raft.core.plan import Refused
 from gd2raft.core.storage import devices, evacuation
 from gd2raft.core.storage.devices import State
 from gd2raft.extension.admission import Admission
 
 WARNINGS_MAX = 5
-
-
-def volumes_to_switch(view: model.View, plan: Plan) -> list[model.Volume]:
-    """Return the volumes that get a new graph after the plan, as a brick moves to another peer."""
-    found: dict[str, model.Volume] = {}
-    for change in plan.changes:
-        if not change.key.startswith(model.DEVICES) or not change.record:
-            continue
-        device = devices.find(view, change.key.removeprefix(model.DEVICES))
-        is_failed_now = change.record.get("state") == State.FAILED.value
-        if device is None or device.state is State.FAILED or not is_failed_now:
-            continue
-        for volume, brick, target in evacuation.preview(
-            view, device.id, conditions.recorded_online(view)
-        ):
-            if target and target.device.peer_id != brick.peer_id and evacuation.can_move(volume):
-                found[volume.name] = volume
-    return list(found.values())
 
 
 def _bricks_that_stay(view: model.View, request: DeviceEdit) -> list[str]:

@@ -9,23 +9,18 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import functools
-from collections.abc import AsyncIterator, Callable, Sequence
-from typing import Any
+from collections.abc import AsyncIterator, Sequence
 
 import msgspec
 
-from gd2raft.commands import layout, lookup, new_bricks
-from gd2raft.commands.volume_expand import VolumeExpand, as_it_is
-from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.config import Config
 from gd2raft.core import model
+from gd2raft.core.guards.effects import BricksFilled
 from gd2raft.core.monitoring.reachability import MEMBERS_MAX, NEWCOMERS_MAX
-from gd2raft.core.plan import CommandError, Refused, View
+from gd2raft.core.plan import Refused
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
-from gd2raft.daemon.admission.runner import unknown_hosts
 from gd2raft.daemon.volume_queries import VolumeQueries
-from gd2raft.extension.admission import Admission
+from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.peers.names import Names
@@ -73,33 +68,25 @@ class NewCopies:
             Query.of(REACH, self._reach, members_only=True),
         )
 
-    def entries(self) -> list[Admission]:
-        check = self._check_request
-        return [
-            Admission(requests=(VolumeExpand,), prepare=functools.partial(check, _added)),
-            Admission(requests=(VolumeReplaceBrick,), prepare=functools.partial(check, _replacing)),
-        ]
+    def rule(self) -> Rule:
+        summary = "The peers of the other copies can reach the new brick's host and ports."
+        return Rule(effect=BricksFilled, summary=summary, check=self._check_targets)
 
-    async def _check_request(
-        self,
-        places: Callable[[model.Volume, Any], list[layout.BrickPlace]],
-        context: FeatureContext,
-        request: VolumeExpand | VolumeReplaceBrick,
-    ) -> None:
-        """Raises Refused. The plan reports everything else that is wrong with the request."""
-        unknown = unknown_hosts(context.view(), lookup.hosts_in(request))
-        resolved = await self._names.addresses(unknown)
-        view = View(context.view().reader, resolved=resolved)
-        try:
-            volume = lookup.started_volume(view, request.volume)
-            placed = [new_bricks.resolve(view, place) for place in places(volume, request)]
-        except CommandError:
-            return
-        hosts = {view.advertised_host(new.peer.id, new.host): new.peer.id for new in placed}
+    async def _check_targets(
+        self, context: FeatureContext, effect: BricksFilled, _: Caller
+    ) -> list[str]:
+        view = context.view()
+        volume = effect.volume
+        if volume.state is not model.VolumeState.STARTED:
+            return []
+        known = {brick.id for brick in volume.bricks()}
+        new = [brick for brick in effect.bricks if brick.id not in known]
+        hosts = {view.brick_host(brick): brick.peer_id for brick in new}
         tried = list(hosts.items())[:NEWCOMERS_MAX]
         await asyncio.gather(*(self._check(view, volume, *each) for each in tried))
+        return []
 
-    async def _check(self, view: View, volume: model.Volume, host: str, peer_id: str) -> None:
+    async def _check(self, view: model.View, volume: model.Volume, host: str, peer_id: str) -> None:
         newcomer = Newcomer(host, list(volume.peer_ids())[:MEMBERS_MAX])
         replies = await BE_REACHED.send(
             self._context, volume, newcomer, peers=[peer_id], timeout_s=2 * CHECK_S
@@ -141,19 +128,3 @@ class NewCopies:
         else:
             with contextlib.closing(server):
                 yield (port,)
-
-
-def _replacing(volume: model.Volume, request: VolumeReplaceBrick) -> list[layout.BrickPlace]:
-    """Return the replacement brick, if the request names one and self-heal must fill it."""
-    named = request.dst_peerid and volume.kind != "distribute"
-    return [layout.BrickPlace(request.dst_peerid, request.dst_brickpath)] if named else []
-
-
-def _added(volume: model.Volume, request: VolumeExpand) -> list[layout.BrickPlace]:
-    """Return the new bricks, if they add copies to the existing subvolumes."""
-    if not (request.arbiter or request.replica > 1) or as_it_is(volume, request):
-        return []
-    return [
-        layout.parse_brick(b) if isinstance(b, str) else layout.BrickPlace(b.peerid, b.path)
-        for b in request.bricks
-    ]

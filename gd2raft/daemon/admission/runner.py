@@ -10,7 +10,9 @@ import structlog
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Plan, Request
+from gd2raft.daemon.admission.guards import Guards
 from gd2raft.extension.admission import Admission, Review
+from gd2raft.extension.rule import Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.transaction.messages import Done
 
@@ -30,11 +32,24 @@ def unknown_hosts(view: model.View, hosts: Iterable[str]) -> list[str]:
     return unknown[:HOSTS_MAX]
 
 
+class Outdated(Exception):
+    """A volume with one of these locks has changed since admission looked at it."""
+
+    def __init__(self, locks: tuple[str, ...]) -> None:
+        super().__init__(locks)
+        self.locks = locks
+
+
 class AdmissionRunner:
     def __init__(
-        self, context: FeatureContext, resolve: Resolve, entries: Iterable[Admission]
+        self,
+        context: FeatureContext,
+        resolve: Resolve,
+        entries: Iterable[Admission],
+        rules: Iterable[Rule] = (),
     ) -> None:
         self.context = context
+        self.guards = Guards(rules)
         self._resolve = resolve
         self._entries = tuple(entries)
 
@@ -46,7 +61,10 @@ class AdmissionRunner:
         timeout_s: float,
         shows_warnings: bool,
     ) -> Done:
-        """Prepare the request, pass it to `execute`, and add warnings. Raises CommandError."""
+        """Prepare the request, pass it to `execute`, and add warnings. Raises CommandError.
+
+        `execute` raises Outdated to be called again with new look-ups.
+        """
         context = self.context
         entries = [entry for entry in self._entries if entry.applies_to(request)]
         for entry in entries:
@@ -57,13 +75,18 @@ class AdmissionRunner:
             if entry.wait:
                 warnings += await entry.wait(context, request, timeout_s)
         hosts = self._host_names(context, entries, request)
-        try:
-            done = await execute(request, await self._resolve(hosts) if hosts else {})
-        except Failed as error:
-            for entry in entries:
-                if entry.explain:
-                    await _run_final_hook(entry.explain(context, request, error))
-            raise
+        resolved = await self._resolve(hosts) if hosts else {}
+        done = None
+        while done is None:
+            try:
+                done = await execute(request, resolved)
+            except Outdated:
+                request = await self._prepare_again(entries, request)
+            except Failed as error:
+                for entry in entries:
+                    if entry.explain:
+                        await _run_final_hook(entry.explain(context, request, error))
+                raise
         for entry in entries:
             if entry.finish:
                 warnings += await _run_final_hook(entry.finish(context, request))
@@ -72,6 +95,13 @@ class AdmissionRunner:
                 warnings += await _run_final_hook(entry.warnings(context, request))
         warnings += await _run_final_hook(self.cautions(context.view(), request))
         return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
+
+    async def _prepare_again(self, entries: Iterable[Admission], request: Request) -> Request:
+        """Repeat the look-ups. A hook that has a `preview` changes something, so it runs once."""
+        for entry in entries:
+            if entry.prepare and not entry.preview:
+                request = await entry.prepare(self.context, request) or request
+        return request
 
     def reviews(self, request: Request) -> bool:
         return any(entry.review and entry.applies_to(request) for entry in self._entries)

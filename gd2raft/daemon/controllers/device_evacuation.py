@@ -9,9 +9,9 @@ and each peer fills only a few bricks at once (core/storage/evacuation.py). If a
 moved yet, the reason is stored in the device's note and the move is retried. A lost device is
 removed once it has no bricks, because nothing can be cleaned up on its disk.
 
-The devices of a drained peer count as failed. They are not in danger, so their working bricks also
-wait for open files and for a suitable zone (core/storage/drains.py). The reason is stored as the
-`hold` of the brick's space.
+The bricks of a drained peer move in the same way, including those in directories if the drain names
+a new peer. They are not in danger, so a working one also waits while its move has a warning, and for
+a suitable zone (core/storage/drains.py). The reason is stored as the brick's hold.
 """
 
 from __future__ import annotations
@@ -25,24 +25,26 @@ import msgspec
 import structlog
 
 from gd2raft.commands.device_remove import DeviceRemove
+from gd2raft.commands.new_bricks import prepare_step
+from gd2raft.commands.volume_replace_brick import COMMAND as REPLACE
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
-from gd2raft.core.kv import Event, Expect
-from gd2raft.core.plan import CommandError, make_commit, put
+from gd2raft.core.kv import ABSENT, Event, Expect
+from gd2raft.core.plan import CommandError, Moved, delete, make_commit, put
 from gd2raft.core.records import Drain
 from gd2raft.core.storage import device_choice, devices, disk_copies, drains, evacuation, zones
 from gd2raft.core.storage.devices import Device, Hold, Space, State
-from gd2raft.core.storage.drains import Reason
-from gd2raft.core.storage.placement import Spot
-from gd2raft.core.volumes import heal_blockers, new_copies, open_files
+from gd2raft.core.storage.drains import Cause, Reason
+from gd2raft.core.volumes import heal_blockers, misplaced, new_copies
+from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.rating import Fault, without_damage
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster import spare_copies
+from gd2raft.gluster import drain_targets, spare_copies
 from gd2raft.gluster.evidence import brick_ports
-from gd2raft.gluster.evidence.open_files import survey
 from gd2raft.gluster.survey import Surveyor
+from gd2raft.steps import previews
 from gd2raft.tasks import loop_time
 
 EVERY_S = 5.0
@@ -51,23 +53,27 @@ COMMIT_S = 10.0
 NOTED_MAX = 3
 WHY_CHARS_MAX = 1000
 OPEN_FILES_EVERY_S = 30.0
-"""Files can stay open for months, so their volumes are examined less often."""
+"""A warning such as open files can last for months, so such a move is tried less often."""
+HELD_PER_ROUND_MAX = 4
+"""Looking at open files takes seconds, which must not delay the bricks that can move."""
+SLOW_REASONS = (Reason.OPEN_FILES, Reason.WARNING)
 
 log = structlog.get_logger("evacuation")
 
 
-class Wait(NamedTuple):
-    """Why a brick stays for now. There is no `reason` if that is the normal course of things."""
+class _Item(NamedTuple):
+    """A brick that is to move. `device` is empty for a brick in a directory."""
 
-    why: str
-    reason: Reason | None = None
+    volume: str
+    brick: str
+    device: str
 
 
 class Evacuation:
     def __init__(self) -> None:
         self._polling = False
         self._failed_before: set[str] = set()
-        self._examined_at: dict[str, float] = {}  # When a brick's open files were last seen.
+        self._examined_at: dict[str, float] = {}  # When a brick's move was last tried.
 
     def controller(self) -> Controller:
         return Controller(
@@ -96,10 +102,12 @@ class Evacuation:
         # new one, so that no brick moves to the device that is failed next.
         is_settled = failed <= self._failed_before
         self._failed_before = failed
-        if failed and is_settled:
+        has_work = bool(failed) or _has_directories(context.view())
+        if has_work and is_settled:
             await _Round(context, failed, self._examined_at).run()
-        elif not failed:
+        elif not has_work:
             self._examined_at.clear()
+        await _drop_former_holds(context)
         self._polling = bool(
             _failed_devices(context)
             or _spaces_awaiting_refills(context)
@@ -176,7 +184,7 @@ async def _follow_refill(context: FeatureContext, key: str) -> None:
 
 
 async def _follow_directories(context: FeatureContext, peer_id: str) -> None:
-    """Take the bricks that were moved by hand off a drain's list, once their successors are full."""
+    """Take the bricks in directories off a drain's list, once their successors are full."""
     key = model.peer_key(peer_id)
     if (item := context.store.get(key)) is None:
         return
@@ -187,8 +195,11 @@ async def _follow_directories(context: FeatureContext, peer_id: str) -> None:
             continue
         if found is None or await _is_filled(context, *found):
             finished.add(place)
-    if peer.drain is not None and finished:
-        left = tuple(place for place in peer.drain.directories if place not in finished)
+    if peer.drain is None:
+        return
+    present = drains.places_of_directories(context.view(), peer_id)  # Some may be new.
+    left = tuple(sorted(present.union(peer.drain.directories) - finished))
+    if left != peer.drain.directories:
         drain = msgspec.structs.replace(peer.drain, directories=left)
         await _update(context, key, item.modified, msgspec.structs.replace(peer, drain=drain))
 
@@ -201,7 +212,7 @@ async def _is_filled(context: FeatureContext, volume: model.Volume, brick: model
 
 
 class _Round:
-    """One attempt to move every brick of the failed devices."""
+    """One attempt to move every brick of the failed devices and the drained peers."""
 
     def __init__(
         self, context: FeatureContext, device_ids: set[str], examined_at: dict[str, float]
@@ -214,57 +225,81 @@ class _Round:
         self._refills = Counter[str]()
 
     async def run(self) -> None:
-        for device_id, space in await self._dead_bricks_first():
+        for item in await self._in_order():
             await asyncio.sleep(0)  # A zone can have thousands of bricks that only wait.
-            await self._attend(device_id, space)
+            await self._attend(item)
         for device_id, problems in self._problems.items():
             await _set_note(self._context, device_id, "; ".join(problems[:NOTED_MAX]))
             if not problems:
                 await _remove_if_lost(self._context, device_id)
 
-    async def _attend(self, device_id: str, space: Space) -> None:
-        """Move one brick, or record why it stays."""
-        view = self._context.view()
-        device = devices.find(view, device_id)
-        if device is None:
-            return
-        drain = drains.of_peer(view, device.peer_id)
-        if device.state is not State.FAILED and (drain is None or not self._is_due(space, drain)):
-            return
-        wait = await self._reason_to_wait(device, space) or await self._move(device, space)
-        if wait is None:
-            return
-        self._problems[device_id].append(f"brick {space.brick} of {space.volume}: {wait.why}")
-        if drain is not None:
-            await _set_hold(self._context, device_id, space, wait, drain)
-
-    def _is_due(self, space: Space, drain: Drain) -> bool:
-        """Return whether a drain has to look at the brick in this round."""
-        found = evacuation.find_brick(self._context.view(), space)
-        if found is None or not evacuation.can_move(found[0]):
-            return False  # The state alone shows why it stays.
-        hold = drains.current_hold(space, drain)
-        if hold is None or hold.reason != Reason.OPEN_FILES or space.brick not in self._examined_at:
-            return True
-        return loop_time() >= self._examined_at[space.brick] + OPEN_FILES_EVERY_S
-
-    async def _dead_bricks_first(self) -> list[tuple[str, Space]]:
-        """List the spaces to empty. The sets that already lack a copy must not wait for others."""
+    async def _in_order(self) -> list[_Item]:
+        """List the bricks that are due. The sets that already lack a copy must not wait for others."""
         view = self._context.view()
         online = self._context.online()
-        dead: list[tuple[str, Space]] = []
-        working: list[tuple[str, Space]] = []
-        for device_id in self._problems:
+        dead: list[_Item] = []
+        working: list[_Item] = []
+        held: list[_Item] = []
+        for item in self._items():
             await asyncio.sleep(0)
-            for space in devices.spaces(view, device_id):
-                if space.leaving:
-                    continue
-                found = evacuation.find_brick(view, space)
-                is_dead = found is not None and evacuation.is_dead(view, found[1], online)
-                (dead if is_dead else working).append((device_id, space))
-        return dead + working
+            if (found := _find(view, item)) is None:
+                continue
+            brick = found[1]
+            if self._is_held(brick):
+                held.append(item)
+            else:
+                (dead if evacuation.is_dead(view, brick, online) else working).append(item)
+        last_due = loop_time() - OPEN_FILES_EVERY_S
+        due = [item for item in held if self._examined_at[item.brick] <= last_due]
+        due.sort(key=lambda item: self._examined_at[item.brick])
+        return [*dead, *working, *due[:HELD_PER_ROUND_MAX]]
 
-    async def _reason_to_wait(self, device: Device, space: Space) -> Wait | None:
+    def _items(self) -> list[_Item]:
+        view = self._context.view()
+        items = []
+        for device_id in self._problems:
+            spaces = devices.spaces(view, device_id)
+            items += [_Item(s.volume, s.brick, device_id) for s in spaces if not s.leaving]
+        for peer in drains.drained_peers(view):
+            if peer.drain is None or not peer.drain.to:
+                continue
+            for volume, brick in drains.directories_of(view, peer.id):
+                if drains.can_keep_path(view, brick):
+                    items.append(_Item(volume.name, brick.id, ""))
+        return items
+
+    def _is_held(self, brick: model.Brick) -> bool:
+        """Return whether this leader has found a warning that holds the brick's drain up."""
+        view = self._context.view()
+        drain = drains.of_peer(view, brick.peer_id)
+        if drain is None or _is_on_failed_device(view, brick) or brick.id not in self._examined_at:
+            return False
+        hold = drains.hold_of(view, brick, drain)
+        return hold is not None and hold.reason in SLOW_REASONS
+
+    async def _attend(self, item: _Item) -> None:
+        """Move one brick, or record why it stays."""
+        view = self._context.view()
+        if (found := _find(view, item)) is None:
+            return
+        volume, brick = found
+        drain = drains.of_peer(view, brick.peer_id)
+        if not _is_on_failed_device(view, brick) and (
+            drain is None or not evacuation.can_move(volume)
+        ):
+            return  # The state alone shows why it stays.
+        cause = await self._reason_to_wait(volume, brick, drain) or await self._move(volume, brick)
+        if cause is None:
+            return
+        if item.device:
+            why = f"files are open: {cause.why}" if cause.reason is Reason.OPEN_FILES else cause.why
+            self._problems[item.device].append(f"brick {brick.id} of {volume.name}: {why}")
+        if drain is not None:
+            await _set_hold(self._context, brick, cause, drain)
+
+    async def _reason_to_wait(
+        self, volume: model.Volume, brick: model.Brick, drain: Drain | None
+    ) -> Cause | None:
         """Return why the brick must stay for now, or None if replace-brick is to decide.
 
         The command repeats the check of the set. Making it here first keeps a brick that waits
@@ -273,33 +308,64 @@ class _Round:
         context = self._context
         view = context.view()
         if not evacuation.refills_per_peer(view):
-            return Wait(evacuation.PAUSED)
-        found = evacuation.find_brick(view, space)
-        if found is None or not evacuation.can_move(found[0]):
+            return Cause(evacuation.PAUSED)
+        if not evacuation.can_move(volume):
             return None
-        volume, brick = found
         needed = "it may still work, so it stays until the rest of its set is online and complete"
         if others := evacuation.awaited(view, volume, brick, context.online()):
-            return Wait(f"{needed}, but {others}")
+            return Cause(f"{needed}, but {others}")
         if others := evacuation.awaited_comparison(view, volume, brick, context.online()):
-            return Wait(f"{needed}, but {others}")
-        target = self._placement().find(volume, brick)
-        if target is None:
-            # The explanation names every device, which is too costly for all bricks of a zone.
-            is_failed = device.state is State.FAILED
-            why = self._placement().refusal(volume, brick).message if is_failed else ""
-            return Wait(why, Reason.NO_SPACE)
-        if wait := self._wait_for_turn(target):
-            return wait
+            return Cause(f"{needed}, but {others}")
+        placement = self._placement()
+        target = drain.to if drain else ""
+        if brick.device:
+            if (spot := placement.find(volume, brick)) is None:
+                return await self._lack_of_space(volume, brick)
+            target = spot.device.peer_id
+        if cause := self._wait_for_turn(target):
+            return cause
         if awaited := await spare_copies.awaited_bricks(context, volume, brick, can_wait=True):
             why = f"{needed}, but {spare_copies.describe(view, awaited)}"
             if blocker := heal_blockers.describe_first(view, volume, volume.subvol_of(brick)):
-                return Wait(f"{why}, and {blocker}", Reason.REFUSED)
+                return Cause(f"{why}, and {blocker}", Reason.REFUSED)
             reason = None if all(each.fault.passing for each in awaited) else Reason.REFUSED
-            return Wait(why, reason)
-        if device.state is State.FAILED:
+            return Cause(why, reason)
+        if await _is_urgent(context, volume, brick):
             return None
-        return await self._harm_of_move(volume, brick, target)
+        return self._harm_of_drain(volume, brick, target)
+
+    async def _lack_of_space(self, volume: model.Volume, brick: model.Brick) -> Cause:
+        """Explain that no device has room, or make room if that is kept for this very brick.
+
+        The old brick waits for this one to be full, and a dead one never will be.
+        """
+        context = self._context
+        view = context.view()
+        kept = None
+        if evacuation.is_dead(view, brick, context.online()):
+            kept = evacuation.kept_predecessor(view, volume, brick, context.online())
+        if kept is None or not await _is_urgent(context, volume, brick):
+            # The explanation names every device, which is too costly for all bricks of a zone.
+            is_failed = _is_on_failed_device(view, brick)
+            why = self._placement().refusal(volume, brick).message if is_failed else ""
+            return Cause(why, Reason.NO_SPACE)
+        where = f"{view.host(kept.device.peer_id)}:{kept.device.path}"
+        faults = await Surveyor.of_daemon(context).faults(volume, {brick.id})
+        others = (each for each in volume.subvol_of(brick).bricks if each.id != brick.id)
+        for new in new_copies.uncompared(view, volume):
+            faults.setdefault(new.id, Fault(Copy.STALE, new_copies.NOT_COMPARED, passing=True))
+        if faulty := [spare_copies.Awaited(b, faults[b.id]) for b in others if b.id in faults]:
+            return Cause(
+                f"it fits only on {where}, whose old brick is kept until the rest of the set is "
+                f"online and complete, but {spare_copies.describe(view, faulty)}",
+                Reason.REFUSED,
+            )
+        key = devices.space_key(kept.device.id, kept.brick)
+        if (item := context.store.get(key)) is not None:
+            space = msgspec.structs.replace(model.load(key, item.value, Space), kept_for=None)
+            await _update(context, key, item.modified, space)
+            log.info("a kept brick gives way, because its successor is dead", volume=volume.name)
+        return Cause(f"the old brick on {where} is being deleted to make room")
 
     def _placement(self) -> device_choice.Successors:
         """Return the devices as they were after the latest move."""
@@ -312,72 +378,137 @@ class _Round:
             self._zones = zones.named_zones(view)
             spaces = _spaces_awaiting_refills(self._context).values()
             self._refills = evacuation.count_refills(view, (s for s in spaces if s.filling), online)
+            self._refills += _refills_of_directories(view, online)
         return self._successors
 
-    def _wait_for_turn(self, target: Spot) -> Wait | None:
+    def _wait_for_turn(self, target: str) -> Cause | None:
         view = self._context.view()
-        refills = self._refills[target.device.peer_id]
+        refills = self._refills[target]
         if refills < evacuation.refills_per_peer(view):
             return None
-        host = view.host(target.device.peer_id)
-        return Wait(f"it waits for {counted(refills, 'refill')} on {host} ({evacuation.PER_PEER})")
+        host = view.host(target)
+        return Cause(f"it waits for {counted(refills, 'refill')} on {host} ({evacuation.PER_PEER})")
 
-    async def _harm_of_move(
-        self, volume: model.Volume, brick: model.Brick, target: Spot
-    ) -> Wait | None:
-        """Return the harm that keeps a brick on a drained peer, unless it was given up as dead."""
-        context = self._context
-        view = context.view()
-        drain = drains.of_peer(view, brick.peer_id)
-        is_given_up = drain is not None and drains.is_given_up(drain, brick)
-        if is_given_up and evacuation.is_dead(view, brick, context.online()):
-            # Bricks outlive their daemon, so a peer that is offline may still serve open files.
-            is_offline = brick.peer_id not in context.online()
-            if not (is_offline and await brick_ports.is_listening(context, volume, brick)):
-                return None
+    def _harm_of_drain(self, volume: model.Volume, brick: model.Brick, target: str) -> Cause | None:
+        """Return why a working brick is better off on its drained peer than on the peer `target`."""
         if option := heal_blockers.disabling_option(volume):
             enable = f"`gd2 volume set {volume.name} {option} on`"
-            return Wait(f"nothing would fill the new brick until you run {enable}", Reason.REFUSED)
-        if zone := drains.endangered_zone(volume, brick, target.device.peer_id, self._zones):
-            return Wait(zone, Reason.ZONE)
-        if drains.is_accepted(context.view(), volume, brick):
-            return None
-        self._examined_at[brick.id] = loop_time()
-        if files := open_files.files_at_risk(volume, await survey(context, volume)):
-            return Wait(files, Reason.OPEN_FILES)
+            return Cause(f"nothing would fill the new brick until you run {enable}", Reason.REFUSED)
+        zone = drains.endangered_zone(volume, brick, target, self._zones)
+        if zone and brick.device:
+            return Cause(zone, Reason.ZONE)
+        if zone and not drains.is_accepted(self._context.view(), volume, brick):
+            return Cause(drains.zone_warning(zone), Reason.WARNING)
         return None
 
-    async def _move(self, device: Device, space: Space) -> Wait | None:
+    async def _move(self, volume: model.Volume, brick: model.Brick) -> Cause | None:
         """Replace one brick. Return the reason if that is not possible yet."""
-        if not drains.is_evacuated(self._context.view(), device.id):
-            return None  # The order was withdrawn while the bricks were being examined.
-        request = VolumeReplaceBrick(
-            volume=space.volume, src_peerid=device.peer_id, src_brickpath=space.path
-        )
-        about = {"device": device.id, "volume": space.volume, "brick": space.brick}
+        context = self._context
+        about = {"volume": volume.name, "brick": brick.id, "device": brick.device}
+        self._examined_at[brick.id] = loop_time()
         self._successors = None  # Even a command that fails may have been committed.
+        view = context.view()
+        drain = drains.of_peer(view, brick.peer_id)
+        is_failed = _is_on_failed_device(view, brick)
+        if drain is None and not is_failed:
+            return None  # The order was withdrawn while the bricks were being examined.
+        # The checks of the command take seconds, in which the order can be withdrawn too.
+        key = devices.device_key(brick.device) if is_failed else model.peer_key(brick.peer_id)
+        item = context.store.get(key)
+        order = (Expect(key, item.modified if item else ABSENT),)
         try:
-            await self._context.run_command("volume-replace-brick", request, MOVE_S)
+            request = await drain_targets.move_request(context, volume, brick, drain)
+            await _check_directory(context, volume, brick, request)
+            is_urgent = await _is_urgent(context, volume, brick)
+            consent = drains.consent(view, volume, brick, is_urgent=is_urgent)
+            warnings = await context.run_command(
+                REPLACE.name, request, MOVE_S, consent, expect=order
+            )
+        except Moved:
+            return None
         except CommandError as error:
-            log.info("cannot replace a brick of a failed device yet", why=error.message, **about)
-            return Wait(error.message, Reason.REFUSED)
-        log.info("replaced a brick of a failed device", **about)
+            log.info("cannot move a brick yet", why=error.message, **about)
+            return drains.cause_of(error)
+        log.info("moved a brick off a failed device or a drained peer", warnings=warnings, **about)
         return None
+
+
+def _find(view: model.View, item: _Item) -> tuple[model.Volume, model.Brick] | None:
+    volume = view.volume(item.volume)
+    brick = misplaced.brick_with_id(volume, item.brick) if volume else None
+    return (volume, brick) if volume and brick else None
+
+
+def _is_on_failed_device(view: model.View, brick: model.Brick) -> bool:
+    device = devices.find(view, brick.device) if brick.device else None
+    return device is not None and device.state is State.FAILED
+
+
+def _refills_of_directories(view: model.View, online: frozenset[str]) -> Counter[str]:
+    counts = Counter[str]()
+    for peer in drains.drained_peers(view):
+        for volume, brick in filter(None, drains.moved_directories(view, peer).values()):
+            if evacuation.is_progressing(view, volume, brick, online):
+                counts[brick.peer_id] += 1
+    return counts
+
+
+async def _is_urgent(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> bool:
+    """Return whether the brick's device has failed, or the brick was dead at its drain's order."""
+    view = context.view()
+    if _is_on_failed_device(view, brick):
+        return True
+    drain = drains.of_peer(view, brick.peer_id)
+    if drain is None or not drains.is_given_up(drain, brick):
+        return False
+    if not evacuation.is_dead(view, brick, context.online()):
+        return False
+    # Bricks outlive their daemon, so a peer that is offline may still serve open files.
+    is_offline = brick.peer_id not in context.online()
+    return not (is_offline and await brick_ports.is_listening(context, volume, brick))
+
+
+async def _check_directory(
+    context: FeatureContext, volume: model.Volume, brick: model.Brick, request: VolumeReplaceBrick
+) -> None:
+    """Refuse an unusable directory here, as a failed command in every round would flood the events."""
+    if brick.device:
+        return
+    new = drains.successor_in_directory(brick, request.dst_peerid)
+    await previews.check(context, prepare_step(volume, new, False, request.flags, empty=True))
 
 
 async def _set_hold(
-    context: FeatureContext, device_id: str, space: Space, wait: Wait, drain: Drain
+    context: FeatureContext, brick: model.Brick, cause: Cause, drain: Drain
 ) -> None:
     """Store why a brick stays on a drained peer, or that nothing holds it any more."""
-    key = devices.space_key(device_id, space.brick)
-    if (item := context.store.get(key)) is None:
-        return
-    stored = model.load(key, item.value, Space)
     hold = None
-    if wait.reason is not None:
-        hold = Hold(reason=wait.reason.value, why=wait.why[:WHY_CHARS_MAX], ordered=drain.ordered)
-    if stored.hold != hold:
+    if cause.reason is not None:
+        hold = Hold(
+            reason=cause.reason.value,
+            why=cause.why[:WHY_CHARS_MAX],
+            hint=cause.hint[:WHY_CHARS_MAX],
+            ordered=drain.ordered,
+        )
+    key = devices.space_key(brick.device, brick.id) if brick.device else drains.HOLDS + brick.id
+    item = context.store.get(key)
+    if not brick.device:
+        if hold != (model.load(key, item.value, Hold) if item else None):
+            await _update(context, key, item.modified if item else ABSENT, hold)
+    elif item is not None and (stored := model.load(key, item.value, Space)).hold != hold:
         await _update(context, key, item.modified, msgspec.structs.replace(stored, hold=hold))
+
+
+async def _drop_former_holds(context: FeatureContext) -> None:
+    """Delete the holds of bricks in directories that have moved, or whose drain has ended."""
+    if not (holds := context.store.list(drains.HOLDS)):
+        return
+    view = context.view()
+    drained = {peer.id for peer in drains.drained_peers(view)}
+    present = {drains.HOLDS + brick.id for _, brick in drains.bricks_on(view, drained)}
+    for key, item in holds:
+        if key not in present:
+            await _update(context, key, item.modified, None)
 
 
 async def _remove_if_lost(context: FeatureContext, device_id: str) -> None:
@@ -403,10 +534,13 @@ async def _set_note(context: FeatureContext, device_id: str, note: str) -> None:
         await _update(context, key, item.modified, msgspec.structs.replace(device, note=note))
 
 
-async def _update(context: FeatureContext, key: str, revision: int, record: model.Record) -> None:
-    """Store a record unless it has changed since `revision`. The next poll handles a conflict."""
+async def _update(
+    context: FeatureContext, key: str, revision: int, record: model.Record | None
+) -> None:
+    """Store or delete a record unless it has changed since `revision`. The next poll handles a conflict."""
     view = context.view()
-    commit = make_commit(view.reader, (Expect(key, revision),), (put(view, key, record),))
+    change = delete(key) if record is None else put(view, key, record)
+    commit = make_commit(view.reader, (Expect(key, revision),), (change,))
     await context.store.commit(commit, timeout_s=COMMIT_S)
 
 

@@ -7,6 +7,7 @@ of them. Create a new part in one of the `_make_` methods. Add it to `_connect` 
 
 from __future__ import annotations
 
+import functools
 import secrets
 import socket
 from collections.abc import Callable, Coroutine, Sequence
@@ -24,7 +25,8 @@ from gd2raft.core.kv import Event
 from gd2raft.core.security import secret_rotation
 from gd2raft.core.storage import heketi
 from gd2raft.daemon import heap
-from gd2raft.daemon.admission import built_in
+from gd2raft.daemon.admission import built_in, graph_switch
+from gd2raft.daemon.admission.gate import Gate
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.admission.runner import AdmissionRunner
@@ -177,7 +179,7 @@ class Parts:
             abilities=self.registry.abilities,
             changed=self._state_changed,
             pool_changed=self._pool_changed,
-            check_clients=self.local.graph_check.admit_again,
+            check_clients=functools.partial(graph_switch.look_again, self.local.context),
         )
         self.switch = PoolSwitch(
             config,
@@ -204,14 +206,17 @@ class Parts:
             self.machine,
             lambda volume: volume_clients(volume, pool.peer_id, self.local.processes, self.sunrpc),
         )
+        admission = self._make_admission(config, pool, reach)
+        gate = Gate(pool, admission, self.registry)
+        self.local.context.connect_gate(gate)
         self.api = DaemonApi(
             config,
             pool,
             self.link.peers,
             self.local.gluster,
             self.local.queries,
-            self._make_admission(config, pool, reach),
-            self.local.graph_check,
+            admission,
+            gate,
             self.machine,
             self.link.tokens,
             self.network,
@@ -296,9 +301,10 @@ class Parts:
             self.own_info.instance,
         )
         new_copies = NewCopies(config, self.local.queries, self.link.names)
-        own = built_in.entries(config, peer_lookup, new_copies, reach, self.network)
+        own = built_in.entries(config, peer_lookup, reach, self.network)
+        rules = built_in.rules(new_copies, self.link.peers, self.registry.rules)
         return AdmissionRunner(
-            self.local.context, self.link.names.addresses, (*own, *self.registry.admission)
+            self.local.context, self.link.names.addresses, (*own, *self.registry.admission), rules
         )
 
     def _make_controllers(self) -> None:

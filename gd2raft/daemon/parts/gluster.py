@@ -10,7 +10,6 @@ import structlog
 from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.config import Config
 from gd2raft.core.glusterd.workdir import WORKDIR
-from gd2raft.daemon.admission.graph_switch import GraphCheck
 from gd2raft.daemon.controllers import fragments, later_brick_lists, rolled_back_bricks
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.parts.peers import PeerParts
@@ -110,8 +109,7 @@ class GlusterParts:
         hold = PortHold(self.context, self.queries.ask_for_clients)
         self.gluster.volfiles.before_port = hold.until_prepared
         self.queries.add(*registry.queries.values())
-        self.graph_check = GraphCheck(self.context, registry, self._network.peers)
-        self.context.connect(self.gluster, self.queries, self.graph_check)
+        self.context.connect(self.gluster, self.queries)
 
     def _make_generations(self) -> None:
         """Create the parts that keep a rolled-back brick offline."""

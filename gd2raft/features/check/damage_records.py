@@ -1,8 +1,11 @@
-"""The part of a stored run that says which bricks are damaged. damaged_bricks.py explains it."""
+"""The records that say which bricks are damaged. damaged_bricks.py and inherited.py explain them."""
 
 from __future__ import annotations
 
 from gd2raft.core import model
+
+INHERITED = f"{model.FEATURES}check/inherited/"
+"""With a volume's name, the key of its Inherited record."""
 
 
 class Contents(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -50,3 +53,16 @@ class DamageSummary(model.Record, frozen=True, kw_only=True, omit_defaults=True)
     run: str = ""
     problems: int = 0
     sets: tuple[SetDamage, ...] = ()
+
+
+class InheritedDamage(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    brick: str
+    epoch: int = 0
+    spreads: bool = False
+
+
+class Inherited(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The bricks that a restore or a clone has filled from copies with known damage."""
+
+    volume: str
+    bricks: tuple[InheritedDamage, ...]

@@ -12,7 +12,7 @@ from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import schedules
 from gd2raft.core.wording import counted, listed
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import damaged_bricks, default_schedule, due_checks, records
+from gd2raft.features.check import damaged_bricks, default_schedule, due_checks, inherited, records
 from gd2raft.features.check.commands import STOPPED
 from gd2raft.gluster.crash_note import CHECK_PENDING
 
@@ -74,6 +74,12 @@ def _damaged(view: model.View) -> Iterator[Finding]:
             only_split = sum(each.kind == "split-brain" for each in progress.problems) == count
             causes = ("SPLIT_BRAIN",) if only_split else ()
             yield Finding(DAMAGED.name, what, *place, progress.started, caused_by=causes)
+    for volume, what, advice in inherited.damaged_volumes(view):
+        own = records.run_of(view, volume.name)
+        if own is None or not damaged_bricks.problem_count(view, own):
+            found = Finding(DAMAGED.name, what, About.VOLUME, volume.name, "", volume.name)
+            deep = f"gd2 volume check {volume.name} --deep --wait"
+            yield found._replace(do=f"Start the volume if it is stopped, {advice}.", run=deep)
 
 
 def _missed(view: model.View) -> Iterator[Finding]:

@@ -23,7 +23,7 @@ from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.volumes import schedules
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.core.volumes.new_copies import COMPARISONS, FILLING, Comparisons, Filling
-from gd2raft.features.check.damage_records import DamageSummary
+from gd2raft.features.check.damage_records import INHERITED, DamageSummary, Inherited
 
 RUNS = f"{model.FEATURES}check/runs/"
 SCHEDULES = f"{model.FEATURES}check/schedules/"
@@ -238,6 +238,7 @@ class UpgradeChecks(model.Record, frozen=True, kw_only=True, omit_defaults=True)
 
 KEY_SPACES = (
     KeySpace(RUNS, Run),
+    KeySpace(INHERITED, Inherited),
     KeySpace(SCHEDULES, Schedule),
     KeySpace(DUE, Due),
     KeySpace(FILLING, Filling),

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring.recovery_advice import Emptying
+from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.storage import devices, drains, evacuation, placement, zones
 from gd2raft.core.storage.drains import Reason
 from gd2raft.core.volumes import jobs, open_files
@@ -21,6 +22,10 @@ NEW_PATH = "/NEW/PATH"
 
 def quoted(*arguments: str) -> str:
     return f"`{shlex.join(('gd2', *arguments))}`"
+
+
+def _sentence(clause: str) -> str:
+    return f"{clause[:1].upper()}{clause[1:]}."
 
 
 def describe(view: model.View, stay: Stay) -> str:
@@ -35,6 +40,8 @@ def describe(view: model.View, stay: Stay) -> str:
         Reason.NO_SPACE: "fits on no device outside its set",
         Reason.ZONE: f"fits only in zone {stay.detail}, which its set could then not lose",
         Reason.OPEN_FILES: f"would give mounts a new graph while files are open: {stay.detail}",
+        Reason.MOUNT_POINT: f"may land on the wrong disk: {stay.detail}",
+        Reason.WARNING: f"waits because of a warning: {stay.detail}",
         Reason.REFUSED: f"cannot be moved at present: {stay.detail}",
     }
     return (
@@ -59,14 +66,15 @@ class Adviser:
         self._online = online
         self._remaining = online - leaving - {peer.id for peer in drains.drained_peers(view)}
         self._named = named
+        self._leaving = leaving
+        self._has_offered = False
         self._by_peer: dict[str, Emptying] = {}
 
     def advise(self, stay: Stay) -> str:
         volume = stay.volume
         is_manual = stay.reason in (Reason.DIRECTORY, Reason.DISTRIBUTE)
         if is_manual and stay.brick.peer_id not in self._online:
-            text = self._emptying(stay).one_volume(volume)
-            return f"{text[:1].upper()}{text[1:]}."
+            return self._on_offline_peer(stay)
         if self._has_stopped_since_order(stay):
             again = quoted("peer", "drain", self._view.host(stay.brick.peer_id))
             return (
@@ -77,6 +85,8 @@ class Adviser:
         match stay.reason:
             case Reason.DIRECTORY:
                 return self._into_directory(stay)
+            case Reason.MOUNT_POINT:
+                return _sentence(stay.hint)
             case Reason.DISTRIBUTE:
                 return self._by_migration(stay)
             case Reason.STOPPED:
@@ -89,11 +99,27 @@ class Adviser:
                 return self._on_zone(stay)
             case Reason.OPEN_FILES:
                 return self._on_open_files(stay)
+            case Reason.WARNING:
+                return f"Remove the cause, or accept all warnings of that volume with {self._accept(stay)}."
+        if stay.hint:
+            return (
+                f"The move is tried again every few seconds. `replace-brick` advises: {stay.hint}."
+            )
         return "The move is tried again every few seconds. See `gd2 health` if the cause lasts."
+
+    def _on_offline_peer(self, stay: Stay) -> str:
+        if stay.reason is Reason.DIRECTORY:
+            text = self._into_directory(stay)
+        else:
+            text = f"{self._emptying(stay).one_volume(stay.volume)}."
+        return (
+            f"Peer {self._view.host(stay.brick.peer_id)} is offline, so start it if you can. If it "
+            f"is lost for good, {text[:1].lower()}{text[1:]}"
+        )
 
     def _has_stopped_since_order(self, stay: Stay) -> bool:
         drain = drains.of_peer(self._view, stay.brick.peer_id)
-        if drain is None or stay.reason not in (Reason.OPEN_FILES, Reason.ZONE):
+        if drain is None or stay.reason not in (Reason.OPEN_FILES, Reason.WARNING, Reason.ZONE):
             return False
         is_dead = evacuation.is_dead(self._view, stay.brick, self._online)
         return is_dead and not drains.is_given_up(drain, stay.brick)
@@ -127,7 +153,17 @@ class Adviser:
         named = zones.named_zones(self._view)
         if zone := drains.endangered_zone(volume, brick, target, named):
             text += f" The set then cannot lose zone {zone}, but no peer is in a better one."
-        return text
+        return text + self._offer_automatic_moves(brick, target)
+
+    def _offer_automatic_moves(self, brick: model.Brick, target: str) -> str:
+        """Mention `to` once, if the drain is that of a single peer."""
+        is_possible = enabled(self._view, "directory-drains") and len(self._leaving) == 1
+        if self._has_offered or not is_possible or not drains.can_keep_path(self._view, brick):
+            return ""
+        self._has_offered = True
+        new = self._view.host(target) if target else "NEWHOST"
+        move = quoted("peer", "drain", self._view.host(brick.peer_id), "to", new)
+        return f" Or let {move} move all such bricks to the same paths there."
 
     def _by_migration(self, stay: Stay) -> str:
         volume, brick = stay.volume, stay.brick
@@ -139,15 +175,24 @@ class Adviser:
             return f"Its files are moving. When {quoted(*remove, 'status')} is done, run {commit}."
         if brick.decommissioned:
             return f"Run {commit}."
-        if brick.device:
-            size = f"{-(-brick.size // placement.MIB)}MiB"
-            grow = f"{_first_steps(volume)} {quoted('volume', 'expand', volume.name, 'size', size)}"
-        else:
-            new, target = self._new_directory(stay)
-            grow = (
-                f"{_first_steps(volume, target)} {quoted('volume', 'add-brick', volume.name, new)}"
+        migrate = f"{quoted(*remove, 'start', '--wait')}, and then {commit}"
+        staying = [each for each in volume.bricks() if each.peer_id in self._remaining]
+        if staying:
+            grow = self._growth(stay, self._new_directory(stay)[1] or staying[0].peer_id)
+            return (
+                f"{_first_steps(volume)} {migrate}. If the files do not fit on the other bricks, "
+                f"or the volume must keep its size, first run {grow}."
             )
-        return f"{grow}, then {quoted(*remove, 'start', '--wait')}, and then {commit}."
+        target = None if brick.device else self._new_directory(stay)[1]
+        return f"{_first_steps(volume, target)} {self._growth(stay, target)}, then {migrate}."
+
+    def _growth(self, stay: Stay, target: str | None) -> str:
+        """Return the command that makes up for a brick of a distribute volume."""
+        if stay.brick.device:
+            size = f"{-(-stay.brick.size // placement.MIB)}MiB"
+            return quoted("volume", "expand", stay.volume.name, "size", size)
+        host = self._view.host(target) if target else "NEWHOST"
+        return quoted("volume", "add-brick", stay.volume.name, f"{host}:{NEW_PATH}")
 
     def _on_snapshot(self, stay: Stay) -> str:
         delete = quoted("snapshot", "delete", stay.detail)
@@ -171,12 +216,17 @@ class Adviser:
         )
 
     def _on_open_files(self, stay: Stay) -> str:
-        named = self._named or (self._view.host(stay.brick.peer_id),)
-        stop = "Stop the programs that use these files, and the brick moves automatically."
+        stop = (
+            "Stop the programs that use these files, and the brick moves automatically. Start them "
+            "again once the drain's status shows the new brick as filling, or no longer lists it."
+        )
         if open_files.is_protected(stay.volume):
             return f"{stop} Because of {open_files.PROTECT}, the risk cannot be accepted."
-        accept = quoted("peer", "drain", *named, "accept", stay.volume.name)
-        return f"{stop} Or accept that open files can lose changes with {accept}."
+        return f"{stop} Or accept that open files can lose changes with {self._accept(stay)}."
+
+    def _accept(self, stay: Stay) -> str:
+        named = self._named or (self._view.host(stay.brick.peer_id),)
+        return quoted("peer", "drain", *named, "accept", stay.volume.name)
 
 
 def _first_steps(volume: model.Volume, target: str | None = None) -> str:

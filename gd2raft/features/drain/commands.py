@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import Annotated
 
 from msgspec.structs import replace
 
@@ -13,21 +14,43 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.records import Drain
 from gd2raft.core.storage import drains, evacuation
+from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.wording import listed
 
 ALL = "all"
 """Accepts every volume that the peers have now. No volume can have this name."""
 NAMED_MAX = 5
+MOUNT_POINTS_MAX = 256
+PATH_CHARS_MAX = 1024
 
 
 class PeerDrain(PeerSelection, frozen=True, kw_only=True):
-    """`accept` names volumes whose working bricks may move although files are open, or is ["all"].
+    """`accept` names volumes whose working bricks may move despite warnings, or is ["all"].
 
     Repeating the request adds to the accepted volumes. Repeating it without `accept` gives up the
     bricks that have stopped since, which then move although files are open.
+
+    `to` names the peer that gets the bricks in directories of one drained peer, at the same paths.
+    Each must be below the same mount point there, or below one of `mount_points`.
     """
 
     accept: list[str] = []
+    to: Annotated[str, ADDED] = ""
+    mount_points: Annotated[list[str], ADDED] = []
+
+    @property
+    def consents(self) -> list[str]:
+        return [*self.accept, *self.mount_points]
+
+    def check_body(self) -> None:
+        super().check_body()
+        is_valid = all(p.startswith("/") and len(p) <= PATH_CHARS_MAX for p in self.mount_points)
+        if not is_valid or len(self.mount_points) > MOUNT_POINTS_MAX:
+            raise Refused(
+                f"mount points must be absolute paths, and there can be {MOUNT_POINTS_MAX} at most",
+                hint="name the mount point that `gd2 peer drain status` shows",
+                code="bad-path",
+            )
 
 
 class PeerDrainCancel(PeerSelection, frozen=True, kw_only=True):
@@ -71,26 +94,49 @@ def plan_drain(view: View, request: PeerDrain, ids: Ids) -> Plan:
             drain,
             ordered=ids.now,
             accept=accept,
-            directories=tuple(sorted(_directories(view.glance, peer.id).union(drain.directories))),
+            directories=tuple(
+                sorted(drains.places_of_directories(view.glance, peer.id).union(drain.directories))
+            ),
         )
-        if gives_up_dead_bricks(peer, request.accept):
+        if request.to or request.mount_points:
+            drain = _with_target(view, request, peers, drain)
+        if gives_up_dead_bricks(peer, request.consents):
             dead = tuple(sorted(evacuation.reported_dead(view.glance, peer.id)))
             drain = replace(drain, was_offline=peer.id not in view.online, dead=dead)
         changed.append(replace(peer, state="failed", drain=drain))
     return _stored(view, request, changed)
 
 
-def _directories(view: model.View, peer_id: str) -> set[tuple[str, int]]:
-    """Return the places of the peer's bricks that an administrator moves with replace-brick."""
-    on_devices = {space.path for space in drains.spaces_of(view, peer_id)}
-    claims = view.bricks_of(peer_id).claims
-    names = {claim.volume for path, claim in claims.items() if path not in on_devices}
-    places = set()
-    for volume in filter(None, map(view.volume, names)):
-        for brick in volume.bricks():
-            if brick.peer_id == peer_id and not brick.device and volume.kind != "distribute":
-                places.add((volume.name, brick.index))
-    return places
+def _with_target(view: View, request: PeerDrain, peers: list[model.Peer], drain: Drain) -> Drain:
+    """Return the drain with its new peer. What was accepted for another one does not carry over."""
+    refusal = "a drain moves bricks in directories only once every peer runs gd2raft 1.4.0"
+    feature_levels.require(view, "directory-drains", refusal)
+    if len(peers) > 1:
+        raise Refused(
+            "`to` and `mount-point` apply to one drained peer, because paths could collide",
+            hint="run `gd2 peer drain OLD to NEW` for each peer",
+        )
+    target = _new_peer(view, request.to, peers[0]).id if request.to else drain.to
+    if not target:
+        raise Refused(
+            f"the drain of peer {peers[0].name} names no new peer",
+            hint=f"run `gd2 peer drain {peers[0].name} to NEWHOST`",
+        )
+    earlier = drain.mount_points if target == drain.to else ()
+    given = (path.rstrip("/") or "/" for path in request.mount_points)
+    return replace(drain, to=target, mount_points=tuple(sorted({*earlier, *given})))
+
+
+def _new_peer(view: View, name: str, old: model.Peer) -> model.Peer:
+    new = lookup.peer(view, name)
+    if new.id == old.id:
+        raise Refused(f"peer {old.name} cannot be drained to itself", hint="name another peer")
+    if new.drain is not None:
+        raise Refused(
+            f"peer {new.name} is being drained itself",
+            hint=f"name another peer, or run `gd2 peer drain {new.name} cancel` first",
+        )
+    return new
 
 
 def plan_cancel(view: View, request: PeerDrainCancel, ids: Ids) -> Plan:
@@ -127,9 +173,9 @@ DRAIN = Command(
     role="admin",
     plan=plan_drain,
     route=Route("POST", "/v1/drain", 200, "peers"),
-    summary="Move the bricks off the devices of some peers or a zone, whether or not they are "
+    summary="Move the bricks off some peers or a zone, whether or not they are "
     "online. The moves run in the background.",
-    audited=("accept",),
+    audited=("accept", "to", "mount_points"),
 )
 CANCEL = Command(
     name="peer-drain-cancel",

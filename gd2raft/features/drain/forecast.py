@@ -5,7 +5,7 @@ The evacuation decides each move again when its turn comes, so a target can diff
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
@@ -22,13 +22,17 @@ from gd2raft.features.drain.stays import Stay
 
 
 class Move(NamedTuple):
-    """`endangered` is a zone that the set cannot lose afterwards. Only a dead brick accepts that."""
+    """`target` names the new brick or its device. `warnings` holds those that do not hold it up.
+
+    `endangered` is a zone that the set cannot lose afterwards. Only a dead brick accepts that.
+    """
 
     volume: model.Volume
     brick: model.Brick
-    target: Spot
+    target: str
     dead: bool
     endangered: str
+    warnings: tuple[str, ...] = ()
 
 
 class Forecast(NamedTuple):
@@ -41,26 +45,14 @@ def forecast(
     peer_ids: AbstractSet[str],
     online: AbstractSet[str],
     accept: Sequence[str] = (),
+    to: str = "",
 ) -> Forecast:
-    """Predict the drain of these peers with this `accept`, assuming that no file is open."""
+    """Predict the drain of these peers from the state alone. `to` is the id of the new peer."""
     earlier = {peer.id for peer in drains.drained_peers(view)} - peer_ids
     simulation = _Simulation(view, peer_ids, online, accept)
     simulation.drain(earlier)  # Drains that are under way need their share of the space too.
-    moves, staying = simulation.drain(peer_ids)
+    moves, staying = simulation.drain(peer_ids, to)
     return Forecast(moves, [*staying, *stays.snapshot_copies(view, peer_ids)])
-
-
-def with_open_files(predicted: Forecast, open_files: Mapping[str, str]) -> Forecast:
-    """Hold back the working bricks of the volumes in `open_files`, which describes their files."""
-    moves = []
-    staying = list(predicted.stays)
-    for move in predicted.moves:
-        files = open_files.get(move.volume.name)
-        if files and not move.dead:
-            staying.append(Stay(Reason.OPEN_FILES, move.volume, move.brick, files))
-        else:
-            moves.append(move)
-    return Forecast(moves, staying)
 
 
 class _Simulation:
@@ -74,6 +66,7 @@ class _Simulation:
         self._view = view
         self._accept = accept
         self._online = online
+        self._leaving = leaving
         self._zones = zones.named_zones(view)
         self._successors = device_choice.Successors(view, self._candidates(leaving))
         self._moved: dict[str, model.Volume] = {}  # The volumes after the moves so far, by name.
@@ -83,18 +76,22 @@ class _Simulation:
             is_leaving = each.device.peer_id in leaving
             yield replace(each, rejected="its peer is to be drained") if is_leaving else each
 
-    def drain(self, peer_ids: AbstractSet[str]) -> Forecast:
+    def drain(self, peer_ids: AbstractSet[str], to: str = "") -> Forecast:
         result = Forecast([], [])
         dead_first = []
-        for volume, brick in stays.bricks_on(self._view, peer_ids):
+        for volume, brick in drains.bricks_on(self._view, peer_ids):
             is_dead = evacuation.is_dead(self._view, brick, self._online)
             dead_first.append((volume, brick, is_dead))
         dead_first.sort(key=lambda each: not each[2])
         for volume, brick, is_dead in dead_first:
-            stay = stays.immovable(volume, brick)
+            drain = drains.of_peer(self._view, brick.peer_id)
+            new_peer = to or (drain.to if drain else "")
+            stay = stays.immovable(self._view, volume, brick, new_peer)
             if stay is None and is_dead:
                 stay = self._without_sources(volume, brick)
-            outcome = stay or self._place(volume, brick, is_dead and self._is_given_up(brick))
+            outcome = stay or self._place(
+                volume, brick, new_peer, is_dead and self._is_given_up(brick)
+            )
             if isinstance(outcome, Stay):
                 result.stays.append(outcome)
             else:
@@ -123,14 +120,33 @@ class _Simulation:
             return True
         return drains.is_given_up(peer.drain, brick)
 
-    def _place(self, volume: model.Volume, brick: model.Brick, is_dead: bool) -> Move | Stay:
+    def _place(
+        self, volume: model.Volume, brick: model.Brick, new_peer: str, is_dead: bool
+    ) -> Move | Stay:
         current = self._moved.get(volume.name, volume)
-        if (target := self._successors.find(current, brick)) is None:
-            return Stay(Reason.NO_SPACE, volume, brick)
-        peer_id = target.device.peer_id
+        spot = None
+        peer_id = new_peer
+        path = brick.path
+        if brick.device:
+            spot = self._successors.find(current, brick)
+            place = spot or self._place_of_kept_brick(volume, brick, is_dead)
+            if place is None:
+                return Stay(Reason.NO_SPACE, volume, brick)
+            peer_id = place.device.peer_id
+            path = place.device.path
         endangered = drains.endangered_zone(current, brick, peer_id, self._zones)
-        if endangered and not is_dead:
+        if endangered and not is_dead and brick.device:
             return Stay(Reason.ZONE, volume, brick, endangered)
-        self._successors.take(target)
+        if spot is not None:
+            self._successors.take(spot)
         self._moved[volume.name] = drains.with_brick_on(current, brick, peer_id)
-        return Move(volume, brick, target, is_dead, endangered)
+        move = Move(volume, brick, f"{self._view.host(peer_id)}:{path}", is_dead, endangered)
+        if brick.device and spot is None:
+            return move._replace(warnings=("the old brick that is kept there is deleted first",))
+        return move
+
+    def _place_of_kept_brick(
+        self, volume: model.Volume, brick: model.Brick, is_dead: bool
+    ) -> Spot | None:
+        staying = self._online - self._leaving
+        return evacuation.kept_predecessor(self._view, volume, brick, staying) if is_dead else None

@@ -8,13 +8,16 @@ from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.feature_checks import HealthCheck
-from gd2raft.core.storage import drains
+from gd2raft.core.storage import drains, evacuation
+from gd2raft.core.storage.drains import Reason
 from gd2raft.core.wording import counted, listed
-from gd2raft.features.drain import advice, stays
+from gd2raft.features.drain import advice
 from gd2raft.features.drain.progress import progress
 
 NAMED_MAX = 4
 SUBJECT = "drain"
+HELD = (Reason.OPEN_FILES, Reason.WARNING, Reason.MOUNT_POINT, Reason.REFUSED)
+"""A rule holds these moves up, so they are reported while other bricks still move."""
 
 PEER_DRAINING = Code(
     "PEER_DRAINING",
@@ -27,7 +30,8 @@ PEER_DRAINING = Code(
 DRAIN_BLOCKED = Code(
     "DRAIN_BLOCKED",
     Severity.WARNING,
-    "A drain has moved all that it can, but bricks or snapshot copies are left on an online peer.",
+    "A rule holds up the move of a brick, or a drain has moved all that it can but bricks or "
+    "snapshot copies are left on an online peer.",
     "`gd2 peer drain status` shows a command for each of them. To keep the peer instead, cancel "
     "its drain.",
     "gd2 peer drain status",
@@ -42,7 +46,7 @@ def _names(peers: Sequence[model.Peer]) -> str:
 def _find_drains(view: model.View) -> Iterator[Finding]:
     if not (peers := drains.drained_peers(view)):
         return
-    left = sum(1 for _ in stays.bricks_on(view, {peer.id for peer in peers}))
+    left = sum(1 for _ in drains.bricks_on(view, {peer.id for peer in peers}))
     filling = sum(len(drains.refills_of(view, peer)) for peer in peers)
     what = f"the drain of {_names(peers)} has moved all bricks"
     if left or filling:
@@ -56,13 +60,17 @@ def _find_blocked(view: model.View) -> Iterator[Finding]:
         return
     online = conditions.recorded_online(view)
     found = progress(view, peers, online)
-    # PEER_OFFLINE already shows how to empty an offline peer.
-    staying = [stay for stay in found.stays if stay.brick.peer_id in online]
-    if not staying or found.state == "moving":
+    # PEER_OFFLINE already shows how to empty an offline peer, but not what holds a move up.
+    held = [stay for stay in found.stays if stay.reason in HELD]
+    others = [s for s in found.stays if s.reason not in HELD and s.brick.peer_id in online]
+    staying = held if found.state == "moving" else [*held, *others]
+    if not staying:
         return
     blocked = {stay.brick.peer_id for stay in staying}
     names = _names([peer for peer in peers if peer.id in blocked])
     what = f"the drain of {names} needs you: {advice.describe(view, staying[0])}"
+    if evacuation.is_dead(view, staying[0].brick, online):
+        what += "; that brick is offline, so its set lacks a copy until it has moved"
     if len(staying) > 1:
         what += f" (and {len(staying) - 1} more)"
     do = advice.Adviser(view, blocked, online).advise(staying[0])

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.storage import devices, drains
 from gd2raft.extension.feature import Feature
-from gd2raft.features.drain import commands, health, rest, zone_detach
+from gd2raft.features.drain import commands, health, rest, rules, zone_detach
 
 FEATURE = Feature(
     name="drain",
     requires=("snapshot",),
     commands=(commands.DRAIN, commands.CANCEL),
+    records=(KeySpace(drains.HOLDS, devices.Hold),),
+    rules=rules.RULES,
     health=health.CHECKS,
     routes=(*rest.ROUTES, *zone_detach.ROUTES),
 )

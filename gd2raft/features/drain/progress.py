@@ -8,7 +8,7 @@ from typing import Literal, NamedTuple
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.storage import devices, drains, evacuation
+from gd2raft.core.storage import drains, evacuation
 from gd2raft.core.storage.drains import Reason
 from gd2raft.core.volumes import heal_blockers
 from gd2raft.features.drain import stays
@@ -57,11 +57,14 @@ def progress(view: model.View, peers: Sequence[model.Peer], online: AbstractSet[
     """Return the progress of those of `peers` that have a drain."""
     drained = [peer for peer in peers if peer.drain is not None]
     peer_ids = {peer.id for peer in drained}
+    targets = {peer.id: peer.drain.to for peer in drained if peer.drain}
     is_paused = not evacuation.refills_per_peer(view)
     queued = []
     staying = []
-    for volume, brick in stays.bricks_on(view, peer_ids):
-        if stay := stays.immovable(volume, brick) or _held(view, volume, brick):
+    for volume, brick in drains.bricks_on(view, peer_ids):
+        if stay := stays.immovable(view, volume, brick, targets[brick.peer_id]) or _held(
+            view, volume, brick
+        ):
             staying.append(stay)
         elif is_paused:
             queued.append(Work(volume, brick, evacuation.PAUSED))
@@ -83,12 +86,13 @@ def progress(view: model.View, peers: Sequence[model.Peer], online: AbstractSet[
 
 def _held(view: model.View, volume: model.Volume, brick: model.Brick) -> Stay | None:
     """Return what the evacuation found when it last tried to move the brick."""
-    space = devices.space_of(view, brick)
     drain = drains.of_peer(view, brick.peer_id)
-    if space is None or drain is None or (hold := drains.current_hold(space, drain)) is None:
+    if drain is None or (hold := drains.hold_of(view, brick, drain)) is None:
         return None
     is_known = hold.reason in tuple(Reason)  # A newer leader may have further reasons.
-    return Stay(Reason(hold.reason) if is_known else Reason.REFUSED, volume, brick, hold.why)
+    return Stay(
+        Reason(hold.reason) if is_known else Reason.REFUSED, volume, brick, hold.why, hold.hint
+    )
 
 
 def _obstacle_to_refill(

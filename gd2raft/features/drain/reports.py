@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from datetime import UTC, datetime
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.storage import evacuation
+from gd2raft.core.storage import drains, evacuation
 from gd2raft.core.storage.drains import Reason
 from gd2raft.core.volumes import heal_blockers, refills
 from gd2raft.features.drain import advice
@@ -23,7 +23,10 @@ LISTED_MAX = 100
 
 
 class DrainedPeer(Shape, frozen=True, kw_only=True):
-    """`since` is the start of its drain. `offline-since` is null until the pool has recorded it."""
+    """`since` is the start of its drain. `offline-since` is null until the pool has recorded it.
+
+    `to` names the peer that gets its bricks in directories, or is empty.
+    """
 
     id: str
     name: str
@@ -32,6 +35,7 @@ class DrainedPeer(Shape, frozen=True, kw_only=True):
     offline_since: datetime | None
     since: datetime | None
     accept: list[str]
+    to: str
 
 
 class StayInfo(Shape, frozen=True, kw_only=True):
@@ -45,7 +49,10 @@ class StayInfo(Shape, frozen=True, kw_only=True):
 
 
 class MoveInfo(Shape, frozen=True, kw_only=True):
-    """A brick of `size` bytes, and the device on which its successor would be created now."""
+    """A brick of `size` bytes, and its successor or the device on which that would be created now.
+
+    The size of a brick in a directory is 0.
+    """
 
     volume: str
     brick: str
@@ -60,7 +67,7 @@ class DrainPreview(Shape, frozen=True, kw_only=True):
 
     `moving` and `moving-size` count the bricks that move and their allocated bytes. `staying`
     counts the rest by reason. `fits` is false if a brick finds no device. `unexamined` is the
-    number of volumes whose open files were not looked up. The drain does that before each move.
+    number of volumes whose moves were not checked. The drain checks each move when its turn comes.
     """
 
     peers: list[DrainedPeer]
@@ -126,7 +133,7 @@ class Reporter:
 
     def preview(self, predicted: Forecast, unexamined: int) -> DrainPreview:
         moves, staying = predicted
-        noted_first = sorted(moves, key=lambda move: not move.endangered)
+        noted_first = sorted(moves, key=lambda move: not (move.warnings or move.endangered))
         return DrainPreview(
             peers=[self._peer(peer) for peer in self._peers],
             moving=len(moves),
@@ -169,25 +176,31 @@ class Reporter:
             offline_since=_time(recorded[0].since) if recorded and not is_online else None,
             since=_time(peer.drain.since) if peer.drain else None,
             accept=list(peer.drain.accept) if peer.drain else [],
+            to=self._view.host(peer.drain.to) if peer.drain and peer.drain.to else "",
         )
 
     def _move(self, move: Move) -> MoveInfo:
-        note = ""
-        if move.endangered:
-            note = f"its set then cannot lose zone {move.endangered}"
-        elif others := evacuation.awaited(self._view, move.volume, move.brick, self._online):
-            note = f"it waits, because {others}"
-        elif not move.dead and heal_blockers.disabling_option(move.volume):
-            note = "it waits, because self-heal is disabled"
-        device = move.target.device
         return MoveInfo(
             volume=move.volume.name,
             brick=brick_name(self._view, move.brick),
             size=move.brick.size,
-            target=f"{self._view.host(device.peer_id)}:{device.path}",
+            target=move.target,
             dead=move.dead,
-            note=note,
+            note=". Also, ".join(self._notes(move)),
         )
+
+    def _notes(self, move: Move) -> Iterator[str]:
+        if move.endangered:
+            yield drains.zone_warning(move.endangered)
+        if others := evacuation.awaited(self._view, move.volume, move.brick, self._online):
+            yield f"it waits, because {others}"
+        elif not move.dead and heal_blockers.disabling_option(move.volume):
+            yield "it waits, because self-heal is disabled"
+        yield from move.warnings
+        subvol = move.volume.subvol_of(move.brick)
+        with_data = [brick for brick in subvol.bricks if brick.type is model.BrickType.BRICK]
+        if move.brick in with_data and len(with_data) - 1 <= subvol.data_count:
+            yield "its set has no redundancy until the new brick is full"
 
     def _work(self, work: list[Work]) -> list[WorkInfo]:
         found = []

@@ -1,4 +1,4 @@
-"""Finds the bricks of some peers, and what the evacuation can never take from them."""
+"""Finds what the evacuation can never take from some peers."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
 from gd2raft.core import model
+from gd2raft.core.storage import drains
 from gd2raft.core.storage.drains import Reason
 from gd2raft.features.snapshot import records as snapshots
 
@@ -15,31 +16,21 @@ class Stay(NamedTuple):
     """A brick, or a snapshot's copy of one, that needs an administrator.
 
     `detail` depends on the reason. It is the snapshot's name, the endangered zone, the open files
-    or the error.
+    or the error, whose `hint` follows.
     """
 
     reason: Reason
     volume: model.Volume
     brick: model.Brick
     detail: str = ""
+    hint: str = ""
 
 
-def bricks_on(
-    view: model.View, peer_ids: AbstractSet[str]
-) -> Iterator[tuple[model.Volume, model.Brick]]:
-    """Yield the bricks of these peers, ordered by volume."""
-    names = {name for peer_id in peer_ids for name in view.bricks_of(peer_id).volumes}
-    for volume in filter(None, map(view.volume, sorted(names))):
-        for brick in volume.bricks():
-            if brick.peer_id in peer_ids:
-                yield volume, brick
-
-
-def immovable(volume: model.Volume, brick: model.Brick) -> Stay | None:
-    """Return why the evacuation does not even try to move this brick, or None if it does."""
+def immovable(view: model.View, volume: model.Volume, brick: model.Brick, to: str) -> Stay | None:
+    """Return why the evacuation does not even try to move this brick. `to` is that of the drain."""
     if volume.kind == "distribute":
         return Stay(Reason.DISTRIBUTE, volume, brick)
-    if not brick.device:
+    if not brick.device and not (to and drains.can_keep_path(view, brick)):
         return Stay(Reason.DIRECTORY, volume, brick)
     if volume.state is not model.VolumeState.STARTED:
         return Stay(Reason.STOPPED, volume, brick)

@@ -11,13 +11,14 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from gd2raft.commands import lookup, shrink
-from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
+from gd2raft.commands import lookup
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
+from gd2raft.core.guards.effects import BricksGivenUp
 from gd2raft.core.plan import Conflict, Refused, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.extension.admission import Admission
+from gd2raft.extension.rule import Caller, Rule, is_forced
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import (
     control,
@@ -231,15 +232,15 @@ async def prepare_failback(context: FeatureContext, request: GeorepFailback) -> 
     return await _offer_back(context, session, request)
 
 
-async def check_removal(context: FeatureContext, request: RemoveBrickCommit) -> None:
+async def check_removal(
+    context: FeatureContext, effect: BricksGivenUp, caller: Caller
+) -> list[str]:
     """Refuse to remove the only changelogs of changes that have not been sent."""
     view = _view(context)
-    sessions = [s for s in records.sessions(view, request.volume) if s.state != "Created"]
-    if request.force or not sessions:
-        return
-    leaving = {
-        b.id for b in shrink.chosen(view, lookup.volume(view, request.volume), request.bricks)
-    }
+    leaving = {b.id for b in effect.bricks if b.decommissioned and b not in effect.covered}
+    if not leaving or effect.after is None or is_forced(caller.request):
+        return []
+    sessions = [s for s in records.sessions(view, effect.volume.name) if s.state != "Created"]
     began = time.time()
     for session in sessions:
         while behind := _behind(await status.gather(context, view, session), leaving, began):
@@ -251,6 +252,7 @@ async def check_removal(context: FeatureContext, request: RemoveBrickCommit) -> 
                     code="geo-replication",
                 )
             await asyncio.sleep(POLL_S)
+    return []
 
 
 def _behind(found: status.SessionStatus, bricks: set[str], moment: float) -> str:
@@ -296,10 +298,14 @@ ADMISSION = (
     Admission(requests=(lifecycle.GeorepDelete,), prepare=_remember_session, finish=_release),
     Admission(requests=(GeorepFailover,), prepare=prepare_failover, warnings=_warn_if_unchecked),
     Admission(requests=(GeorepFailback,), prepare=prepare_failback),
-    Admission(requests=(RemoveBrickCommit,), prepare=check_removal),
     # These requests name hosts of the other site, which must not be looked up as peers.
     Admission(
         requests=(create.GeorepCreate, create.GeorepAccept, invite.Offer),
         host_names=lambda context, request: (),
     ),
+)
+RULE = Rule(
+    effect=BricksGivenUp,
+    summary="A set that is removed has sent its changes to the other site.",
+    check=check_removal,
 )

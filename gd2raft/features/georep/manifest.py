@@ -47,6 +47,7 @@ FEATURE = Feature(
         *checks.COMMANDS,
         *failover_commands.COMMANDS,
     ),
+    rules=(admission.RULE,),
     amend={**amendments.AMEND, "takeover-back": going_back.refuse_going_back},
     health=health.CHECKS,
     admission=admission.ADMISSION,

@@ -88,9 +88,10 @@ class Supervision:
         """Begin the failover that the secondary has asked for, or return what prevents it."""
         request = GeorepFailover(volume=session.volume, secondary=session.secondary_id)
         try:
-            prepared = await admission.prepare_failover(self._context, request)
             if session.check == "passed" or session.state != "Started":
-                await self._context.run_command(FAILOVER.name, prepared, COMMAND_S)
+                await self._context.run_command(FAILOVER.name, request, COMMAND_S)
+            else:
+                await admission.prepare_failover(self._context, request)
         except CommandError as error:
             advice = f" (at that site, {error.hint})" if error.hint else ""
             return f"the other site cannot hand over: {error.message}{advice}"

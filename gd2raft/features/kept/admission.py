@@ -1,4 +1,4 @@
-"""Looks up the item of a restore, and warns when a brick leaves with the last copies of files."""
+"""Looks up the item of a restore, and declares the last copies that a brick keeps."""
 
 from __future__ import annotations
 
@@ -6,20 +6,15 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
-from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
-from gd2raft.commands.volume_reset_brick_refill import VolumeResetBrickRefill
-from gd2raft.commands.volume_reset_brick_start import VolumeResetBrickStart
 from gd2raft.core import model
+from gd2raft.core.guards.holdings import Holding, HoldingSource
 from gd2raft.core.plan import Refused, View
-from gd2raft.core.volumes.brick_layout import KEPT, SET_ASIDE_DIRECTORY
+from gd2raft.core.volumes.brick_layout import KEPT
 from gd2raft.core.wording import counted, listed
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.kept import catalog, commands, items, records
 from gd2raft.features.kept.commands import KeptRestore
-
-Removal = RemoveBrickCommit | VolumeReplaceBrick | VolumeResetBrickStart
 
 
 async def _find_item(context: FeatureContext, request: KeptRestore) -> KeptRestore:
@@ -48,33 +43,14 @@ async def _find_item(context: FeatureContext, request: KeptRestore) -> KeptResto
     return replace(request, path=item.path, holder=holder)
 
 
-def _leaving(view: model.View, name: str) -> Iterator[tuple[str, str]]:
-    """Yield each brick with kept last copies that has left the volume, or is being emptied."""
-    volume = view.volume(name)
-    serving = {records.key_of(b) for b in volume.bricks() if not b.reset} if volume else set()
-    for peer_id, usage in records.all_usage(view):
-        if usage.volume == name and usage.last and usage.key not in serving and view.peer(peer_id):
+def _last_copies(view: model.View, _: model.Volume, brick: model.Brick) -> Iterator[Holding]:
+    for usage in records.usage_of(view, brick.peer_id).bricks:
+        if usage.last and usage.key == records.key_of(brick):
             what = (
                 f"{counted(usage.last, 'item')} that a repair kept and that may exist nowhere else"
             )
-            yield f"{view.host(peer_id)}:{usage.path}", what
+            yield Holding(what, is_last_copy=True, directory=KEPT)
 
 
-def _removed(view: model.View, request: Removal) -> Iterator[str]:
-    for brick, what in _leaving(view, request.volume):
-        advice = "self-heal does not copy that directory, so save it before you erase the disk"
-        yield f"{brick}/{KEPT} holds {what}; {advice}"
-
-
-def _refilled(view: model.View, request: VolumeResetBrickRefill) -> Iterator[str]:
-    for brick, what in _leaving(view, request.volume):
-        yield f"the old files in {brick}/{SET_ASIDE_DIRECTORY} include {what}; look in {KEPT} there"
-
-
-ENTRIES = (
-    Admission(requests=(KeptRestore,), prepare=_find_item),
-    Admission(
-        requests=(RemoveBrickCommit, VolumeReplaceBrick, VolumeResetBrickStart), cautions=_removed
-    ),
-    Admission(requests=(VolumeResetBrickRefill,), cautions=_refilled),
-)
+ENTRIES = (Admission(requests=(KeptRestore,), prepare=_find_item),)
+HOLDINGS = HoldingSource(on_brick=_last_copies)

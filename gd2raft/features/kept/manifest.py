@@ -20,6 +20,7 @@ FEATURE = Feature(
     requires=("check",),
     records=records.KEY_SPACES,
     commands=(commands.RESTORE,),
+    holdings=(admission.HOLDINGS,),
     amend={"volume-delete": commands.delete_volume, **on_departure(commands.follow_departure)},
     health=health.CHECKS,
     admission=admission.ENTRIES,

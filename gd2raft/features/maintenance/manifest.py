@@ -23,6 +23,7 @@ FEATURE = Feature(
         zone_commands.EXIT,
         isolation.COMMAND,
     ),
+    rules=(admission.RULE,),
     amend=dict.fromkeys(commands.NEED_BRICKS, commands.check_peers_in_service),
     health=(health.CHECK,),
     admission=(*admission.ENTRIES, zone_commands.ADMISSION, hung_bricks.ADMISSION),

@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import time
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.commands.peer_replace import PeerReplace
-from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
-from gd2raft.commands.volume_adopt_brick import VolumeAdoptBrick
 from gd2raft.commands.volume_clone import VolumeClone
-from gd2raft.commands.volume_expand import VolumeExpand
-from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import NotFound
@@ -60,13 +56,6 @@ async def _unsuitable(context: FeatureContext, volume: model.Volume, _: object) 
 
 
 UNSUITABLE_BRICKS = Query("snapshot-unsuitable-bricks", _unsuitable)
-
-
-async def prepared(context: FeatureContext, request: SnapshotCreate) -> SnapshotCreate:
-    """Do the admission of a request that the daemon makes itself."""
-    request = await _surveyed(context, request)
-    await dispersed.mark_all_changes(context, request)
-    return request
 
 
 async def _surveyed(context: FeatureContext, request: SnapshotCreate) -> SnapshotCreate:
@@ -174,18 +163,6 @@ def _may_be_corrupt(view: model.View, request: SnapshotActivate | SnapshotClone)
     return [records.lookup(view, request.snapshot).warning]
 
 
-async def _after_change_of_bricks(context: FeatureContext, request: Any) -> list[str]:
-    view = context.view()
-    volume = lookup.volume(view, request.volume)
-    snapshots = records.of_volume(view, volume.name)
-    if not (names := [s.name for s in snapshots if restore.obstacle(view, s, volume)]):
-        return []
-    return [
-        "these snapshots keep the former bricks, so they can be mounted and cloned but no longer "
-        f"restored in place: {some(names, 5)}"
-    ]
-
-
 ENTRIES = (
     Admission(requests=(PeerReplace,), prepare=succession.check_leader),
     Admission(requests=(SnapshotCreate,), prepare=_surveyed, warnings=_after_create),
@@ -194,8 +171,4 @@ ENTRIES = (
     Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
     Admission(requests=(SnapshotActivate, SnapshotClone), cautions=_may_be_corrupt),
     Admission(requests=(SnapshotSchedule,), warnings=_after_schedule),
-    Admission(
-        requests=(VolumeExpand, RemoveBrickCommit, VolumeReplaceBrick, VolumeAdoptBrick),
-        warnings=_after_change_of_bricks,
-    ),
 )

@@ -28,10 +28,9 @@ def has_all_files(snapshot: Snapshot, gone: set[str]) -> bool:
     return is_complete(source, gone, set(snapshot.stale))
 
 
-def depends_on(view: model.View, snapshot: Snapshot, peer_id: str) -> bool:
-    """Return whether the snapshot has all files now, but would lack some without the peer."""
+def depends_on(view: model.View, snapshot: Snapshot, own: set[str]) -> bool:
+    """Return whether the snapshot has all files now, but would lack some without these copies."""
     gone = missing(view, snapshot)
-    own = {brick.id for brick in snapshot.source.bricks() if brick.peer_id == peer_id}
     return has_all_files(snapshot, gone) and not has_all_files(snapshot, gone | own)
 
 

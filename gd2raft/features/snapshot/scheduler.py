@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import structlog
 
-from gd2raft.core.plan import Failed, NotFound, Refused
+from gd2raft.core.plan import Failed, NotFound, Refused, Request
+from gd2raft.core.volumes.open_files import Consent
 from gd2raft.extension.scheduler import ScheduledWork
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.snapshot import admission, records
+from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands import create, delete
 from gd2raft.features.snapshot.records import Schedule
 
@@ -21,8 +22,18 @@ async def _take(context: FeatureContext, schedule: Schedule, due: dict[str, floa
     request = create.SnapshotCreate(
         volname=volume, snapname=f"{volume[:200]}-auto", timestamp=True, force=True, periods=due
     )
-    request = await admission.prepared(context, request)
-    await context.run_command(create.COMMAND.name, request, COMMAND_S)
+    await _run(context, create.COMMAND.name, request, volume)
+
+
+async def _run(context: FeatureContext, command: str, request: Request, volume: str) -> None:
+    """Run a command whatever its warnings are, because a missed snapshot is the greater harm."""
+    for warning in await context.run_command(command, request, COMMAND_S, Consent.ACCEPT):
+        log.warning(
+            "a snapshot schedule went ahead despite a warning; see `gd2 health`",
+            command=command,
+            volume=volume,
+            warning=warning,
+        )
 
 
 async def _prune(context: FeatureContext, schedule: Schedule) -> bool:
@@ -30,7 +41,7 @@ async def _prune(context: FeatureContext, schedule: Schedule) -> bool:
     for old in records.expired(schedule, records.of_volume(context.view(), schedule.volume)):
         try:
             request = delete.SnapshotDelete(snapshot=old.id)
-            await context.run_command(delete.COMMAND.name, request, COMMAND_S)
+            await _run(context, delete.COMMAND.name, request, schedule.volume)
         except NotFound:
             continue
         except (Refused, Failed) as error:

@@ -16,9 +16,9 @@ from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import HELD, KEPT, SET_ASIDE_DIRECTORY
 from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.core.volumes.stored_format import Traces
-from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
 from gd2raft.process.disk_calls import DISKS
+from gd2raft.queries.kind import Sender
 
 DISK_S, QUERY_S, QUERIES_AT_ONCE = 3.0, 4.0, 32
 FRAGMENTS_MAX, SAMPLE_S = 1000, 1.0
@@ -40,7 +40,7 @@ class BrickDiskQuery(msgspec.Struct, frozen=True):
 
 
 async def of_bricks(
-    context: FeatureContext,
+    context: Sender,
     query: DiskQuery[BrickDiskQuery, T],
     bricks: Iterable[model.Brick],
     volume: model.Volume | None = None,
@@ -72,6 +72,7 @@ def usage_of(wanted: BrickDiskQuery) -> Usage:
         free=found.f_bavail * found.f_frsize,
         inodes_free=found.f_favail if found.f_files else None,
         compresses=mount.fstype == "zfs" or "compress" in mount.options,
+        mount_point=mount.point,
     )
     if not (path / ".glusterfs").is_dir():
         return usage

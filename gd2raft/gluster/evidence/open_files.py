@@ -26,15 +26,20 @@ from gd2raft.core.volumes.open_files import (
 from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.core.wording import listed
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster import descriptors
+from gd2raft.gluster import brick_connection, descriptors
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.kind import Sender
+from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brickop import StatusOf
 
 BRICK_S, SURVEY_S = 2.0, 5.0
 ALL_FILES_S = 30.0
 """The deadline for a look at all open files of a brick. No command waits for that."""
+LASTING_S = 3.0
+"""A client of a dispersed volume keeps a file open for a second after the program has closed it."""
+LASTING_POLL_S = 0.2
+CONTENDED_MAX = 64
 WITHOUT_KERNEL = ("gfapi", "gd2raft")
 """Clients with these name prefixes have no page cache. A mount can have any other name."""
 
@@ -57,9 +62,13 @@ class BrickUse(NamedTuple):
 
 
 class OpenFilesQuery(msgspec.Struct, frozen=True):
-    """`among` limits the answer to these GFIDs, and leaves out their paths."""
+    """`among` limits the answer to these GFIDs, and leaves out their paths.
+
+    `lasting` leaves out the files that are closed within LASTING_S.
+    """
 
     among: list[str] | None = None
+    lasting: bool = False
 
 
 class Found(msgspec.Struct, frozen=True):
@@ -79,10 +88,20 @@ class Inquirer(Sender, Protocol):
     def view(self) -> model.View: ...
 
 
-async def survey(context: Inquirer, volume: model.Volume, among: list[str] | None = None) -> Survey:
+async def survey(
+    context: Inquirer,
+    volume: model.Volume,
+    among: list[str] | None = None,
+    *,
+    lasting: bool = False,
+) -> Survey:
     """Query all peers of the volume."""
     timeout_s = SURVEY_S + ALL_FILES_S if among else SURVEY_S
-    replies = (await QUERY.send(context, volume, OpenFilesQuery(among), timeout_s=timeout_s)).values
+    if lasting:
+        timeout_s += LASTING_S
+    replies = (
+        await QUERY.send(context, volume, OpenFilesQuery(among, lasting), timeout_s=timeout_s)
+    ).values
     seen = {(peer, path) for peer, found in replies.items() for path in found.bricks}
     silent = [brick for brick in volume.bricks() if (brick.peer_id, brick.path) not in seen]
     files = merged((found.open for found in replies.values()), len(among or ()) or FILES_MAX)
@@ -137,6 +156,38 @@ async def _look_at(
     return None if reply.op_ret else BrickUse(path, pid, found, mounts)
 
 
+async def _lasting(context: FeatureContext, volume: model.Volume, use: BrickUse) -> BrickUse:
+    """Keep the descriptors that stay open. A program that saves a file again gets another one."""
+    found = use.descriptors
+    if not found or not use.connections:
+        return use
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(LASTING_S):
+            if volume.kind == "disperse":
+                await _contend(context, volume, use)
+            while found:
+                await asyncio.sleep(LASTING_POLL_S)
+                found = await DISKS.run(use.path, descriptors.still_open, use.pid, found)
+    return use._replace(descriptors=found)
+
+
+async def _contend(context: FeatureContext, volume: model.Volume, use: BrickUse) -> None:
+    """Make clients give up their eager locks, by trying to take those.
+
+    Such a lock keeps its first descriptor for as long as a program keeps saving that file.
+    """
+    brick = next((each for each in context.bricks(volume) if each.path == use.path), None)
+    if brick is None:
+        return
+    domain = f"{volume.name}-disperse-{volume.subvols.index(volume.subvol_of(brick))}"
+    locks = [Lock(domain, gfid) for gfid in itertools.islice(use.descriptors, CONTENDED_MAX)]
+    with contextlib.suppress(OSError):  # The files then count as open.
+        async with brick_connection.connected(context, volume, brick, LASTING_S) as connection:
+            errors = await connection.try_locks(locks)
+            granted = [lock for lock, error in zip(locks, errors, strict=True) if not error]
+            await connection.unlock(*granted)
+
+
 def _is_mount(context: FeatureContext, name: str) -> bool:
     return not name.startswith(WITHOUT_KERNEL) and not is_service(name, context.services)
 
@@ -179,8 +230,11 @@ async def _answer(context: FeatureContext, volume: model.Volume, wanted: OpenFil
     """A brick that is left out of the answer makes the sender's survey incomplete."""
     if wanted.among is None:
         uses = at_least(await look(context, volume, FILES_MAX))
+        complete = [use for use in uses if not use.connections or len(use.descriptors) < FILES_MAX]
+        if wanted.lasting:
+            uses = list(await asyncio.gather(*(_lasting(context, volume, u) for u in uses)))
         if not (found := await named(context, volume, uses)).files:  # The first may all be shards.
-            uses = [use for use in uses if not use.connections or len(use.descriptors) < FILES_MAX]
+            uses = complete
     else:
         uses = at_least(await look(context, volume, None if wanted.among else 0))
         held = {gfid for use in uses if use.connections for gfid in use.descriptors}

@@ -131,17 +131,19 @@ async def node_delete(work: Work) -> str:
 async def node_state(work: Work) -> str:
     """Set a peer's state. If it is `failed`, also fail the peer's devices and evacuate them."""
     peer, state = work.text("peer"), State(work.text("state"))
-    await work.run("peer-edit", PeerEdit(peer=peer, state=state))
-    if state is State.FAILED:
-        mine = devices.of_peer(work.view(), peer)
-        for device in mine:
-            await work.run(
-                "device-edit",
-                DeviceEdit(peer=peer, device=device.id, state=State.FAILED),
-                about=device.id,
-            )
-        for device in mine:
-            await _emptied(work, device.id)
+    edit = ("peer-edit", PeerEdit(peer=peer, state=state))
+    failing = devices.of_peer(work.view(), peer) if state is State.FAILED else []
+    failures = {
+        device.id: ("device-edit", DeviceEdit(peer=peer, device=device.id, state=State.FAILED))
+        for device in failing
+    }
+    if failures:
+        await work.check(edit, *failures.values())
+    await work.run(*edit)
+    for identity, failure in failures.items():
+        await work.run(*failure, about=identity)
+    for identity in failures:
+        await _emptied(work, identity)
     return ""
 
 
@@ -290,9 +292,19 @@ async def volume_delete(work: Work) -> str:
     volume = work.view().volume(name)
     if volume is None or volume.id != identity:
         return ""  # Another volume may have taken its name.
+    was_started = started(work.view(), name)
+    stop = ("volume-stop", VolumeStop(volume=name, force=True))
+    delete = ("volume-delete", VolumeDelete(volume=name))
     with contextlib.suppress(NotFound):  # Another request may have deleted it first.
-        await work.run("volume-stop", VolumeStop(volume=name, force=True))
-        await work.run("volume-delete", VolumeDelete(volume=name))
+        await work.check(stop, delete)
+        await work.run(*stop)
+        try:
+            await work.run(*delete)
+        except (Refused, Failed):
+            # A hook script or a new snapshot can still refuse it, and heketi cannot start a volume.
+            if was_started and work.view().volume(name) is not None:
+                await work.run("volume-start", VolumeStart(volume=name), about="undo")
+            raise
     return ""
 
 

@@ -10,19 +10,23 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from typing import TypeVar
 
 from gd2raft.core import model
 from gd2raft.core.plan import OutcomeUnknown, Request, Unavailable
 from gd2raft.core.transactions import walks
+from gd2raft.core.volumes.open_files import Consent
 from gd2raft.rest.backend import Api, Done, RequestContext
 from gd2raft.tasks import loop_time
 
 USER = "heketi"
 """The user of every command. It is fixed because idempotency keys are scoped by user."""
 COMMAND_S = 600.0
+CATCH_UP_S = 5.0
 RETRY_FOR_S = 120.0
 RETRY_EVERY_S = 1.0
 
+T = TypeVar("T")
 Operate = Callable[["Work"], Awaitable[str]]
 """Runs an operation and returns the path of what it created, or "". Raises CommandError."""
 
@@ -41,13 +45,20 @@ class Work:
     def text(self, name: str) -> str:
         return str(self.request.get(name, ""))
 
+    async def check(self, *commands: tuple[str, Request]) -> None:
+        """Raise CommandError if one of these commands would be refused after those before it."""
+        await _retried(lambda: self.api.linearizable(CATCH_UP_S))
+        simulation = self.api.simulation()
+        for command, request in commands:
+            await simulation.run(command, request, Consent.WARN)
+
     async def run(self, command: str, request: Request, about: str = "") -> Done:
-        """Run a command, retrying while the pool has no leader or quorum. Raises CommandError.
+        """Run a command. Raises CommandError.
 
         `about` distinguishes several runs of the same command within one operation.
         """
-        until = loop_time() + RETRY_FOR_S
-        while True:
+
+        async def attempt() -> Done:
             context = RequestContext(
                 request_id=f"heketi-{self.id}",
                 user=USER,
@@ -55,11 +66,20 @@ class Work:
                 received=loop_time(),
                 idempotency_key=f"heketi-{self.id}-{command}{about and '-'}{about}",
             )
-            try:
-                return await self.api.run(command, request, context)
-            except (Unavailable, OutcomeUnknown) as error:
-                if walks.is_unfinished(error):
-                    until = loop_time() + RETRY_FOR_S
-                if loop_time() >= until:
-                    raise
-                await asyncio.sleep(RETRY_EVERY_S)
+            return await self.api.run(command, request, context)
+
+        return await _retried(attempt)
+
+
+async def _retried(attempt: Callable[[], Awaitable[T]]) -> T:
+    """Repeat an attempt while the pool has no leader or quorum."""
+    until = loop_time() + RETRY_FOR_S
+    while True:
+        try:
+            return await attempt()
+        except (Unavailable, OutcomeUnknown) as error:
+            if walks.is_unfinished(error):
+                until = loop_time() + RETRY_FOR_S
+            if loop_time() >= until:
+                raise
+            await asyncio.sleep(RETRY_EVERY_S)

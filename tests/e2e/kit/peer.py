@@ -5,6 +5,7 @@ Tests start and kill it, and query it as users do: over REST and with `gd2`.
 
 from __future__ import annotations
 
+import contextlib
 import http.client
 import json
 import os
@@ -328,3 +329,19 @@ class Peer:
 
     def __repr__(self) -> str:
         return f"<peer {self.address}>"
+
+
+def at_terminal(peer: Peer, answer: str, *words: str) -> tuple[int, str]:
+    """Run gd2 on a pseudo-terminal, and return its exit code and output."""
+    ours, theirs = os.openpty()
+    options = [f"--endpoints=http://{peer.address}:{REST_PORT}", f"--secret-file={peer.state}/auth"]
+    os.write(ours, f"{answer}\n".encode())
+    streams = {"stdin": theirs, "stdout": theirs, "stderr": theirs}
+    code = subprocess.call([BIN / "gd2", *options, *words], timeout=90, **streams)
+    os.close(theirs)
+    shown = b""
+    with contextlib.suppress(OSError):
+        while more := os.read(ours, 4096):
+            shown += more
+    os.close(ours)
+    return code, " ".join(shown.decode().split())

@@ -33,12 +33,13 @@ async function change({ confirm, warn }, method, path, body) {
   if (seen.length > 0) await confirm(seen);
   let answer;
   try {
-    answer = await send(method, path, body, { "X-Gluster-Open-Files": "ask" });
+    answer = await send(method, path, body, { "X-Gluster-Open-Files": "ask", "X-Gluster-All-Harms": "true" });
   } catch (error) {
-    if (error.code !== "open-files") throw error;
-    // The files may have been opened since the dry run.
-    if (!seen.some((warning) => warning.includes(error.message))) {
-      seen.push(`${error.message}; restart the programs that use them`);
+    if (error.code !== "open-files" && error.code !== "needs-consent") throw error;
+    // The harm may have arisen since the dry run.
+    const added = error.message.split(". Also, ").filter((harm) => !seen.some((warning) => warning.includes(harm)));
+    if (added.length > 0) {
+      seen.push(...added);
       await confirm(seen);
     }
     answer = await send(method, path, body, { "X-Gluster-Open-Files": "accept" });

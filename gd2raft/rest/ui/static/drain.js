@@ -13,7 +13,9 @@ const OPEN_FILES = "Files that are open while a brick moves can lose changes, an
 
 const host_of = (brick) => brick.split(":/")[0];
 const names_in = (text) => text.split(/[\s,]+/).filter(Boolean);
-const query_of = ({ zone, peers }) => (zone ? `zone=${part(zone)}` : `peers=${part(peers.join(","))}`);
+const query_of = ({ zone, peers, to }) => (zone ? `zone=${part(zone)}` : `peers=${part(peers.join(","))}`) + (to ? `&to=${part(to)}` : "");
+const with_target = (selection, to) => (to.trim() ? { ...selection, to: to.trim() } : selection);
+const target_field = () => field("New peer for the bricks in directories, which keep their paths (optional)", "to", { required: false });
 const more = (number) => number > 0 && h("p", { class: "quiet" }, `… and ${number} more.`);
 const total = (counts) => Object.values(counts).reduce((sum, number) => sum + number, 0);
 
@@ -35,10 +37,12 @@ function offline_note(peer) {
 async function preview(selection, name) {
   const found = (await get(`/v1/drain/preview?${query_of(selection)}`)).data;
   const rows = found.moves.slice(0, ROWS).map((move) => ({ key: move.brick, cells: [move.volume, host_of(move.brick), [host_of(move.target), move.note && h("div", { class: "quiet" }, prose(move.note))]] }));
-  const amount = `This moves ${count(found.moving, "brick")} (${size(found["moving-size"])}).`;
+  const bytes = found.moves.every((move) => move.size) ? ` (${size(found["moving-size"])})` : "";
+  const amount = `This moves ${count(found.moving, "brick")}${bytes}.`;
+  const fit = total(found.staying) ? "" : " All bricks fit.";
   dialog({
     title: `Drain ${name}`, verb: "Drain", danger: true,
-    text: found.moving ? `${amount} ${found.fits ? "All bricks fit." : "Not all bricks fit."}` : "No brick moves automatically.",
+    text: found.moving ? amount + (found.fits ? fit : " Not all bricks fit.") : "No brick moves automatically.",
     fields: [
       found.peers.filter((peer) => !peer.online).slice(0, STAYS).map(offline_note),
       rows.length > 0 && table(["Volume", "From", "To"], rows, ""),
@@ -52,7 +56,8 @@ async function preview(selection, name) {
 export const drain_peer = (peer) => action("Drain", {
   title: `Drain ${peer.name}`, verb: "Preview",
   text: "A drain moves the peer's bricks to other peers, so that you can detach it. The preview changes nothing.",
-  run: () => preview({ peers: [peer.id] }, peer.name),
+  fields: target_field(),
+  run: ({ to }) => preview(with_target({ peers: [peer.id] }, to), peer.name),
 });
 
 export const drain_peers = (zones) => action("Drain peers", {
@@ -61,10 +66,11 @@ export const drain_peers = (zones) => action("Drain peers", {
   fields: [
     field("Peers, separated by commas", "peers", { required: !zones.length, placeholder: "node7, node8" }),
     zones.length > 0 && choice("Or a whole zone", "zone", [["", "–"], ...zones.map((zone) => [zone, zone])], ""),
+    target_field(),
   ],
-  run: ({ peers, zone }) => {
+  run: ({ peers, zone, to }) => {
     if (Boolean(zone) === Boolean(names_in(peers).length)) throw new Error("Name either some peers or a zone.");
-    return zone ? preview({ zone }, `zone ${zone}`) : preview({ peers: names_in(peers) }, names_in(peers).join(", "));
+    return zone ? preview(with_target({ zone }, to), `zone ${zone}`) : preview(with_target({ peers: names_in(peers) }, to), names_in(peers).join(", "));
   },
 });
 
@@ -86,12 +92,18 @@ function detach(drained, everyone) {
 
 function buttons(drain, everyone) {
   const peers = drain.peers.map((peer) => peer.id);
-  const in_use = [...new Set(drain.stays.filter((stay) => stay.reason === "open-files").map((stay) => stay.volume))];
+  const in_use = [...new Set(drain.stays.filter((stay) => ["open-files", "warning"].includes(stay.reason)).map((stay) => stay.volume))];
   return [
-    in_use.length > 0 && action("Accept open files", {
-      title: "Move bricks with open files", verb: "Accept", danger: true, text: OPEN_FILES,
+    in_use.length > 0 && action("Accept warnings", {
+      title: "Move bricks despite their warnings", verb: "Accept", danger: true, text: OPEN_FILES,
       fields: field("Volumes, separated by commas", "volumes", { placeholder: in_use.slice(0, 3).join(", ") }),
       run: ({ volumes }) => act("/v1/drain", { peers, accept: names_in(volumes) }),
+    }),
+    drain.staying["mount-point"] > 0 && peers.length === 1 && action("Accept a mount point", {
+      title: "Accept another mount point", verb: "Accept", danger: true,
+      text: "New bricks may then be created on that file system of the new peer. Mount the right disk instead if it is only missing.",
+      fields: field("Mount point", "path", { placeholder: "/data" }),
+      run: ({ path }) => act("/v1/drain", { peers, "mount-points": [path.trim()] }),
     }),
     action("Cancel the drain", {
       title: "Cancel the drain", verb: "Cancel the drain",
@@ -105,7 +117,7 @@ function buttons(drain, everyone) {
 function work_row(work, state) {
   const filled = work.fraction === null ? "" : `, ${Math.round(100 * work.fraction)} %`;
   const shown = work.obstacle ? [status("warn", "waiting"), " ", prose(work.obstacle)] : status(state === "filling" ? "busy" : "", state + filled);
-  return { key: work.brick, cells: [volume_link(work.volume), shown, host_of(work.brick), size(work.size)] };
+  return { key: work.brick, cells: [volume_link(work.volume), shown, host_of(work.brick), work.size ? size(work.size) : "–"] };
 }
 
 // `everyone` holds all peers of the pool, if the page knows them.

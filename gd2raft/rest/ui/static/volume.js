@@ -147,11 +147,17 @@ function actions(volume) {
     started && volume["distribute-count"] > 1 && !running().length && button("Rebalance", simple(`Rebalance ${name}`, "This moves existing files between the sets. It helps if one set keeps filling while another has room. Stop the programs that change files first, because GlusterFS can lose their changes.", "Rebalance", "/rebalance/start")),
     may("operator", true) && button("Grow", grow(volume)),
     started && button("Stop", { title: `Stop ${name}`, text: "All clients lose access to the volume until it is started again.", verb: "Stop", danger: true, confirm: name, run: () => act(path("/stop")) }),
-    !started && may("admin") && button("Delete", {
-      title: `Delete ${name}`, verb: "Delete", danger: true, confirm: name,
-      text: volume.capacity ? "The files on its bricks are removed, too." : "The volume is removed from the pool. The files stay on its bricks.",
-      run: async () => { await ask("DELETE", path()); location.hash = "#/volumes"; },
-    }, "danger"));
+    !started && may("admin") && h("button", { type: "button", class: "danger", onclick: () => ask_to_delete(name, path()) }, "Delete"));
+}
+
+// Only the daemon knows whether the files stay on the bricks.
+async function ask_to_delete(name, path) {
+  const storage = await ask("DELETE", `${path}?dry-run=true`).then((answer) => answer.data.storage ?? [], () => []);
+  dialog({
+    title: `Delete ${name}`, verb: "Delete", danger: true, confirm: name,
+    text: ["The volume is removed from the pool.", ...storage.map((text) => `This ${text}.`)].join(" "),
+    run: async () => { await ask("DELETE", path); location.hash = "#/volumes"; },
+  });
 }
 
 const GROWN = "New files use the new space without a rebalance. Existing files stay where they are. If the volume is sharded, rebalance it before an old brick is 90 % full.";

@@ -1,6 +1,6 @@
 """Lists what volume labels add to the daemon."""
 
-from gd2_label import api, background, command, operating, records, step
+from gd2_label import api, background, command, guard, operating, records, step
 from gd2raft.extension.feature import Feature
 
 FEATURE = Feature(
@@ -13,6 +13,8 @@ FEATURE = Feature(
     health=[records.UNLABELLED],
     damage=[records.MARKED_AS_DAMAGED],
     duties=[records.find_pinned],
+    holdings=[guard.NOTES],
+    rules=[guard.ARCHIVES],
     pool_file=[operating.SECTION],
     admission=[api.WARN_OF_DUPLICATES],
     routes=api.ROUTES,

@@ -1,0 +1,267 @@
+"""Derives the effects of a plan from its changes and steps, whichever command has made it.
+
+Only `NewGraph` is derived elsewhere (gluster/client_graph.py), because it takes a volfile to tell.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+import msgspec
+from msgspec.structs import replace
+
+from gd2raft.commands.disk_copies import RESTORE_BRICK, TAKE_COPY, MakeCopy, RestoreBrick
+from gd2raft.commands.step_kinds import SET_ASIDE
+from gd2raft.core import model
+from gd2raft.core.guards.effects import (
+    Bricks,
+    BricksChanged,
+    BricksFilled,
+    BricksGivenUp,
+    BricksOffline,
+    ContentsReplaced,
+    ContentsSaved,
+    DisksGivenUp,
+    Effect,
+    Fate,
+    FilesMigrated,
+    NewGraph,
+)
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.plan import Change, Plan, Step
+from gd2raft.core.storage import devices, disk_copies, evacuation
+from gd2raft.core.storage.disk_copies import DiskCopy
+from gd2raft.core.volumes import brick_lists, free_space, jobs
+
+
+def effects_of(view: model.View, plan: Plan) -> list[Effect]:
+    """Return the effects of a plan. `view` shows the state before it."""
+    final = {change.key: change for change in (*plan.changes, *plan.last)}
+    found: list[Effect] = [*_saved_contents(view, plan), *_disks(view, plan, final)]
+    for key, change in final.items():
+        if key.startswith(model.VOLUMES):
+            before = view.volume(key.removeprefix(model.VOLUMES))
+            found += _of_volume(view, plan, final, before, _volume_in(change))
+        elif key.startswith(model.PEERS) and change.record:
+            found += _of_peer(view, change)
+    return found
+
+
+def later_effects(view: model.View, plan: Plan) -> list[Effect]:
+    """Return the effects of the moves that follow if the plan marks a device as failed."""
+    found: list[Effect] = []
+    for change in plan.changes:
+        if not change.key.startswith(model.DEVICES) or not change.record:
+            continue
+        device = devices.find(view, change.key.removeprefix(model.DEVICES))
+        is_failed_now = change.record.get("state") == devices.State.FAILED.value
+        if device is None or device.state is devices.State.FAILED or not is_failed_now:
+            continue
+        for move in evacuation.preview(view, device.id, conditions.recorded_online(view)):
+            found += _of_move(move)
+    return found
+
+
+def _of_move(move: evacuation.Move) -> Iterator[Effect]:
+    volume, old, target = move
+    if target is None or not evacuation.can_move(volume):
+        return
+    new = replace(
+        old,
+        id=f"after-{old.id}",
+        peer_id=target.device.peer_id,
+        path=target.device.path,
+        device=target.device.id,
+        host="",
+        reset=False,
+    )
+    after = volume.with_bricks(lambda brick: new if brick.id == old.id else brick)
+    yield BricksGivenUp(volume, after, (old,), {old.id: Fate.DESTROYED_LATER}, (old,))
+    yield BricksFilled(volume, after, (new,))
+    yield BricksChanged(volume, after, (new,))
+    if new.peer_id != old.peer_id:
+        yield NewGraph(volume, after)
+
+
+def _volume_in(change: Change) -> model.Volume | None:
+    return msgspec.convert(change.record, model.Volume) if change.record else None
+
+
+def _steps(plan: Plan, kind: str) -> list[Step]:
+    return [step for barrier in plan.before for step in barrier if step.kind == kind]
+
+
+def _of_volume(
+    view: model.View,
+    plan: Plan,
+    final: Mapping[str, Change],
+    before: model.Volume | None,
+    after: model.Volume | None,
+) -> Iterator[Effect]:
+    if after is None:
+        if before is not None:
+            bricks = tuple(before.bricks())
+            fates = {brick.id: _fate(view, final, brick) for brick in bricks}
+            yield BricksGivenUp(before, None, bricks, fates)
+        return
+    places = _places(before)
+    if places != _places(after):
+        new = tuple(b for b in after.bricks() if (b.id, b.peer_id, b.path) not in places)
+        yield BricksChanged(before, after, new)
+    if replaced := _replaced_contents(view, plan, before, after):
+        yield replaced
+    elif before is not None:
+        yield from _of_bricks(view, plan, final, before, after)
+        yield from _migration(final, before, after)
+
+
+def _places(volume: model.Volume | None) -> set[tuple[str, str, str]]:
+    return {(b.id, b.peer_id, b.path) for b in volume.bricks()} if volume else set()
+
+
+def _of_bricks(
+    view: model.View,
+    plan: Plan,
+    final: Mapping[str, Change],
+    before: model.Volume,
+    after: model.Volume,
+) -> Iterator[Effect]:
+    set_aside = {(step.peer_id, step.arguments["path"]) for step in _steps(plan, SET_ASIDE.name)}
+    remaining = {brick.id: brick for brick in after.bricks()}
+    fates = {}
+    for brick in before.bricks():
+        if brick.id not in remaining:
+            fates[brick.id] = _fate(view, final, brick)
+        elif (brick.peer_id, brick.path) in set_aside:
+            fates[brick.id] = Fate.SET_ASIDE
+        elif remaining[brick.id].reset and not brick.reset:
+            fates[brick.id] = Fate.STOPPED
+    given_up = tuple(brick for brick in before.bricks() if brick.id in fates)
+    if given_up and brick_lists.unsettled(view, before) is not None:
+        # A restored pool only learns what happened after its export, so no data is copied.
+        yield BricksGivenUp(before, after, given_up, fates)
+        return
+    covered = _covered(before, given_up, remaining)
+    if given_up:
+        yield BricksGivenUp(before, after, given_up, fates, covered)
+    transfers = free_space.transfers(before, after)
+    if filled := tuple(each.targets[0][0] for each in transfers if not each.migrates):
+        is_in_place = {brick.id for brick in filled} <= {brick.id for brick in before.bricks()}
+        yield BricksFilled(before, after, filled, keeps_files=is_in_place and not set_aside)
+    stopped = {brick.id for brick in covered} | _reset_by(plan, before)
+    offline = tuple(brick for brick in before.bricks() if brick.id in stopped and not brick.reset)
+    if offline and before.state is after.state is model.VolumeState.STARTED:
+        yield BricksOffline(before, after, offline)
+
+
+def _covered(
+    volume: model.Volume, given_up: Bricks, remaining: Mapping[str, model.Brick]
+) -> Bricks:
+    covered = []
+    for bricks in free_space.sets_of(volume):
+        if len(bricks) > 1 and any(brick.id in remaining for brick in bricks):
+            covered += [brick for brick in bricks if brick in given_up]
+    return tuple(covered)
+
+
+def _reset_by(plan: Plan, volume: model.Volume) -> set[str]:
+    """Return the ids of the bricks that the main commit stops. The last one may start them again."""
+    key = model.volume_key(volume.name)
+    stored = filter(None, (_volume_in(change) for change in plan.changes if change.key == key))
+    return {brick.id for each in stored for brick in each.bricks() if brick.reset}
+
+
+def _fate(view: model.View, final: Mapping[str, Change], brick: model.Brick) -> Fate:
+    """Read from the plan's own changes what becomes of a brick that leaves its volume."""
+
+    def record_at(key: str) -> Mapping[str, object]:
+        return (final[key].record or {}) if key in final else {}
+
+    space = record_at(devices.space_key(brick.device, brick.id))
+    if space.get("leaving"):
+        return Fate.DESTROYED if space.get("kept_for") is None else Fate.DESTROYED_LATER
+    copy = disk_copies.under(view, brick)
+    if copy is not None and not copy.keep_data and record_at(copy.key).get("leaving"):
+        return Fate.DESTROYED
+    return Fate.LEFT
+
+
+def _migration(
+    final: Mapping[str, Change], before: model.Volume, after: model.Volume
+) -> Iterator[FilesMigrated]:
+    change = final.get(jobs.job_key(after.job)) if after.job != before.job else None
+    if change is None or change.record is None:
+        return
+    job = msgspec.convert(change.record, jobs.Job)
+    if job.how is jobs.How.FIX_LAYOUT:
+        return
+    # A peer that empties one brick also moves misplaced files off its other bricks.
+    read: list[model.Brick] = []
+    for bricks in free_space.sets_of(before):
+        if any(brick.peer_id in job.peers for brick in bricks):
+            read += bricks
+    yield FilesMigrated(before, after, tuple(read))
+
+
+def _taken_copies(plan: Plan) -> list[MakeCopy]:
+    return [msgspec.convert(step.arguments, MakeCopy) for step in _steps(plan, TAKE_COPY.name)]
+
+
+def _saved_contents(view: model.View, plan: Plan) -> Iterator[ContentsSaved]:
+    by_volume: dict[str, dict[tuple[str, str], DiskCopy]] = {}
+    for taken in _taken_copies(plan):
+        copy = taken.copy
+        if taken.parent is None and not copy.is_brick:
+            by_volume.setdefault(copy.volume, {})[copy.peer_id, copy.source] = copy
+    for volume in filter(None, map(view.volume, by_volume)):
+        yield ContentsSaved(volume, _by_brick(volume, by_volume[volume.name]))
+
+
+def _replaced_contents(
+    view: model.View, plan: Plan, before: model.Volume | None, after: model.Volume
+) -> ContentsReplaced | None:
+    sources: dict[tuple[str, str], DiskCopy] = {}
+    origin = None
+    for step in _steps(plan, RESTORE_BRICK.name):
+        restore = msgspec.convert(step.arguments, RestoreBrick)
+        sources[step.peer_id, restore.path] = restore.parent
+    for taken in _taken_copies(plan):
+        sources[taken.copy.peer_id, taken.copy.path] = taken.parent or taken.copy
+        if taken.parent is None:
+            origin = view.volume(taken.copy.volume)
+    copies = _by_brick(after, sources)
+    return ContentsReplaced(before, after, copies, origin) if copies else None
+
+
+def _by_brick(
+    volume: model.Volume, by_place: Mapping[tuple[str, str], DiskCopy]
+) -> dict[str, DiskCopy]:
+    places = {brick.id: (brick.peer_id, brick.path) for brick in volume.bricks()}
+    return {brick_id: by_place[place] for brick_id, place in places.items() if place in by_place}
+
+
+def _disks(view: model.View, plan: Plan, final: Mapping[str, Change]) -> Iterator[DisksGivenUp]:
+    deleted = [key for key, change in final.items() if change.record is None]
+    peers = [key.removeprefix(model.PEERS) for key in deleted if key.startswith(model.PEERS)]
+    for peer_id in peers:
+        has_successor = plan.result.get("peer", peer_id) != peer_id
+        if not has_successor:
+            yield DisksGivenUp(peer_id)
+    for key in deleted:
+        if not key.startswith(model.DEVICES):
+            continue
+        device = devices.find(view, key.removeprefix(model.DEVICES))
+        if device is not None and device.peer_id not in peers:
+            yield DisksGivenUp(device.peer_id, device)
+
+
+def _of_peer(view: model.View, change: Change) -> Iterator[BricksOffline]:
+    before = view.peer(change.key.removeprefix(model.PEERS))
+    if before is None or before.bricks_suspended:
+        return
+    if not msgspec.convert(change.record, model.Peer).bricks_suspended:
+        return
+    for volume in filter(None, map(view.volume, sorted(view.bricks_of(before.id).volumes))):
+        if volume.state is model.VolumeState.STARTED:
+            own = tuple(brick for brick in volume.bricks() if brick.peer_id == before.id)
+            yield BricksOffline(volume, volume, own, with_peer=True)

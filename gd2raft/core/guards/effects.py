@@ -1,0 +1,144 @@
+"""The effects that a plan can have. Unless stated otherwise, `volume` is the record before the plan.
+
+The first line of each docstring appears in docs/reference/command-hooks.md.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Mapping
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.storage.devices import Device
+from gd2raft.core.storage.disk_copies import DiskCopy
+
+Bricks = tuple[model.Brick, ...]
+
+
+class Fate(enum.Enum):
+    """What happens to the files on a brick that is given up."""
+
+    LEFT = "left"
+    STOPPED = "stopped"  # The brick stays in its volume, but its disk is about to be serviced.
+    SET_ASIDE = "set aside"
+    DESTROYED = "destroyed"
+    DESTROYED_LATER = "destroyed later"  # That happens once the brick's successor is full.
+
+
+class BricksGivenUp(msgspec.Struct, frozen=True):
+    """A volume stops using the files on some bricks.
+
+    `after` is None if the volume is deleted. `fates` is keyed by brick id. `covered` holds the bricks
+    whose sets continue with their other copies.
+    """
+
+    volume: model.Volume
+    after: model.Volume | None
+    bricks: Bricks
+    fates: Mapping[str, Fate]
+    covered: Bricks = ()
+
+
+class DisksGivenUp(msgspec.Struct, frozen=True):
+    """A device leaves the pool, or a peer does so without a successor.
+
+    `device` is None if all disks of the peer leave.
+    """
+
+    peer_id: str
+    device: Device | None = None
+
+
+class BricksFilled(msgspec.Struct, frozen=True):
+    """Self-heal fills some bricks from the rest of their sets.
+
+    `bricks` belong to `after`. With `keeps_files`, their directories stay as they are.
+    """
+
+    volume: model.Volume
+    after: model.Volume
+    bricks: Bricks
+    keeps_files: bool = False
+
+
+class FilesMigrated(msgspec.Struct, frozen=True):
+    """A job reads files from any one copy, writes them to another set and deletes the old copies.
+
+    `bricks` holds the bricks of all sets from which it may move files.
+    """
+
+    volume: model.Volume
+    after: model.Volume
+    bricks: Bricks
+
+
+class ContentsSaved(msgspec.Struct, frozen=True):
+    """A volume's bricks are copied for a snapshot.
+
+    `copies` is keyed by brick id.
+    """
+
+    volume: model.Volume
+    copies: Mapping[str, DiskCopy]
+
+
+class ContentsReplaced(msgspec.Struct, frozen=True):
+    """A volume gets the contents of a snapshot or of another volume.
+
+    `volume` is None for a clone. `copies` holds the source of each brick of `after` by its id. If
+    that copy is only being made, `origin` is the volume of which it is made.
+    """
+
+    volume: model.Volume | None
+    after: model.Volume
+    copies: Mapping[str, DiskCopy]
+    origin: model.Volume | None = None
+
+
+class BricksOffline(msgspec.Struct, frozen=True):
+    """Bricks stop serving, while their volume stays started.
+
+    `with_peer` means that they stop because their whole peer is taken out of service.
+    """
+
+    volume: model.Volume
+    after: model.Volume
+    bricks: Bricks
+    with_peer: bool = False
+
+
+class BricksChanged(msgspec.Struct, frozen=True):
+    """A volume gains or loses bricks, or a brick changes its place.
+
+    `volume` is None for a new volume. `bricks` holds those of `after` that are new in their places.
+    """
+
+    volume: model.Volume | None
+    after: model.Volume
+    bricks: Bricks
+
+
+class NewGraph(msgspec.Struct, frozen=True):
+    """The clients of a started volume get a new graph.
+
+    `moved` holds the ids of the bricks that remain, but that clients reach at another host.
+    """
+
+    volume: model.Volume
+    after: model.Volume
+    moved: frozenset[str] = frozenset()
+
+
+Effect = (
+    BricksGivenUp
+    | DisksGivenUp
+    | BricksFilled
+    | FilesMigrated
+    | ContentsSaved
+    | ContentsReplaced
+    | BricksOffline
+    | BricksChanged
+    | NewGraph
+)

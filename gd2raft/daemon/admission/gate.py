@@ -1,0 +1,210 @@
+"""The one way in for commands, whether they come from a client or from the daemon's own work.
+
+The gate plans a command on this peer's state, runs the rules on the plan's effects, and passes the
+command to the leader. What the checks have found describes the volumes as they were then. The
+leader is therefore asked to plan only on those revisions, and otherwise the checks are repeated.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+import uuid
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.guards import harms
+from gd2raft.core.kv import ABSENT, Expect
+from gd2raft.core.plan import LOCK_WAIT_S, Conflict, Ids, Moved, Plan, Request, View
+from gd2raft.core.transactions.requests import has_found_fields
+from gd2raft.core.volumes.open_files import Consent
+from gd2raft.daemon.admission.guards import all_effects
+from gd2raft.daemon.admission.runner import AdmissionRunner, Outdated, Resolved
+from gd2raft.daemon.registry import Registry
+from gd2raft.extension.rule import Caller
+from gd2raft.peers.membership.pool_membership import PoolMembership
+from gd2raft.process import installed
+from gd2raft.rest.backend import RequestContext
+from gd2raft.store.interface import StoreError
+from gd2raft.tasks import loop_time
+from gd2raft.transaction.messages import Done
+from gd2volgen.tables import option_table_of
+
+CATCH_UP_S = 2.0
+LOCK_POLL_S = 0.05
+VOLUME_LOCK = "volume/"
+
+
+class Gate:
+    def __init__(
+        self, pool: PoolMembership, admission: AdmissionRunner, registry: Registry
+    ) -> None:
+        self._pool = pool
+        self._admission = admission
+        self._context = admission.context
+        self._registry = registry
+
+    async def run_own(
+        self,
+        command: str,
+        request: Request,
+        timeout_s: float,
+        consent: Consent,
+        expect: tuple[Expect, ...] = (),
+    ) -> list[str]:
+        """Run a command for background work, and return its warnings. Raises CommandError."""
+        context = RequestContext(
+            request_id=str(uuid.uuid4()),
+            user="",
+            timeout_s=timeout_s,
+            received=loop_time(),
+            expect=expect,
+            shows_warnings=False,
+            open_files=consent,
+            asks_about_all=True,
+        )
+        return list((await self.run(command, request, context)).warnings)
+
+    async def run(self, command: str, request: Request, context: RequestContext) -> Done:
+        """Run a command with its admission and the rules of its effects. Raises CommandError."""
+        since = self._context.store.revision
+
+        async def execute(prepared: Request, resolved: Resolved) -> Done:
+            nonlocal since
+            try:
+                return await self._attempt(command, prepared, resolved, context, since)
+            except Outdated as outdated:
+                await self._await_change(outdated, context)
+                since = self._context.store.revision
+                raise
+
+        return await self._admission.run(
+            request, execute, timeout_s=context.timeout_s, shows_warnings=context.shows_warnings
+        )
+
+    async def _attempt(
+        self,
+        command: str,
+        request: Request,
+        resolved: Resolved,
+        context: RequestContext,
+        since: int,
+    ) -> Done:
+        """Check and send the command. Raises Outdated if a volume has changed after `since`."""
+        admission = self._admission
+        plan = await self._expected_plan(command, request, resolved)
+        effects = all_effects(self._context.view(), plan)
+        has_evidence = admission.guards.examines(effects) or has_found_fields(type(request))
+        locks = plan.locks if plan and has_evidence else ()
+        dated = self._revisions(locks)
+        if any(each.modified > since for each in dated):
+            raise Outdated(locks)
+        request, warnings = await admission.review(self._context, request, plan, context.user)
+        caller = Caller(
+            request=request,
+            user=context.user,
+            consent=context.open_files,
+            began=loop_time(),
+            timeout_s=context.timeout_s,
+        )
+        found = await admission.guards.check(self._context, effects, caller)
+        found += await admission.guards.foresee(self._context, plan, caller)
+        warnings += harms.settle(found, caller.consent, asks_about_all=context.asks_about_all)
+        try:
+            done = await self._pool.member.initiator.run(
+                command,
+                request,
+                request_id=context.request_id,
+                user=context.user,
+                timeout_s=max(0.1, _time_left_s(context)),
+                idempotency_key=context.idempotency_key,
+                expect=(*context.expect, *dated),
+                resolved=resolved,
+                consent=context.open_files,
+                waits_for_walks=not context.shows_progress,
+            )
+        except Moved:
+            await self._catch_up()
+            store = self._context.store
+            is_callers = any(_revision(store, each.key) != each.modified for each in context.expect)
+            if is_callers or not dated:
+                raise
+            raise Outdated(locks) from None
+        warnings = [text for text in warnings if text not in done.warnings]
+        return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
+
+    def _revisions(self, locks: tuple[str, ...]) -> list[Expect]:
+        """Return the present revisions of the volumes with these locks."""
+        names = [lock.removeprefix(VOLUME_LOCK) for lock in locks if lock.startswith(VOLUME_LOCK)]
+        keys = map(model.volume_key, names)
+        return [Expect(key, _revision(self._context.store, key)) for key in keys]
+
+    async def _await_change(self, outdated: Outdated, context: RequestContext) -> None:
+        """Let the other command finish, because its new bricks would otherwise look offline."""
+        deadline = loop_time() + min(LOCK_WAIT_S, _time_left_s(context) / 2)
+        await asyncio.sleep(LOCK_POLL_S)
+        while any(map(self._context.view().lock, outdated.locks)) and loop_time() < deadline:  # noqa: ASYNC110
+            await asyncio.sleep(LOCK_POLL_S)
+        if _time_left_s(context) <= 0:
+            raise Conflict(
+                "the volume kept changing while the command was checked, because other commands "
+                "ran at the same time",
+                hint="try again",
+                code="too-busy",
+            )
+
+    async def _catch_up(self) -> bool:
+        """Wait for the leader's state, and return whether this peer was behind."""
+        store = self._context.store
+        revision = store.revision
+        if store.status().quorum:
+            with contextlib.suppress(StoreError):  # The command itself reports that.
+                await store.linearizable(timeout_s=CATCH_UP_S)
+        return store.revision != revision
+
+    async def _expected_plan(
+        self, command: str, request: Request, resolved: Resolved
+    ) -> Plan | None:
+        """Return the plan that the leader is likely to make, or None if it will refuse."""
+        has_volumes = self._context.view().reader.get(model.VOLUMES_GUARD) is not None
+        if not has_volumes and not self._admission.reviews(request):
+            return None
+        plan = self._plan(command, request, resolved, self._context.online())
+        # A refusal on an old state must not let a command that the leader accepts pass unchecked.
+        if plan is None and await self._catch_up():
+            plan = self._plan(command, request, resolved, self._context.online())
+        if plan is None:  # The leader may accept it, once an offline peer has returned.
+            everyone = frozenset(peer.id for peer in self._context.view().peers())
+            plan = self._plan(command, request, resolved, everyone)
+        return plan
+
+    def _plan(
+        self, command: str, request: Request, resolved: Resolved, online: frozenset[str]
+    ) -> Plan | None:
+        """Plan the command on this peer's state. Reporting any error is left to the leader."""
+        real = self._context.view()
+        view = View(
+            real.reader,
+            real.cache,
+            online=online,
+            options=option_table_of(installed.op_version()),
+            initiator=self._context.peer_id,
+            resolved=resolved,
+            changed_keys=real.changed_keys,
+        )
+        with contextlib.suppress(Exception, SystemExit, KeyboardInterrupt):
+            ids = Ids(lambda: str(uuid.uuid4()), time.time())
+            plan = self._registry.commands[command].plan(view, request, ids)
+            return plan if isinstance(plan, Plan) else None
+        return None
+
+
+def _revision(reader: model.Reader, key: str) -> int:
+    item = reader.get(key)
+    return item.modified if item else ABSENT
+
+
+def _time_left_s(context: RequestContext) -> float:
+    return context.timeout_s - (loop_time() - context.received)

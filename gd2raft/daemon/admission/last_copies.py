@@ -1,0 +1,144 @@
+"""The rules that keep a plan from giving up the only good copy of something."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from gd2raft.commands import brick_change
+from gd2raft.core.findings import brick_name
+from gd2raft.core.guards import holdings
+from gd2raft.core.guards.effects import (
+    BricksFilled,
+    BricksGivenUp,
+    ContentsReplaced,
+    DisksGivenUp,
+    Fate,
+    FilesMigrated,
+)
+from gd2raft.core.guards.harms import Concern, Harm
+from gd2raft.core.plan import Barrier, Plan, Refused, Request, View
+from gd2raft.core.volumes import known_damage
+from gd2raft.extension.rule import Caller, Rule, accepts_loss, is_forced
+from gd2raft.feature_context import FeatureContext
+
+
+def _check_other_copies(view: View, effect: BricksGivenUp, request: Request, plan: Plan) -> Plan:
+    """Ask the bricks under the volume's lock, so that two commands in one set cannot both pass."""
+    if accepts_loss(request) or not effect.covered or effect.after is None:
+        return plan
+    volume = effect.volume
+    checks = brick_change.nothing_lost(view, volume, list(effect.covered))
+    successors = {brick.index: brick for brick in effect.after.bricks()}
+    for brick in effect.covered:
+        successor = successors.get(brick.index)
+        if successor is None or successor.reset:
+            continue  # Nothing is refilled, so the set is not left with an empty brick.
+        position = brick_change.find(view, volume, brick.peer_id, brick.path)
+        is_placed = bool(successor.device) and successor.id != brick.id
+        checks += brick_change.nothing_interrupted(view, volume, position, can_wait=is_placed)
+    return _preceded(plan, checks)
+
+
+def _preceded(plan: Plan, checks: tuple[Barrier, ...]) -> Plan:
+    """Return the plan with these steps before its own, to which its changes refer by position."""
+    count = sum(map(len, checks))
+    changes = (
+        replace(change, facts_from=change.facts_from + count) if change.facts_from >= 0 else change
+        for change in plan.changes
+    )
+    return replace(plan, before=(*checks, *plan.before), changes=tuple(changes))
+
+
+def _check_disks(view: View, effect: DisksGivenUp, request: Request, plan: Plan) -> Plan:
+    """Not even `force` drops a last copy, because the disk may still work or return."""
+    is_peer = effect.device is None
+    may_drop = is_forced(request) and not (is_peer and effect.peer_id in view.online)
+    found = holdings.on_disks(view, effect)
+    needed = [each for each in found if each.is_last_copy or not may_drop]
+    if not needed:
+        return plan
+    holding = max(needed, key=lambda each: each.is_last_copy)
+    host = view.host(effect.peer_id)
+    where = f"device {host}:{effect.device.path}" if effect.device else f"peer {host}"
+    raise Refused(f"{where} holds {holding.what}", hint=holding.advice, code=holding.code, http=403)
+
+
+def _check_undamaged(view: View, effect: FilesMigrated, request: Request, plan: Plan) -> Plan:
+    if not accepts_loss(request):
+        can_accept = hasattr(request, "accept_loss")
+        known_damage.check_migration(view.glance, effect.volume, effect.bricks, can_accept)
+    return plan
+
+
+async def _warn_of_holdings(
+    context: FeatureContext, effect: BricksGivenUp, _: Caller
+) -> list[Concern]:
+    found: list[Concern] = []
+    for brick in effect.bricks:
+        found += holdings.on_brick(context.view(), effect.volume, brick, effect.fates[brick.id])
+    return found
+
+
+async def _warn_of_overwritten_holdings(
+    context: FeatureContext, effect: ContentsReplaced, _: Caller
+) -> list[Concern]:
+    found: list[Concern] = []
+    if effect.volume is None:
+        return found
+    for brick in effect.volume.bricks():
+        if brick.id in effect.copies:
+            found += holdings.on_brick(context.view(), effect.volume, brick, Fate.DESTROYED)
+    return found
+
+
+async def _warn_of_spreading_damage(
+    context: FeatureContext, effect: BricksFilled, _: Caller
+) -> list[Harm]:
+    view = context.view()
+    damage = known_damage.of_volume(view, effect.volume)
+    found = []
+    for filled in effect.bricks:
+        for brick in effect.after.subvol_of(filled).bricks:
+            if brick in effect.bricks or brick.id not in damage or not damage[brick.id].spreads:
+                continue
+            text = (
+                f"brick {brick_name(view, brick)} {damage[brick.id].why}. Self-heal may copy its "
+                "wrong data, which would then be in the majority. Save the good copies of those "
+                "files from the other bricks before the next repair"
+            )
+            found.append(Harm(text))
+    return found
+
+
+RULES = (
+    Rule(
+        effect=BricksGivenUp,
+        summary="The rest of each set has all files, and clients can use it while it is refilled.",
+        amend=_check_other_copies,
+    ),
+    Rule(
+        effect=BricksGivenUp,
+        summary="Anything else on the bricks is named, and a last copy is a harm.",
+        check=_warn_of_holdings,
+    ),
+    Rule(
+        effect=ContentsReplaced,
+        summary="Anything else on the bricks is named, and a last copy is a harm.",
+        check=_warn_of_overwritten_holdings,
+    ),
+    Rule(
+        effect=DisksGivenUp,
+        summary="The disks hold no last copy. Other copies need `force`.",
+        amend=_check_disks,
+    ),
+    Rule(
+        effect=FilesMigrated,
+        summary="No copy is known to be damaged.",
+        amend=_check_undamaged,
+    ),
+    Rule(
+        effect=BricksFilled,
+        summary="A source with wrong data is a harm.",
+        check=_warn_of_spreading_damage,
+    ),
+)

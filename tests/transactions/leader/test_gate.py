@@ -1,0 +1,119 @@
+"""Evidence that is gathered before a command's lock never outlives the state that it describes."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from leader_kit import CREATE, EnginePool, scenario
+from memberships import KnownPool
+from msgspec.structs import replace
+from pool_kit import peer_id
+
+from gd2raft.core import model
+from gd2raft.core.guards.effects import BricksFilled
+from gd2raft.core.kv import Expect
+from gd2raft.core.plan import Conflict, Failed, Moved, Plan, Refused
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.volumes.open_files import Consent
+from gd2raft.daemon.admission.gate import Gate
+from gd2raft.daemon.admission.runner import AdmissionRunner
+from gd2raft.daemon.registry import registry
+from gd2raft.extension.admission import Admission
+from gd2raft.extension.rule import Rule
+from gd2raft.features.snapshot.commands.create import SnapshotCreate, SnapshotSurvey
+from gd2raft.rest.backend import RequestContext
+from gd2raft.tasks import loop_time
+
+pytestmark = pytest.mark.fast
+MOVE = {"src_peerid": "node2", "src_brickpath": "/b", "dst_peerid": "node2", "dst_brickpath": "/c"}
+
+
+async def started(pool: EnginePool) -> None:
+    pool.records.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
+    await pool.run("volume-create", name="v", bricks=[f"node{n}:/b" for n in (1, 2, 3)], disperse=3)
+    await pool.run("volume-start", volume="v")
+
+
+def gate_of(
+    pool: EnginePool, entries: Sequence[Admission] = (), rules: Sequence[Rule] = ()
+) -> Gate:
+    async def resolve(hosts: Sequence[str]) -> dict[str, tuple[str, ...]]:
+        return {}
+
+    context: Any = KnownPool(peer_id(1), pool.stores[0], peers=pool.records.online)
+    member: Any = SimpleNamespace(member=SimpleNamespace(initiator=pool.initiators[0]))
+    return Gate(member, AdmissionRunner(context, resolve, entries, rules), registry())
+
+
+@scenario
+async def test_a_snapshot_that_waited_for_a_replacement_surveys_the_new_brick(
+    pool: EnginePool,
+) -> None:
+    await started(pool)
+    may_commit = asyncio.Event()
+    is_locked = asyncio.Event()
+
+    async def hold(peer: str, call: Any) -> None:
+        is_locked.set()
+        await may_commit.wait()
+
+    async def survey(context: Any, request: SnapshotCreate) -> SnapshotCreate:
+        bricks = list(context.view().volume("v").bricks())
+        stale = tuple(brick.id for brick in bricks if brick.path == "/c")
+        asyncio.get_running_loop().call_later(0.05, may_commit.set)
+        return replace(request, survey=SnapshotSurvey(down=(bricks[2].id,), stale=stale))
+
+    pool.before_step = hold
+    replacing = asyncio.create_task(pool.run("volume-replace-brick", volume="v", **MOVE))
+    await is_locked.wait()
+    gate = gate_of(pool, [Admission(requests=(SnapshotCreate,), prepare=survey)])
+    request = SnapshotCreate(volname="v", snapname="s", force=True)
+    with pytest.raises(Refused, match="would lack data or quorum"):
+        await gate.run_own("snapshot-create", request, 20.0, Consent.ACCEPT)
+    await replacing
+
+
+@scenario
+async def test_a_rule_is_asked_again_if_the_volume_changes_while_it_looks(pool: EnginePool) -> None:
+    await started(pool)
+    seen = []
+
+    async def check(context: Any, effect: BricksFilled, caller: Any) -> list[str]:
+        seen.append(effect.volume.options.get("user.a"))
+        if len(seen) == 1:
+            await pool.run("volume-set", volume="v", options={"user.a": "b"})
+        return [f"look {len(seen)}"]
+
+    gate = gate_of(pool, rules=[Rule(effect=BricksFilled, summary="", check=check)])
+    request = pool.records.request("volume-replace-brick", volume="v", **MOVE)
+    assert await gate.run_own("volume-replace-brick", request, 20.0, Consent.ASK) == ["look 2"]
+    assert seen == [None, "b"]
+
+
+@scenario
+async def test_the_callers_own_expectation_is_not_retried(pool: EnginePool) -> None:
+    await started(pool)
+    expect = (Expect(model.volume_key("v"), 1),)
+    context = RequestContext(
+        request_id="r", user="", timeout_s=20.0, received=loop_time(), expect=expect
+    )
+    with pytest.raises(Moved):
+        await gate_of(pool).run(
+            "snapshot-create", SnapshotCreate(volname="v", snapname="s"), context
+        )
+
+
+@scenario
+async def test_the_last_look_at_open_files_undoes_the_steps(pool: EnginePool) -> None:
+    async def object_to(plan: Plan, consent: Consent, *, is_final: bool) -> list[str]:
+        assert is_final and pool.world.marks, "all steps have run"
+        raise Conflict("/db is open")
+
+    pool.engines[0]._driver._check_clients = object_to
+    with pytest.raises(Failed, match="/db is open"):
+        await pool.run("volume-create", **CREATE)
+    assert pool.quiet() and not pool.world.marks and pool.records.view().volume("v") is None
