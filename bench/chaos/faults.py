@@ -384,6 +384,15 @@ def detach_and_join(pool: Pool, dice: random.Random) -> Iterator[str]:
     )
 
 
+LASTING = (
+    Fault(lasting.stop_sending, 4, (0.0, 2.0)),
+    Fault(lasting.stop_receiving, 2, (0.0, 2.0)),
+    Fault(lasting.partition_partly, 5, (0.0, 2.0), peers_min=3),
+    Fault(lasting.drop_large_packets, 5, (0.0, 2.0)),
+    Fault(lasting.block_the_peer_port, 3, (0.0, 2.0)),
+    Fault(lasting.restart_far_away, 4, (0.0, 2.0)),
+    Fault(lasting.replace_a_voter, 5, (0.0, 2.0), peers_min=7),
+)
 FAULTS = (
     Fault(kill_one, 3, (0.0, 6.0)),
     Fault(kill_the_leader, 4, (0.0, 5.0)),
@@ -418,13 +427,7 @@ FAULTS = (
     Fault(restore_the_leader, 2, (1.0, 8.0)),
     Fault(other_number_of_voters, 2, (3.0, 15.0), peers_min=5),
     Fault(detach_and_join, 3, (0.0, 5.0), peers_min=5),
-    Fault(lasting.stop_sending, 4, (0.0, 2.0)),
-    Fault(lasting.stop_receiving, 2, (0.0, 2.0)),
-    Fault(lasting.partition_partly, 5, (0.0, 2.0), peers_min=3),
-    Fault(lasting.drop_large_packets, 5, (0.0, 2.0)),
-    Fault(lasting.block_the_peer_port, 3, (0.0, 2.0)),
-    Fault(lasting.restart_far_away, 4, (0.0, 2.0)),
-    Fault(lasting.replace_a_voter, 5, (0.0, 2.0), peers_min=7),
+    *LASTING,
 )
 
 

@@ -8,6 +8,7 @@ everything. A failing run keeps its files and prints their location.
 from __future__ import annotations
 
 import argparse
+import itertools
 import json
 import random
 import shutil
@@ -120,6 +121,11 @@ def _options(words: list[str]) -> argparse.Namespace:
     )
     parser.add_argument("--only", default="", help="faults whose name contains this word")
     parser.add_argument(
+        "--lasting",
+        action="store_true",
+        help="only the lasting network faults, in turn; one round takes about three minutes",
+    )
+    parser.add_argument(
         "--state",
         choices=("tmpfs", "disk"),
         default="tmpfs",
@@ -158,12 +164,15 @@ def _repeat(options: argparse.Namespace) -> str:
         [f"--kill-all --every {options.every:g} --keys {options.keys}"] if options.kill_all else []
     )
     words += [f"--only '{options.only}'"] if options.only else []
+    words += ["--lasting"] if options.lasting else []
     return " ".join([*words, *(["--first"] if options.first else [])])
 
 
 def _choice(options: argparse.Namespace) -> list[faults.Fault]:
     """Choose the faults of this run. A real disk of the machine is never filled."""
     possible = faults.possible(options.peers)
+    if options.lasting:
+        possible = [fault for fault in possible if fault in faults.LASTING]
     return [
         fault
         for fault in possible
@@ -180,6 +189,7 @@ class Chaos:
         self._directory = directory
         self._dice = random.Random(options.seed)
         self._faults = _choice(options)
+        self._in_turn = itertools.cycle(self._faults)
         self._results = Results()
         self._done: Counter[str] = Counter()
         self._violations: list[str] = []
@@ -312,7 +322,8 @@ class Chaos:
 
     def _one_fault(self, pool: Pool) -> None:
         time.sleep(self._dice.uniform(*REST_S))
-        fault, seconds = faults.throw(self._dice, self._faults)
+        among = [next(self._in_turn)] if self._options.lasting else self._faults
+        fault, seconds = faults.throw(self._dice, among)
         try:
             with fault.do(pool, self._dice) as whom:
                 self._note(fault, whom, seconds)
