@@ -12,6 +12,8 @@ from gd2raft.core.events import Event, text_of
 from gd2raft.core.monitoring import two_servers
 from gd2raft.core.plan import Ids, Refused
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.pool.links import Link, Pair, State
+from gd2raft.core.pool.links import Survey as LinkSurvey
 from gd2raft.core.transactions.command_events import about
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_survey import BrickReport, Survey, revision_of, subvolume_faults
@@ -130,3 +132,19 @@ def test_the_event_of_an_exit_after_a_plain_reboot_names_the_peer() -> None:
     data = about(view, commands.plan_exit(view, request, Ids(lambda: "", 0.0)))
     event = Event(name="PEER_MAINTENANCE_EXIT", at=0.0, data=data)
     assert text_of(event) == "peer node2 was returned to service"
+
+
+@pytest.mark.parametrize(
+    "links",
+    [
+        LinkSurvey(links={Pair(peer_id(2), peer_id(3)): Link(State.SILENT, "no answer")}),
+        LinkSurvey(behind={peer_id(3)}),
+    ],
+    ids=["a broken pair", "a voter that is behind"],
+)
+def test_a_voter_must_stay_while_the_other_two_cannot_work_together(links: LinkSurvey) -> None:
+    pool = pool_of(3)
+    survey = Survey(voters=tuple(sorted(pool.online)))
+    first = judge(pool.view(), survey, Stop({peer_id(1)}, pool.online, links=links))
+    assert [obstacle.reason for obstacle in first.obstacles] == ["voters"]
+    assert judge(pool.view(), survey, Stop({peer_id(3)}, pool.online, links=links)).ok

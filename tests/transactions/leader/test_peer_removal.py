@@ -252,3 +252,15 @@ async def test_a_transaction_of_a_newer_daemon_is_resumed_although_its_step_is_u
     await pool.engines[0].resume_all()
     await until(pool.quiet)
     assert ("future.step", peer_id(2), True) in pool.world.ran
+
+
+@scenario
+async def test_the_first_command_without_a_quorum_is_not_sent_to_the_leader(
+    pool: EnginePool,
+) -> None:
+    pool.quorum = False
+    forwarded: list[str] = []
+    pool.forwarding = forwarded.append
+    with pytest.raises(Unavailable):
+        await pool.run("volume-create", 2, **CREATE)
+    assert not forwarded
