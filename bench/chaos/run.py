@@ -123,7 +123,7 @@ def _options(words: list[str]) -> argparse.Namespace:
     parser.add_argument(
         "--lasting",
         action="store_true",
-        help="only the lasting network faults, in turn; one round takes about three minutes",
+        help="only the lasting network faults, in turn; one round takes three to five minutes",
     )
     parser.add_argument(
         "--state",
