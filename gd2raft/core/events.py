@@ -1,6 +1,7 @@
 """Events: records in the replicated state of what changed, when, and who changed it.
 
-The pool keeps the latest KEPT events, and the leader deletes older ones. Many similar events are
+The pool keeps the latest KEPT events, and the leader deletes older ones. The reports of GlusterFS's
+processes have a limit of their own, because any client can send them. Many similar events are
 folded into one event with a `count` before they are stored.
 
 An event's id encodes its position: the revision that created it and its index within that revision.
@@ -23,11 +24,14 @@ from gd2raft.core.event_sentences import sentence_of
 from gd2raft.core.security.secret_options import hide_in_pairs
 
 KEPT = 2000
-"""The number of events that are kept."""
+"""The number of the pool's own events that are kept."""
+REPORTS = f"{model.EVENTS}gluster."
+"""The prefix of the keys of the reports from GlusterFS's processes."""
+REPORTS_KEPT = 1000
 SLACK = 100
-"""How many events beyond KEPT may accumulate before the oldest are deleted."""
-DELETED_AT_ONCE = 4000
-"""About how many events one commit deletes, so that any backlog stays within a commit's limits."""
+"""How many events beyond a limit may accumulate before the oldest are deleted."""
+DELETED_AT_ONCE = 3000
+"""About how many events of each kind one commit deletes, which keeps it within a commit's limits."""
 NUMBER_MAX = (1 << 14) - 1
 VALUE_CHARS_MAX = 1000
 
@@ -193,14 +197,26 @@ def _without_secrets(event: Event) -> Event:
     return msgspec.structs.replace(event, data=event.data | {"options": hide_in_pairs(options)})
 
 
-def outdated(found: list[Listed]) -> list[Listed]:
-    """Return the oldest events if there are too many.
+def has_too_many(view: model.View) -> bool:
+    """Return whether `outdated` may find something, without decoding any event."""
+    reports = len(view.reader.list(REPORTS))
+    own = len(view.reader.list(model.EVENTS)) - reports
+    return own > KEPT + SLACK or reports > REPORTS_KEPT + SLACK
 
-    Events of one revision are deleted together, because otherwise the ids of the rest would change.
-    """
-    if len(found) <= KEPT + SLACK:
+
+def outdated(found: list[Listed]) -> list[Listed]:
+    """Return the oldest own events and the oldest reports, in order, if there are too many."""
+    reports = [each for each in found if each.key.startswith(REPORTS)]
+    own = [each for each in found if not each.key.startswith(REPORTS)]
+    gone = [*_oldest(own, KEPT), *_oldest(reports, REPORTS_KEPT)]
+    return sorted(gone, key=lambda each: each.place)
+
+
+def _oldest(found: list[Listed], kept: int) -> list[Listed]:
+    """Events of one revision are deleted together, or else the ids of the rest would change."""
+    if len(found) <= kept + SLACK:
         return []
-    first_kept = found[-KEPT].place.revision
+    first_kept = found[-kept].place.revision
     last_deleted = found[:DELETED_AT_ONCE][-1].place.revision
     return [each for each in found if each.place.revision < min(first_kept, last_deleted + 1)]
 
@@ -290,11 +306,11 @@ def folded(events: Iterable[Event]) -> list[Event]:
         alike.setdefault((event.name, event.volume), []).append(event)
     found = []
     for group in alike.values():
-        found += group if len(group) <= FOLD_OVER else [_one_of(group)]
+        found += group if len(group) <= FOLD_OVER else [merged(group)]
     return sorted(found, key=lambda event: event.at)
 
 
-def _one_of(group: list[Event]) -> Event:
+def merged(group: list[Event]) -> Event:
     """Merge events into the first one, with the values of the first few and the total count."""
     data = {
         key: ", ".join(dict.fromkeys(e.data.get(key, "") for e in group[:NAMED]))

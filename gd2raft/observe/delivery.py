@@ -78,18 +78,22 @@ class Delivery(Worker):
 
     async def _forget_oldest(self) -> None:
         store, view = self._membership.store, self._membership.view()
-        if len(view.reader.list(model.EVENTS)) <= events.KEPT + events.SLACK:
+        if not events.has_too_many(view):
             return  # Decoding all events costs more than several commands.
-        gone = events.outdated(events.listed(view))
+        found = events.listed(view)
+        gone = events.outdated(found)
         if not gone:
             return
+        gone_keys = {listed.key for listed in gone}
+        kept = [listed.place for listed in found if listed.key not in gone_keys]
         expect, put = [], []
         for hook in webhooks.hooks(view):
             receiver = self._receivers.get(hook.webhook)
             # The previous leader's last commit may have been applied after the receiver was
             # created.
             furthest = max((receiver or hook).reached, hook.reached, key=lambda each: each.place)
-            reached = webhooks.without(furthest, gone)
+            first_kept = next((place for place in kept if place > furthest.place), None)
+            reached = webhooks.without(furthest, gone, first_kept)
             if receiver is not None:
                 receiver.reached = reached
             if reached != hook.reached:

@@ -1,14 +1,15 @@
 """Receives the events that GlusterFS processes send to UDP port 55555 of their volfile server.
 
 Events are accepted only from machines that have a connection to this daemon, as every brick,
-self-heal daemon and client does. Datagrams beyond the rate limit are dropped for the rest of that
-second.
+self-heal daemon and client does. Datagrams beyond a machine's rate limit are dropped for the rest of
+that second.
 """
 
 from __future__ import annotations
 
 import asyncio
 import time
+from collections import Counter
 from typing import Any
 
 import structlog
@@ -22,6 +23,7 @@ from gd2raft.core.monitoring.gluster_events import (
     SWITCH_S,
     Settling,
     Subject,
+    Taken,
     graph_changed_at,
     if_relevant,
     is_intact,
@@ -29,6 +31,7 @@ from gd2raft.core.monitoring.gluster_events import (
     parse,
     subject_of,
 )
+from gd2raft.core.monitoring.report_bursts import ReportBursts
 from gd2raft.membership import Membership
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.outage_check import AskClients, OutageCheck
@@ -37,6 +40,11 @@ from gd2raft.sunrpc.server import SunRpcServer
 from gd2raft.tasks import Worker
 
 PER_SECOND_MAX = 200
+REMOTE_PER_SECOND_MAX = 1000
+"""The limit for all other machines together. They cannot crowd out this peer's own processes."""
+SUBJECTS_MAX = 20_000
+"""Beyond this, only this peer's own processes can report on further subvolumes."""
+COMBINE_S = 5.0
 SENDERS_S = 0.05
 LOOK_S = 0.1
 EXIT_S = 2.0
@@ -68,7 +76,11 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         self._known: dict[str, dict[str, float]] = {}
         self._timer: asyncio.TimerHandle | None = None
         self._known_at = self._second = 0.0
-        self._taken = 0
+        self._local: set[str] = set()
+        self._taken = Counter[str]()  # By machine, in the current second.
+        self._taken_remote = 0
+        self._bursts = ReportBursts()
+        self._combining: asyncio.TimerHandle | None = None
         self._dropped_at = 0.0  # In epoch seconds.
         self._began = time.monotonic()
         self._graph_changed: dict[str, float] = {}  # By volume, cached for one second.
@@ -92,8 +104,8 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
 
     async def close(self) -> None:
         await super().close()
-        if self._timer is not None:
-            self._timer.cancel()
+        for timer in filter(None, (self._timer, self._combining)):
+            timer.cancel()
         if self._transport is not None:
             self._transport.close()
         await self._outages.close()
@@ -103,30 +115,54 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         if now - self._second >= 1.0:
             self._second = now
             self._graph_changed = {}
-            self._taken = 0
-        self._taken += 1
+            self._taken.clear()
+            self._taken_remote = 0
         host = canonical(str(addr[0]))
-        if self._taken > PER_SECOND_MAX:
-            self._dropped_at = time.time()
-            return
         if not self._believed(host, now):
+            return
+        if not self._is_within_rate(host):
+            self._dropped_at = time.time()
             return
         if (taken := parse(data, self._membership.peer_id, time.time())) is None:
             return
         if (taken := if_relevant(self._membership.view(), taken)) is None:
             return
         if (subject := subject_of(taken.event, host)) is None:
-            self._notebook.note_once(taken.key, taken.event)
+            self._record(taken)
             return
         if taken.event.name not in ENDS and is_of_former_graph(self._membership.view(), subject):
             return
         starting = time.time() - self._known[host].get(CLIENT_GROUP + subject.volume, 0.0) < START_S
         if (settling := self._settling.get(subject)) is None:
+            if len(self._settling) >= SUBJECTS_MAX and host not in self._local:
+                return
             # All mounts reconnect to a daemon that has just started.
             new = taken.event.name in ENDS or (starting and now - self._began > REFRESH_S)
             settling = self._settling[subject] = self._first_heard(subject, new=new)
         settling.put(taken, switching=self._may_switch(subject), starting=starting)
         self._timer = self._timer or asyncio.get_running_loop().call_later(LOOK_S, self._look)
+
+    def _is_within_rate(self, host: str) -> bool:
+        self._taken[host] += 1
+        if self._taken[host] > PER_SECOND_MAX:
+            return False
+        if host in self._local:
+            return True
+        self._taken_remote += 1
+        return self._taken_remote <= REMOTE_PER_SECOND_MAX
+
+    def _record(self, taken: Taken) -> None:
+        volume = self._membership.view().volume(taken.event.volume)
+        if self._bursts.admits(taken, volume.name if volume else ""):
+            self._notebook.note_once(taken.key, taken.event)
+        elif self._combining is None:
+            loop = asyncio.get_running_loop()
+            self._combining = loop.call_later(COMBINE_S, self._record_combined)
+
+    def _record_combined(self) -> None:
+        self._combining = None
+        for taken in self._bursts.combined():
+            self._notebook.note_once(taken.key, taken.event)
 
     def _first_heard(self, subject: Subject, *, new: bool) -> Settling:
         """Create the state for a subject's first event.
@@ -174,7 +210,7 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
         if settling.is_due(now, intact=intact):
             exited = self._exits(subject, settling.pending_since - EXIT_S)
             if taken := settling.settled(exited=exited, intact=intact):
-                self._notebook.note_once(taken.key, taken.event)
+                self._record(taken)
             elif settling.doubtful and not subject.service:
                 self._outages.suspect(subject)
 
@@ -190,14 +226,17 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
 
     def _confirmed(self, subject: Subject) -> None:
         if (settling := self._settling.get(subject)) and (taken := settling.confirmed()):
-            self._notebook.note_once(taken.key, taken.event)
+            self._record(taken)
 
     def _believed(self, host: str, now: float) -> bool:
         if now - self._known_at >= SENDERS_S:
             self._known = {}
+            self._local = set()
             self._known_at = now
             for client in self._sunrpc.clients():
                 self._known.setdefault(client.peer_host, {})[client.group] = client.connected_at
+                if client.is_local:
+                    self._local.add(client.peer_host)
         return host in self._known
 
     def error_received(self, exc: Exception) -> None:

@@ -2,8 +2,8 @@
 
 Events are buffered until they are committed, so a lost quorum or a leader failure only delays them.
 They are committed immediately, but after a burst at most twice a second, so that a troubled peer
-cannot flood the log. Similar events are merged. This module must not depend on where events come
-from.
+cannot flood the log. Similar events are merged. GlusterFS's reports have their own buffer and their
+own commits, so that they neither displace other events nor share a revision with them.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ import structlog
 
 from gd2raft.core import events, model
 from gd2raft.core.events import Event
-from gd2raft.core.kv import Commit, Put
+from gd2raft.core.kv import COMMIT_BYTES_MAX, Commit, Put
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.conditions import Condition, Conditions
 from gd2raft.membership import Membership
@@ -32,6 +32,7 @@ RETRY_S = 0.5
 COMMIT_S = 5.0
 WAITING_MAX = 1000
 AT_ONCE_MAX = 200
+AT_ONCE_BYTES_MAX = COMMIT_BYTES_MAX // 2
 
 log = structlog.get_logger("events")
 
@@ -43,6 +44,7 @@ class Notebook(Worker):
         self._membership = membership
         self._waiting: list[Event] = []
         self._once: dict[str, Event] = {}
+        self._reports: dict[str, Event] = {}
         self._found: dict[str, Conditions] = {}  # Conditions to be stored, by owner.
         self._numbers = itertools.count()
         self._instance = secrets.token_hex(6)
@@ -56,8 +58,9 @@ class Notebook(Worker):
 
     def note_once(self, key: str, event: Event) -> None:
         """Record an event only once, although other peers may record it under the same key."""
-        if self._membership.store.get(key) is None and len(self._once) < AT_ONCE_MAX:
-            self._once.setdefault(key, event)
+        buffer = self._reports if key.startswith(events.REPORTS) else self._once
+        if self._membership.store.get(key) is None and len(buffer) < AT_ONCE_MAX:
+            buffer.setdefault(key, event)
             self._wake.set()
 
     def found(self, whose: str) -> Conditions:
@@ -77,7 +80,9 @@ class Notebook(Worker):
 
     async def _run(self) -> None:
         due = 0.0  # When the commits so far would have finished at the rate limit.
-        if self._waiting or self._found or self._once:  # Left over from a failed run.
+        if (
+            self._waiting or self._found or self._once or self._reports
+        ):  # Left over from a failed run.
             self._wake.set()
         while True:
             await self._wake.wait()
@@ -85,11 +90,17 @@ class Notebook(Worker):
             noted = events.folded(self._waiting)
             self._waiting, noted = noted[AT_ONCE_MAX:], noted[:AT_ONCE_MAX]
             found = dict(self._found)
-            await self._commit(self._made_of(noted, found))
+            for commit in self._made_of(noted, found):
+                await self._commit(commit)
             for whose, written in found.items():
                 if self._found.get(whose) is written:
                     del self._found[whose]
-            if self._waiting:
+            # One commit at a time, so that a backlog of reports delays nothing else.
+            for puts in _batches(self._unstored(self._reports))[:1]:
+                await self._commit(Commit((), puts, ()))
+                for put in puts:
+                    self._reports.pop(put.key, None)
+            if self._waiting or self._reports:
                 self._wake.set()
             now = time.monotonic()
             due = max(due, now) + EVERY_S
@@ -105,14 +116,16 @@ class Notebook(Worker):
                 log.info("cannot store events yet", number=len(commit.put), why=str(error))
                 await asyncio.sleep(RETRY_S)
 
-    def _made_of(self, noted: list[Event], found: dict[str, Conditions]) -> Commit:
+    def _unstored(self, buffer: dict[str, Event]) -> list[Put]:
+        """Drop the events that another peer has stored by now, and return the others."""
+        for key in [key for key in buffer if self._membership.store.get(key) is not None]:
+            del buffer[key]
+        return [Put(key, events.encoded(event)) for key, event in buffer.items()]
+
+    def _made_of(self, noted: list[Event], found: dict[str, Conditions]) -> list[Commit]:
         store = self._membership.store
         puts = [Put(self._next_key(), events.encoded(event)) for event in noted]
-        puts += [
-            Put(key, events.encoded(event))
-            for key, event in self._once.items()
-            if store.get(key) is None
-        ]
+        puts += self._unstored(self._once)
         self._once = {}
         gone = []
         for whose, now in found.items():
@@ -121,8 +134,22 @@ class Notebook(Worker):
                 puts.append(Put(key, model.dump(now)))
             elif store.get(key) is not None:
                 gone.append(key)
-        return Commit((), tuple(puts), tuple(gone))
+        *first, last = _batches(puts) or [()]
+        return [*(Commit((), batch, ()) for batch in first), Commit((), last, tuple(gone))]
 
     def _next_key(self) -> str:
         """Return the next event key. The keys within one commit sort in event order."""
         return f"{model.EVENTS}{self._instance}.{next(self._numbers):08}"
+
+
+def _batches(puts: list[Put]) -> list[tuple[Put, ...]]:
+    """Divide the puts into commits that the store accepts, in order."""
+    batches: list[list[Put]] = []
+    size = 0
+    for put in puts:
+        size += len(put.key) + len(put.value)
+        if not batches or size > AT_ONCE_BYTES_MAX:
+            batches.append([])
+            size = len(put.key) + len(put.value)
+        batches[-1].append(put)
+    return [tuple(batch) for batch in batches]

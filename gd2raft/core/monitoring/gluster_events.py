@@ -52,7 +52,7 @@ NEW_GRAPH = (
 """The name prefixes of events after which mounts may have a new graph."""
 SWITCHES_MAX = 1000
 DOWN_KEPT_S = 7 * 86400
-SUBDIRECTORY, SUBDIRECTORY_MOUNTS = "subdir_mount", f"{model.EVENTS}gluster.subdirectory."
+SUBDIRECTORY, SUBDIRECTORY_MOUNTS = "subdir_mount", f"{events.REPORTS}subdirectory."
 """The field of CLIENT_CONNECT, and the prefix of its keys. The volume's name and a dot follow."""
 
 _I, _W, _E = Severity.INFO, Severity.WARNING, Severity.ERROR
@@ -292,7 +292,7 @@ def parse(datagram: bytes, peer_id: str, now: float) -> Taken | None:
     event = Event(
         name=name, at=now, peer_id=peer_id, data=data, volume=_volume(data), severity=severity
     )
-    return Taken(f"{model.EVENTS}gluster.{int(now) // WINDOW_S}.{thing:08x}", event)
+    return Taken(f"{events.REPORTS}{int(now) // WINDOW_S}.{thing:08x}", event)
 
 
 def if_relevant(view: model.View, taken: Taken) -> Taken | None:

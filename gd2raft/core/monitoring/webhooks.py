@@ -89,14 +89,18 @@ def failed(reached: Reached, error: str, since: float) -> Reached:
     )
 
 
-def without(reached: Reached, gone: list[Listed]) -> Reached:
-    """Return the receiver's position after the events in `gone` were discarded or rejected."""
-    missed = sum(listed.place > reached.place for listed in gone)
+def without(reached: Reached, gone: list[Listed], first_kept: Place | None = None) -> Reached:
+    """Return the receiver's position after the events in `gone` were discarded or rejected.
+
+    `first_kept` is the next event that the receiver can still get. The position stays before it.
+    """
+    missed = [listed.place for listed in gone if listed.place > reached.place]
     if not missed:
         return reached
-    last = gone[-1].place
+    passed = [place for place in missed if first_kept is None or place < first_kept]
+    last = max(passed, default=reached.place)
     return msgspec.structs.replace(
-        reached, revision=last.revision, number=last.number, missed=reached.missed + missed
+        reached, revision=last.revision, number=last.number, missed=reached.missed + len(missed)
     )
 
 
