@@ -158,3 +158,37 @@ def test_the_upgrade_restricts_mounts_in_place_and_health_names_the_remaining_st
     until(
         lambda: "MOUNT_SHOWS_PASSWORD" not in peer.text("/v1/health"), "health has no such finding"
     )
+
+
+def test_the_snapshots_below_a_mount_show_no_password_of_the_volume() -> None:
+    with pools(GD2RAFT) as (site,):
+        mount_disk(site, "loop")
+        site.gd2(
+            "device",
+            "add",
+            site.hosts[0].name,
+            machine.BRICKS,
+            "provisioner",
+            "loop",
+            "size",
+            "8GB",
+        )
+        site.gd2("volume", "create", "v", "size", "1GB")
+        site.gd2("volume", "start", "v")
+        site.gd2("volume", "set", "v", "features.uss", "on")
+        site.gd2("volume", "set", "v", "auth.allow", site.client.address)
+        (site.mount("v") / "file").write_text("text")
+        site.gd2("snapshot", "create", "s", "v", "no-timestamp")
+        site.gd2("snapshot", "activate", "s")
+        snapshot = site.mount("v") / ".snaps/s"
+        until(lambda: (snapshot / "file").read_text() == "text", "the snapshot is shown")
+        password = shell_of(site)(
+            "gluster system:: getspec v | grep -m 1 'option password'"
+        ).split()[-1]
+        # The file claims to be empty, so only an uncached read reaches it.
+        mount = (
+            f"mount --mkdir -t glusterfs -o direct-io-mode=enable {site.hosts[0].name}:/v /run/v"
+        )
+        read = "cat /run/v/.snaps/s/.meta/graphs/active/volfile"
+        shown = site.client.run(["sh", "-ec", f"{mount}; {read}"]).stdout
+        assert "option password" in shown and password not in shown

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -14,6 +15,7 @@ from volfiles import differences, parsed
 
 from gd2raft.core import model
 from gd2raft.core.plan import Ids
+from gd2raft.core.pool import feature_levels
 from gd2raft.features.snapshot import snapd, volfiles
 
 pytestmark = pytest.mark.fast
@@ -66,12 +68,29 @@ def render(pool: Pool, key: str, *, is_local: bool = True) -> str | None:
     ],
 )
 def test_a_volfile_equals_the_recorded_one(
-    pool: Pool, key: str, is_local: bool, file: str, login: tuple[str, str]
+    pool: Pool,
+    key: str,
+    is_local: bool,
+    file: str,
+    login: tuple[str, str],
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    """The login of snapd is our one difference, which the next test covers."""
+    monkeypatch.setitem(feature_levels.FEATURES, "snapd-logins", 1000)
     rekeyed = replace(volume(pool, "rep3"), username=login[0], password=login[1])
     pool.store(model.volume_key("rep3"), rekeyed)
     wanted, text = (RECORDED / file).read_text(), render(pool, key, is_local=is_local)
     assert list(differences(parsed(wanted), parsed(text or ""))) == []
+
+
+def test_snapd_gets_a_login_that_only_the_bricks_of_the_snapshot_accept(pool: Pool) -> None:
+    own = volume(pool, "rep3")
+    of_snapd, of_brick = render(pool, f"snaps/s1/{NAME}/{NAME}") or "", render(pool, BRICK) or ""
+    (password,) = set(re.findall(r"option password (\S+)", of_snapd))
+    assert own.password not in of_snapd and "option username snapd" in of_snapd
+    assert f"auth.login.snapd.password {password}" in of_brick
+    assert f".allow {own.username},snapd" in of_brick and own.password in of_brick
+    assert password not in (render(pool, "snapd/rep3") or "")
 
 
 def test_only_clients_of_an_activated_snapshot_are_served_on_other_machines(pool: Pool) -> None:

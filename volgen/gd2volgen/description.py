@@ -87,7 +87,8 @@ class Description(_Record, frozen=True):
     their attributes (trusted.afr.NAME-client-INDEX).
 
     `snapshot` is set for the volume that serves a snapshot. It is the snapshot's name, and
-    `snapshot_of` is the name of the volume of which it was taken.
+    `snapshot_of` is the name of the volume of which it was taken. With `snapd_password`, its bricks
+    also admit the user `snapd`.
 
     While bricks switch to or from TLS one at a time (`BrickDescription.tls`), the client graph gets
     a new name at each step. A client would keep its old connections if only options changed.
@@ -111,6 +112,7 @@ class Description(_Record, frozen=True):
     subvols: Annotated[tuple[Subvol, ...], Meta(min_length=1, max_length=BRICKS_MAX)]
     username: Word
     password: Word
+    snapd_password: Word | None = None
     transport: Literal["tcp"] = "tcp"
     op_version: Annotated[int, Meta(ge=1)] = 100000
     """The op-version of the target GlusterFS: 100000 for 10, and 110000 for 11."""

@@ -59,6 +59,8 @@ class _Maker:
             self.facts |= {"glusterfs-11"}
         if description.snapshot:
             self.facts |= {"snapshot"}
+        if description.snapd_password:
+            self.facts |= {"snapd-login"}
         self.words = {
             "volume": description.name,
             "snapshot": description.snapshot,
@@ -67,6 +69,7 @@ class _Maker:
             "id": description.id,
             "username": description.username,
             "password": description.password,
+            "snapd_password": description.snapd_password or "",
             "transport": description.transport,
             "workdir": description.workdir,
             "certificates": description.certificates or "",

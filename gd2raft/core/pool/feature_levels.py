@@ -108,6 +108,7 @@ Feature = Literal[
     "fragment-holes",
     "handed-over-jobs",
     "widened-shrinks",
+    "snapd-logins",
     "overlapping-moves",
     "sharded-subdirectories",
     "former-bricks",
@@ -237,6 +238,8 @@ FEATURES: Mapping[Feature, int] = {
     "handed-over-jobs": 10,
     # An older daemon's mover would leave the remaining sets' files to GlusterFS's process.
     "widened-shrinks": 11,
+    # The snapshot bricks of an older daemon would refuse snapd's own login.
+    "snapd-logins": 11,
     # After a downgrade, an older daemon would find the journal of only one interrupted move.
     "overlapping-moves": 11,
     # An older leader would keep the record of these mounts when it deletes the volume.

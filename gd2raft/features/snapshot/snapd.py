@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 import gd2volgen
 from gd2raft.core import model
 from gd2raft.core.kv import Event
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.security import peer_access, volume_tls
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.extension.controller import Controller
@@ -49,6 +50,7 @@ class _Browsable:
 
 
 def _specs(context: FeatureContext) -> Iterator[ServiceSpec]:
+    login = "-own" if feature_levels.enabled(context.view(), "snapd-logins") else ""
     for volume in context.instance(_Browsable).volumes():
         # snapd must be restarted to use a new password or to switch TLS.
         tls = bool(truth(volume_tls.running(volume).get("server.ssl", "")))
@@ -60,7 +62,7 @@ def _specs(context: FeatureContext) -> Iterator[ServiceSpec]:
             log_file=f"snaps/{volume.name}/snapd.log",
             server=f"{volume.name}-server",
             bind_address=context.bind_address,
-            xlator_options=(f"@access.version={volume.rekeys}-{int(tls)}",),
+            xlator_options=(f"@access.version={volume.rekeys}-{int(tls)}{login}",),
             extra=("--no-mem-accounting",),
         )
 
@@ -97,6 +99,8 @@ SERVICE: Service = Service(
 
 
 def _concerns_snapd(context: FeatureContext, event: Event) -> bool:
+    if event.key == model.CLUSTER:  # The feature level decides on snapd's login.
+        return True
     known = event.key.removeprefix(model.VOLUMES) in context.instance(_Browsable).names
     return known or OPTION.encode() in (event.value or b"")
 
@@ -110,7 +114,7 @@ async def _update(context: FeatureContext) -> None:
 CONTROLLER = Controller(
     name="snapshot daemons",
     reconcile=_update,
-    watches=(model.VOLUMES,),
+    watches=(model.VOLUMES, model.CLUSTER),
     is_relevant=_concerns_snapd,
 )
 

@@ -3,6 +3,9 @@
 The volume has the layout and options of the snapshot's time. Its password, certificates and access
 rules are the current ones of the original volume, so that changes to them protect snapshots too.
 
+Every client can read the volfile of snapd's client, in .snaps/NAME/.meta. That client therefore has
+a login of its own, which only this snapshot's bricks accept.
+
 Volfile ids, in which ID is the name of that volume:
     snaps/NAME/VOLUME            a mount
     snaps/NAME/ID/ID             snapd, which serves .snaps
@@ -11,6 +14,7 @@ Volfile ids, in which ID is the name of that volume:
 
 from __future__ import annotations
 
+import hashlib
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -18,6 +22,7 @@ from msgspec.structs import replace
 import gd2volgen
 from gd2raft.commands import disk_copies
 from gd2raft.core import model
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.security import peer_access, volume_tls
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.feature_context import FeatureContext
@@ -29,6 +34,8 @@ from gd2raft.gluster.volgen_input import describer_of
 from gd2volgen import Description
 
 PREFIX = "snaps/"
+SNAPD_USER = "snapd"
+"""The name that graphs.toml gives the second login of a snapshot's brick."""
 OPTIONS_LEFT_OUT = (
     *("features.quota", "features.inode-quota", "features.quota-deem-statfs"),
     *("features.uss", "changelog.changelog"),
@@ -44,7 +51,13 @@ class Served(NamedTuple):
 
     def describe(self, context: FeatureContext) -> Description:
         described = describer_of(context).describe(self.volume)
-        return replace(described, snapshot=self.snapshot.name, snapshot_of=self.snapshot.volume)
+        described = replace(
+            described, snapshot=self.snapshot.name, snapshot_of=self.snapshot.volume
+        )
+        if not feature_levels.enabled(context.view(), "snapd-logins"):
+            return described
+        derived = hashlib.sha256(f"{self.volume.password} {self.snapshot.id}".encode())
+        return replace(described, snapd_password=derived.hexdigest())
 
     def brick_ids(self, context: FeatureContext, brick: model.Brick) -> list[str]:
         """Return the volfile ids of a local brick, beginning with the current one.
@@ -90,7 +103,10 @@ def render(context: FeatureContext, key: str, is_local: bool) -> str | None:
         return None
     found, own = served(context.view(), snapshot), snapshot.volume_name
     if rest.removesuffix(".tcp") in (snapshot.volume, own, f"{own}/{own}"):
-        return gd2volgen.client_volfile(found.describe(context), is_local)
+        described = found.describe(context)
+        if described.snapd_password and "/" in rest:
+            described = replace(described, username=SNAPD_USER, password=described.snapd_password)
+        return gd2volgen.client_volfile(described, is_local)
     for brick in context.bricks(found.volume) if is_local else ():
         if f"/{key}" in found.brick_ids(context, brick):
             seen = found._replace(volume=peer_access.for_brick(context.view(), found.volume, brick))
@@ -98,4 +114,6 @@ def render(context: FeatureContext, key: str, is_local: bool) -> str | None:
     return None
 
 
-VOLFILES = Volfiles(prefix=PREFIX, render=render, remote=True, watches=(records.SNAPSHOTS,))
+VOLFILES = Volfiles(
+    prefix=PREFIX, render=render, remote=True, watches=(records.SNAPSHOTS, model.CLUSTER)
+)
