@@ -53,7 +53,8 @@ def flags(described: Mapping[str, str], *, flag_only: bool = False) -> tuple[Wor
 class Grammar(NamedTuple):
     """The syntax of a command: `names`, then `optional` names, then `words` mixed with `rest`.
 
-    `name_check` and `rest_check` examine one argument and return an error message or "".
+    `name_check` and `rest_check` examine one argument and return an error message or "". With
+    `takes_any_path`, the bytes of a path that are not UTF-8 become escapes such as \\xe9.
     """
 
     usage: str
@@ -63,6 +64,7 @@ class Grammar(NamedTuple):
     rest: str = ""
     rest_check: Callable[[str], str] = lambda text: ""
     name_check: Callable[[str], str] = lambda text: ""
+    takes_any_path: bool = False
 
 
 class Parsed(NamedTuple):
@@ -119,6 +121,8 @@ class _Reader:
         while self.at < len(self.tokens):
             token = self.tokens[self.at]
             self.at += 1
+            if self.grammar.takes_any_path and token.startswith("/"):
+                token = token.encode(errors="surrogateescape").decode(errors="backslashreplace")
             if not encodable(token):
                 raise WordError(f"{token!r} is not valid UTF-8")
             if token == "--" and not plain:

@@ -23,3 +23,5 @@ class Procedure(NamedTuple):
     """glusterd's wording of refusals, by error code. Scripts depend on it."""
     refusal_values: Mapping[str, str] = {}
     """Values that `gluster` needs in the reply to print a refusal."""
+    file_names: tuple[str, ...] = ()
+    """The prefixes of the keys whose values may be any bytes. Other values must be UTF-8."""

@@ -14,6 +14,7 @@ import structlog
 
 from gd2raft.core.plan import CommandError, OutcomeUnknown
 from gd2raft.core.security.secret_options import hide_in_text
+from gd2raft.core.volumes.volume_paths import escaped
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster_cli import advice, wire
 from gd2raft.gluster_cli.call import FAILED, NOT_SUPPORTED, Ask, GlusterCall, Refusal
@@ -75,6 +76,9 @@ class GlusterCli:
                 f"gd2raft does not support this `gluster` command (procedure {procedure}); see "
                 "`gd2 --help` for an equivalent",
             )
+        elif argument := wire.not_text(values, command.file_names):
+            why = f"{argument[:200]} is not valid UTF-8; use a name that is"
+            outcome = GlusterReply({**values, **command.refusal_values}, -1, FAILED, why)
         elif command.changes:
             outcome = await self._unheard.once(
                 caller,
@@ -143,7 +147,7 @@ class GlusterCli:
 
 
 def _command_line(values: Values) -> str:
-    return hide_in_text(values.get("cmd-str", ""))
+    return hide_in_text(escaped(values.get("cmd-str", "")))
 
 
 def patience(values: Values) -> int:

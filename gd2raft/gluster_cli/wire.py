@@ -10,8 +10,9 @@ from collections.abc import Callable, Mapping
 
 import msgspec
 
+from gd2raft.core.volumes.volume_paths import escaped
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
-from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
+from gd2raft.sunrpc.xdr import Reader, Writer
 
 NAME, NUMBER, VERSION = "GlusterD svc cli", 1238463, 2
 DICT_BYTES_MAX = 1 << 20
@@ -44,11 +45,16 @@ def decode(procedure: int, args: bytes) -> dict[str, str]:
     found = _REQUESTS[procedure](reader) if procedure in _REQUESTS else _dict(reader)
     if THIN_ARBITER in found:
         found[THIN_ARBITER] = _thin_arbiter(found)
-    try:
-        "".join((*found, *found.values())).encode()
-    except UnicodeEncodeError:
-        raise XdrError("the `gluster` command has an argument that is not valid UTF-8") from None
     return found
+
+
+def not_text(values: Values, exempt: tuple[str, ...]) -> str:
+    """Return an argument that is not valid UTF-8, or "". `exempt` holds prefixes of keys."""
+    for key, value in values.items():
+        for text in (key,) if key.startswith(("cmd-str", *exempt)) else (key, value):
+            if (shown := escaped(text)) != text:
+                return shown
+    return ""
 
 
 def encode(procedure: int, answer: GlusterReply) -> bytes:

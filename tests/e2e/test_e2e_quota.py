@@ -23,6 +23,29 @@ SIZE = "trusted.glusterfs.quota.size.1"
 LIMIT = "trusted.glusterfs.quota.limit-set.1"
 
 
+def test_a_directory_whose_name_is_not_utf8_can_be_limited(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces").start().form()
+    peer, name = pool[0], os.fsdecode(b"caf\xe9")
+    pool.made("v1")
+    (pool.mount("v1").path / name).mkdir()
+    peer.gd2_done("volume", "quota", "v1", "enable")
+
+    def limits() -> list[str]:
+        return [
+            each["path"] for each in peer.gd2_done("--json", "volume", "quota", "v1", "list").json
+        ]
+
+    for run in (peer.gluster, peer.gd2):
+        assert run("volume", "quota", "v1", "limit-usage", f"/{name}", "1MB").code == 0
+        assert LIMIT in os.listxattr(peer.brick_directory("v1") / name)
+        (shown,) = limits()
+        assert shown == "/caf\\xe9"
+        assert run("volume", "quota", "v1", "remove", shown).code == 0
+        assert limits() == []
+    refused = peer.gluster("volume", "set", "v1", "user.note", name)
+    assert refused.code == 1 and "caf\\xe9 is not valid UTF-8" in refused.err
+
+
 def test_directory_limits_are_enforced_and_shown(make_pool: MakePool) -> None:
     """The parts share one pool."""
     pool = make_pool(2, "namespaces").start().form()

@@ -55,6 +55,16 @@ def test_a_summary_has_all_four_counts() -> None:
     ] == [7, 4, 2, 1]
 
 
+@pytest.mark.parametrize(
+    "name",
+    ["/a\nBrick n2:", "/a\rb", "/a\nStatus: Connected\nNumber of entries: 0\n\nBrick n2\nb"],
+)
+def test_a_line_break_in_a_name_forges_nothing(name: str) -> None:
+    first, _ = report_of(INFO.replace("/d1/f", name))
+    assert first["entries"][1] == {"path": name, "state": "split-brain"}
+    assert len(first["entries"]) == first["total-entries"] == 3
+
+
 def test_a_file_named_like_a_brick_is_not_parsed_as_a_brick() -> None:
     [brick] = report_of("Brick n1:/b\nBrick n2:/c\nStatus: Connected\nNumber of entries: 1\n")
     assert [e["path"] for e in brick["entries"]] == ["Brick n2:/c"]

@@ -195,6 +195,7 @@ COMMANDS = {
             names=("VOLUME",),
             words=(Word(CREATE, flag_only=True, help="Create PATH if it is missing."),),
             rest="WORD",
+            takes_any_path=True,
         ),
         "Limit the size or the number of files of directories, and show their usage.\n\n"
         "Enable quota on the volume first. PATH is a path within the volume, where / is the "

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Annotated
 
 import msgspec
@@ -36,3 +37,21 @@ def check_path(path: str) -> str:
             f"the path has more than {PATH_BYTES_MAX} bytes; use a shorter path", code="bad-path"
         )
     return "/" + "/".join(part for part in parts if part)
+
+
+def escaped(name: str) -> str:
+    r"""Convert a name from the operating system to text. Bytes that are not UTF-8 become escapes.
+
+    >>> escaped("/caf\udce9"), escaped("/café")
+    ('/caf\\xe9', '/café')
+    """
+    return name.encode(errors="surrogateescape").decode(errors="backslashreplace")
+
+
+def unescaped(path: str) -> str:
+    r"""Reverse `escaped`.
+
+    >>> unescaped(escaped("/\udce9\\x41")) == "/\udce9\\x41"
+    True
+    """
+    return re.sub(r"\\x([89a-f][0-9a-f])", lambda match: chr(0xDC00 + int(match[1], 16)), path)

@@ -9,6 +9,7 @@ from typing import Any
 
 from gd2raft.core import plan
 from gd2raft.core.plan import CommandError
+from gd2raft.core.volumes.volume_paths import escaped
 from gd2raft.features.quota.commands import common as quotas
 from gd2raft.features.quota.gluster_list import QuotaList
 from gd2raft.features.quota.records import limits
@@ -45,14 +46,16 @@ async def change(
 
 async def limit(call: GlusterCall, *, objects: bool) -> Values:
     hard = {"objects": call.number("hard-limit")} if objects else {"size": call.text("hard-limit")}
-    body = {"path": call.text("path"), **hard}
+    body = {"path": escaped(call.text("path")), **hard}
     if soft := call.values.get("soft-limit", "").strip().rstrip("%"):
         body["soft-percent"] = int(float(soft))
     return await change("POST", LIMIT, call, body)
 
 
 async def remove(call: GlusterCall, *, objects: bool) -> Values:
-    return await change("DELETE", LIMIT, call, {"path": call.text("path"), "objects": objects})
+    return await change(
+        "DELETE", LIMIT, call, {"path": escaped(call.text("path")), "objects": objects}
+    )
 
 
 async def setting(name: str, call: GlusterCall) -> Values:
@@ -118,4 +121,6 @@ REFUSALS: Table = {
     "Reason : No data available",
 }
 NUMBER = 24
-PROCEDURE = Procedure(quota, changes=True, refusals=REFUSALS, refusal_values={"count": "0"})
+PROCEDURE = Procedure(
+    quota, changes=True, refusals=REFUSALS, refusal_values={"count": "0"}, file_names=("path",)
+)

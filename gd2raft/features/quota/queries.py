@@ -8,6 +8,7 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.volumes.volume_paths import unescaped
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.quota.crawl import Crawls
 from gd2raft.features.quota.usage import (
@@ -81,6 +82,13 @@ async def counting(context: FeatureContext, volume: model.Volume, arguments: obj
 
 
 def _resolve(root: Path, path: str, *, create: bool = False) -> str:
+    """A directory whose name really contains an escape takes precedence over the escaped byte."""
+    if unescaped(path) != path and (gfid := _gfid_or_nothing(root, path, create=False)):
+        return gfid
+    return _gfid_or_nothing(root, unescaped(path), create=create)
+
+
+def _gfid_or_nothing(root: Path, path: str, *, create: bool) -> str:
     try:
         return gfid_of(root, path, create=create)
     except OSError as error:

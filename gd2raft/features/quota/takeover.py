@@ -13,6 +13,7 @@ from pathlib import Path
 
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import handle_of
+from gd2raft.core.volumes.volume_paths import escaped
 from gd2raft.features.quota import conf_file as quota_conf
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands.common import OBJECTS, PREFIX, USAGE
@@ -58,7 +59,7 @@ def _limit(bricks: list[Path], gfid: str, version: str) -> QuotaLimit | None:
             objects = _bound(directory, f"{PREFIX}{OBJECTS}.{version}")
             path = "/" + os.path.relpath(os.path.realpath(directory), os.path.realpath(brick))
             return QuotaLimit(
-                id=gfid, path="/" if path == "/." else path, usage=usage, objects=objects
+                id=gfid, path="/" if path == "/." else escaped(path), usage=usage, objects=objects
             )
     return None
 

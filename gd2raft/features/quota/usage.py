@@ -50,7 +50,7 @@ def gfid_of(root: Path, path: str, *, create: bool = False) -> str:
 
 def path_of(directory: Path) -> str:
     """Return the current path of a directory that was opened by gfid. Raises OSError."""
-    return os.getxattr(directory, ANCESTRY).decode(errors="replace").rstrip("\0") or "/"
+    return os.getxattr(directory, ANCESTRY).decode(errors="backslashreplace").rstrip("\0") or "/"
 
 
 def used_of(directory: Path) -> Used | None:

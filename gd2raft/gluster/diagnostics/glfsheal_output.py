@@ -1,8 +1,9 @@
 """Parses the output of glfsheal. This module does no I/O.
 
 glfsheal prints one paragraph per brick: "Brick HOST:PATH", entries or counts, "Status: ..." and
-totals. Its XML output cannot be combined with our own volfile. A file name that contains a line
-break is parsed as two entries, but their state is still correct.
+totals. Its XML output cannot be combined with our own volfile. It prints line breaks in
+file names as they are, so a line continues the previous entry unless it begins an entry or a whole
+ending of a paragraph.
 """
 
 from __future__ import annotations
@@ -21,6 +22,13 @@ _COUNTS = {
     "Number of entries possibly healing": HEALING,
 }
 _COUNT = re.compile(r"((?:Total )?Number of entries[a-z -]*): (-|[0-9]+)")
+_ENDING = re.compile(
+    rf"^Status: (?P<status>.*)(?P<counts>(?:\n{_COUNT.pattern})*)"
+    r"(?=\n+Brick \S+:/|\n*\Z|\n+[^\n]*[Ff]ailed[^\n]*\n*\Z)",
+    re.MULTILINE,
+)
+_HEADING = re.compile(r"^Brick (.*)\n?", re.MULTILINE)
+_NEXT_ENTRY = re.compile(r"\n(?=/|<gfid:)")
 
 
 def report_of(text: str, listed: str = PENDING) -> list[dict[str, Any]]:
@@ -33,33 +41,27 @@ def report_of(text: str, listed: str = PENDING) -> list[dict[str, Any]]:
     [{'path': '/f', 'state': 'split-brain'}]
     """
     found: list[dict[str, Any]] = []
-    for line in text.splitlines():
-        if line.startswith("Brick ") and (not found or found[-1]["status"]):
-            found.append(
-                {
-                    "brick": line[len("Brick ") :],
-                    "connected": False,
-                    "status": "",
-                    "total-entries": None,
-                    "entries": [],
-                }
-            )
-        elif found:
-            _read(found[-1], line, listed)
+    position = 0
+    while heading := _HEADING.search(text, position):
+        ending = _ENDING.search(text, heading.end())
+        entries = text[heading.end() : ending.start() if ending else len(text)].strip("\n")
+        status = ending["status"] if ending else ""
+        brick = {
+            "brick": heading[1],
+            "connected": status == CONNECTED,
+            "status": status,
+            "total-entries": None,
+            "entries": [_entry(each, listed) for each in _NEXT_ENTRY.split(entries) if each],
+        }
+        for name, count in _COUNT.findall(ending["counts"] if ending else ""):
+            brick[_COUNTS.get(name, name)] = None if count == "-" else int(count)
+        found.append(brick)
+        position = ending.end() if ending else len(text)
     return found
 
 
-def _read(brick: dict[str, Any], line: str, listed: str) -> None:
-    if line.startswith("Status: "):
-        brick["status"] = line[len("Status: ") :]
-        brick["connected"] = brick["status"] == CONNECTED
-    elif match := _COUNT.fullmatch(line):
-        brick[_COUNTS.get(match[1], match[1])] = None if match[2] == "-" else int(match[2])
-    elif line.strip():
-        brick["entries"].append(_entry(line, listed))
-
-
 def _entry(line: str, listed: str) -> dict[str, str]:
+    line = line.rstrip("\n")
     for mark, state in _MARKS.items():
         if line.endswith(mark):
             return {"path": line[: -len(mark)], "state": state}
