@@ -214,6 +214,14 @@ def volumes(cli: Cli, pool: Pool, cluster: str) -> None:
     mount = pool.mount("two")
     (mount.path / "kept").write_text("kept")
 
+    for line, expected in (
+        ("group virt", "features.shard on"),
+        ("performance.stat-prefetch off performance.read-ahead off,", "performance.read-ahead off"),
+    ):
+        tuned = cli.json("volume", "create", "--size=1", f"--gluster-volume-options={line}")
+        assert expected in tuned["glustervolumeoptions"]
+        cli("volume", "delete", tuned["id"])
+
     assert "Durability Type: none" in cli(
         "volume", "create", "--size=1", "--durability=none", "--name=none"
     )

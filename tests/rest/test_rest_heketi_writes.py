@@ -234,6 +234,33 @@ def test_the_tags_of_a_node_are_those_of_its_devices_too(rest: Rest) -> None:
     assert {brick["device"] for brick in made["bricks"]} == {ids[1]}
 
 
+@pytest.mark.parametrize(
+    ("lines", "expected"),
+    [
+        (["group virt"], {"features.shard on"}),
+        (["group db-workload"], {"performance.open-behind on"}),
+        (["features.shard off", "group virt"], {"features.shard on"}),
+        (
+            ["group virt", "features.shard off", "group nl-cache"],
+            {"features.shard off", "performance.nl-cache on"},
+        ),
+        (
+            ["performance.stat-prefetch off performance.read-ahead off"],
+            {"performance.stat-prefetch off", "performance.read-ahead off"},
+        ),
+        (["performance.stat-prefetch off", ""], {"performance.stat-prefetch off"}),
+    ],
+)
+def test_volume_options_are_command_lines(rest: Rest, lines: list[str], expected: set[str]) -> None:
+    equipped(rest)
+    made = created(
+        rest,
+        durability={"type": "replicate", "replicate": {"replica": 2}},
+        glustervolumeoptions=lines,
+    )
+    assert expected <= set(made["glustervolumeoptions"])
+
+
 # devices
 
 

@@ -286,6 +286,15 @@ def test_heketis_role_user_cannot_set_options_that_reach_beyond_the_volume(
     body = {"size": 1, "glustervolumeoptions": ["statedump-path /etc"]}
     assert heketi_kit.ask(rest, "POST", "/volumes", body, **as_user).status == 403
     assert heketi_kit.ask(rest, "POST", "/volumes", body).status == 202
+    group = model.OptionGroup(options={"server.statedump-path": "/etc"})
+    rest.do(lambda: rest.api.put(model.option_group_key("dumps"), group))
+    for line, status in (
+        ("group dumps", 403),
+        ("read-ahead off statedump-path /etc", 403),
+        ("group none", 400),
+    ):
+        body = {"size": 1, "glustervolumeoptions": [line]}
+        assert heketi_kit.ask(rest, "POST", "/volumes", body, **as_user).status == status
     body = {"size": 1, "glustervolumeoptions": ["features.shard on"]}
     assert heketi_kit.ask(rest, "POST", "/volumes", body, **as_user).status == 202
 

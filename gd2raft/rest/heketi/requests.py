@@ -6,7 +6,8 @@ Validation raises Invalid, which results in status 400.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+import shlex
+from collections.abc import Mapping, Sequence
 from typing import Annotated, Any
 
 from gd2raft.commands.device_tags import NAME_MAX, TAGS_MAX, VALUE_MAX
@@ -14,6 +15,7 @@ from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.core.addresses import misspelt
 from gd2raft.core.storage import devices
+from gd2raft.core.volumes import read_mostly, tcp_timeouts
 from gd2raft.rest.heketi.bodies import Body, documented
 from gd2raft.rest.heketi.replies import Invalid, NotOffered
 from gd2raft.rest.heketi.schemas import GIB, KIB
@@ -47,6 +49,9 @@ Tags = Annotated[
 
 
 OptionLine = Annotated[str, documented(pattern=r"^\s*\S+ +\S.*$")]
+
+GROUP = "group"
+OPTION_NAME = re.compile(r"group|[a-z]\w*([.-]\w+)+")
 
 
 class Hostnames(Body, frozen=True, kw_only=True):
@@ -235,9 +240,15 @@ def check_device(body: DeviceAddBody) -> None:
 # Volumes
 
 
-def volume_create(body: VolumeCreateBody, identity: str, cluster: str) -> VolumeCreate:
+def volume_create(
+    body: VolumeCreateBody,
+    identity: str,
+    cluster: str,
+    groups: Mapping[str, Mapping[str, str]] = {},
+) -> VolumeCreate:
     """Translate the body into a volume-create request.
 
+    `groups` has the options of each group that the body names.
     `identity` is the new volume's UUID. `cluster` is the pool's id in heketi's format.
     """
     check_size("size", body.size)
@@ -252,8 +263,14 @@ def volume_create(body: VolumeCreateBody, identity: str, cluster: str) -> Volume
         )
     if not 0 <= body.gid <= GID_MAX:
         raise Invalid(f"gid: must be between 0 and {GID_MAX}")
-    options = options_of(body.glustervolumeoptions)
+    options: dict[str, str] = {}
+    checked_group = ""
+    for name, value in pairs_of(body.glustervolumeoptions):
+        options |= groups[value] if name == GROUP else {name: value}
+        if name == GROUP and value in (read_mostly.GROUP, tcp_timeouts.GROUP):
+            checked_group = value  # The command refuses these on volumes that they would harm.
     return VolumeCreate(
+        group=checked_group,
         name=body.name or f"vol_{devices.hex_of(identity)}",
         identity=identity,
         size=body.size * GIB,
@@ -332,17 +349,28 @@ def placement_words(options: dict[str, str]) -> dict[str, Any]:
     return words
 
 
-def options_of(lines: Sequence[str]) -> dict[str, str]:
+def pairs_of(lines: Sequence[str]) -> list[tuple[str, str]]:
+    """Read each entry as the arguments of `gluster volume set VOLUME`, as heketi passes it on.
+
+    An entry that is not a list of names and values is one name, and a value with spaces.
+
+    >>> pairs_of(["group virt", "", "read-ahead off  user.a 'b c'", "user.note a big dog"])
+    [('group', 'virt'), ('read-ahead', 'off'), ('user.a', 'b c'), ('user.note', 'a big dog')]
     """
-    >>> options_of(["performance.io-cache off", "user.heketi.arbiter  true"])
-    {'performance.io-cache': 'off', 'user.heketi.arbiter': 'true'}
-    """
-    found = {}
-    for line in lines:
-        name, _, value = line.strip().partition(" ")
-        if not name or not value.strip():
+    found: list[tuple[str, str]] = []
+    for line in filter(None, map(str.strip, lines)):
+        try:
+            words = shlex.split(line)
+        except ValueError:
+            words = []
+        further_names = words[2::2]
+        if words and len(words) % 2 == 0 and all(map(OPTION_NAME.fullmatch, further_names)):
+            found += zip(words[::2], words[1::2], strict=True)
+            continue
+        name, _, value = line.partition(" ")
+        if not value:
             raise Invalid(f"glustervolumeoptions: {line[:100]!r} is not NAME VALUE")
-        found[name] = value.strip()
+        found.append((name, value.strip()))
     return found
 
 

@@ -5,7 +5,7 @@ A handler performs the checks that it can make immediately and queues an operati
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
@@ -15,10 +15,11 @@ from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
+from gd2raft.commands.volume_set import group_options
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical, host_of, identifies
 from gd2raft.core.kv import Expect
-from gd2raft.core.plan import Conflict, NotFound, Refused, Request
+from gd2raft.core.plan import Conflict, NotFound, Refused, Request, View
 from gd2raft.core.security.inputs import NAMED
 from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.storage import devices, heketi
@@ -41,6 +42,17 @@ STATE_S = 30.0
 DISKS, MEMORY = "/dev/", "/dev/shm/"
 ERRORS = (409, 422, 429, 501)
 ROUTES = Routes(status=202, errors=ERRORS)
+
+
+async def _groups_of(call: Call, lines: Sequence[str]) -> dict[str, Mapping[str, str]]:
+    """Return the options of the named groups. As for a command, a file on this peer comes first."""
+    names = [value for name, value in requests.pairs_of(lines) if name == requests.GROUP]
+    files = await call.api.option_group_files() if names else {}
+    view = View(call.view().reader, options=call.api.option_table)
+    try:
+        return {name: files[name] if name in files else group_options(view, name) for name in names}
+    except NotFound as error:  # heketi's clients would take a 404 for a missing volume.
+        raise Refused(f"glustervolumeoptions: {error.message}", hint=error.hint) from None
 
 
 def _check_reach(options: Iterable[str]) -> None:
@@ -252,8 +264,9 @@ class Writes:
     async def create_volume(self, call: Call) -> Reply:
         """Create and start a volume of a given size."""
         body = parse(requests.VolumeCreateBody, await call.body(any_type=True))
+        groups = await _groups_of(call, body.glustervolumeoptions)
         request = requests.volume_create(
-            body, self._queue.new_uuid(call), hex_of(call.api.cluster_id())
+            body, self._queue.new_uuid(call), hex_of(call.api.cluster_id()), groups
         )
         if call.user == USER:
             _check_reach(request.options)
