@@ -46,6 +46,8 @@ def openapi(endpoints: Sequence[Endpoint], version: str) -> Json:
         paths.setdefault(endpoint.path, {})[endpoint.method.lower()] = _operation(
             endpoint, schema_of, components
         )
+    for name in _reached([each["responses"] for each in _operations(paths)], components):
+        _allow_later_fields(components[name])
     document = {
         "openapi": "3.1.0",
         "info": {"title": "gd2raft", "version": version, "summary": "Management of GlusterFS."},
@@ -60,7 +62,7 @@ def openapi(endpoints: Sequence[Endpoint], version: str) -> Json:
         },
         "security": [{"jwt": []}],
     }
-    return cast(Json, with_number_formats(document))
+    return cast(Json, with_number_formats(_without_null_defaults(document)))
 
 
 def with_number_formats(part: Any) -> Any:
@@ -73,6 +75,26 @@ def with_number_formats(part: Any) -> Any:
     if isinstance(kind := part.get("type"), str) and kind in NUMBER_FORMATS:
         formatted["format"] = NUMBER_FORMATS[kind]
     return formatted
+
+
+def _without_null_defaults(part: Any) -> Any:
+    """Drop `"default": null`, which openapi-generator copies into Go code that does not compile."""
+    if isinstance(part, list):
+        return [_without_null_defaults(each) for each in part]
+    if not isinstance(part, dict):
+        return part
+    kept = (name for name, value in part.items() if (name, value) != ("default", None))
+    return {name: _without_null_defaults(part[name]) for name in kept}
+
+
+def _operations(paths: Json) -> list[Json]:
+    return [operation for methods in paths.values() for operation in methods.values()]
+
+
+def _allow_later_fields(schema: Json) -> None:
+    """State what JSON Schema implies. Generated Go clients otherwise refuse unknown fields."""
+    if "properties" in schema:
+        schema["additionalProperties"] = True
 
 
 def security_schemes(description: str) -> Json:
@@ -90,12 +112,7 @@ def _used(paths: Json, components: Json) -> Json:
 
 def _of_requests(paths: Json, components: Json) -> Json:
     """Return the components that request bodies refer to, with the integer limits added."""
-    bodies = [
-        operation["requestBody"]
-        for methods in paths.values()
-        for operation in methods.values()
-        if "requestBody" in operation
-    ]
+    bodies = [each["requestBody"] for each in _operations(paths) if "requestBody" in each]
     return {name: _with_limits(components[name]) for name in _reached(bodies, components)}
 
 
@@ -338,9 +355,8 @@ def _request_schema(endpoint: Endpoint, schema_of: Json, components: Json) -> Js
     )
     for name in endpoint.not_in_body:
         schema.get("properties", {}).pop(name, None)
-    schema["required"] = [
-        name for name in schema.get("required", ()) if name not in endpoint.not_in_body
-    ]
+    elsewhere = (*endpoint.not_in_body, *endpoint.path_fields)
+    schema["required"] = [name for name in schema.get("required", ()) if name not in elsewhere]
     return _with_limits(schema) if schema.get("properties") else None
 
 

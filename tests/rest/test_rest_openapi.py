@@ -492,3 +492,15 @@ def test_every_number_is_declared_with_64_bits(rest: Rest) -> None:
 
     json.loads(json.dumps(document_of(rest)), object_hook=note)
     assert found == {("integer", "int64"), ("number", "double")}
+
+
+def test_replies_may_gain_fields_and_bodies_require_no_field_of_the_path(rest: Rest) -> None:
+    """Go clients refuse unknown fields unless the schema says that it allows them."""
+    document = document_of(rest)
+    for name in ("ClusterStatus", "VolumeInfo", "ErrorBody", "Preview"):
+        assert document["components"]["schemas"][name]["additionalProperties"] is True
+    for path, methods in document["paths"].items():
+        for operation in methods.values():
+            content = operation.get("requestBody", {}).get("content", {})
+            fields = content.get("application/json", {}).get("schema", {}).get("required", ())
+            assert not any(f"{{{name}}}" in path for name in fields), operation["operationId"]
