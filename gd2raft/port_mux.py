@@ -16,6 +16,9 @@ from typing import Literal
 
 from structlog.typing import FilteringBoundLogger as Log
 
+from gd2raft.core.addresses import canonical
+from gd2raft.core.security.connection_shares import ConnectionShares
+
 Kind = Literal["http", "sunrpc", "tls", "garbage"]
 Handoff = Callable[[socket.socket], Awaitable[None]]
 Classify = Callable[[bytes], str | None]
@@ -53,7 +56,7 @@ class PortMux:
 
     `kind_of` identifies the protocol, and `handoffs` has the server for each supported one. A
     connection is closed if it is silent for `decide_s`, uses an unsupported protocol, or is the
-    oldest of more than `undecided_max` silent connections. If file descriptors run out, accepting
+    oldest of the machine that holds the most of over `undecided_max` silent connections. If file descriptors run out, accepting
     pauses and then resumes.
     """
 
@@ -74,7 +77,7 @@ class PortMux:
         self._log = log
         self._decide_s = decide_s
         self._undecided_max = undecided_max
-        self._undecided: dict[asyncio.Task[bool], None] = {}  # An ordered set, oldest first.
+        self._undecided = ConnectionShares[asyncio.Task[bool]]()
         self._handing_over: set[asyncio.Task[bool]] = set()
 
     @property
@@ -91,9 +94,9 @@ class PortMux:
                     await asyncio.sleep(0)
         finally:
             self._listener.close()
-            for task in self._undecided:
+            for task in self._undecided.connections():
                 task.cancel()
-            if tasks := {*self._undecided, *self._handing_over}:
+            if tasks := {*self._undecided.connections(), *self._handing_over}:
                 await asyncio.wait(tasks, timeout=_HANDOVER_S)
 
     async def _accept(self) -> socket.socket | None:
@@ -114,15 +117,13 @@ class PortMux:
 
     def _admit(self, sock: socket.socket) -> None:
         if len(self._undecided) >= self._undecided_max:
-            oldest = next(iter(self._undecided))
-            del self._undecided[oldest]
-            oldest.cancel()
+            self._undecided.take_oldest().cancel()
         task = asyncio.create_task(self._decide(sock))
-        self._undecided[task] = None
+        self._undecided.add(remote_host(sock), task)
         task.add_done_callback(functools.partial(self._done, sock))
 
     def _done(self, sock: socket.socket, task: asyncio.Task[bool]) -> None:
-        self._undecided.pop(task, None)
+        self._undecided.discard(task)
         self._handing_over.discard(task)
         if task.cancelled() or not task.result():
             sock.close()
@@ -135,7 +136,7 @@ class PortMux:
             return False
         task = asyncio.current_task()
         assert task is not None
-        self._undecided.pop(task, None)
+        self._undecided.discard(task)
         self._handing_over.add(task)
         try:
             await handoff(sock)
@@ -187,6 +188,14 @@ class PortMux:
                 first_bytes=first.hex(),
             )
         return kind
+
+
+def remote_host(sock: socket.socket) -> str:
+    """Return the address of the other end, or "" if it is gone or uses a unix socket."""
+    try:
+        return "" if sock.family == socket.AF_UNIX else canonical(sock.getpeername()[0])
+    except OSError:
+        return ""
 
 
 async def _readable(sock: socket.socket) -> None:

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from gd2raft.commands import op_versions, refusals
+from gd2raft.commands import op_versions, refusals, subvolume_options
+from gd2raft.commands.subvolume_options import clients
 from gd2raft.core import model
 from gd2raft.core.addresses import hosts_of, ip_address
 from gd2raft.core.model import Peer, Volume
@@ -115,6 +116,7 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
     `changed` maps full option names to values that are already valid for their types.
     """
     _check_user_xlators(changed)
+    subvolume_options.check(volume, changed)
     if volume.kind == "replicate":
         _check_replicas(volume, changed)
     if (name := changed.get(READ_SUBVOLUME)) is not None and name not in (known := clients(volume)):
@@ -174,11 +176,11 @@ def _check_replicas(volume: Volume, changed: Mapping[str, str]) -> None:
 
 def check_reshaped(volume: Volume) -> None:
     """Raise Refused if an existing option would make the volume unusable with its new layout."""
-    if volume.kind != "replicate":
-        return
-    names = [READ_SUBVOLUME, READ_INDEX]
-    if volume.options.get("cluster.quorum-type") == "fixed":
-        names.append(QUORUM)
+    names = [subvolume_options.LOCAL_VOLUME, subvolume_options.PATTERN]
+    if volume.kind == "replicate":
+        names += [READ_SUBVOLUME, READ_INDEX]
+        if volume.options.get("cluster.quorum-type") == "fixed":
+            names.append(QUORUM)
     for name in names:
         if name not in volume.options:
             continue
@@ -218,10 +220,6 @@ def _check_user_xlators(changed: Mapping[str, str]) -> None:
                 hint=f"use one of {', '.join(BELOW_A_USERS_XLATOR)}",
                 code="bad-option",
             )
-
-
-def clients(volume: Volume) -> list[str]:
-    return [f"{volume.name}-client-{brick.index}" for brick in volume.bricks()]
 
 
 def distributed_over(volume: Volume) -> int:

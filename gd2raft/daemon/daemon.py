@@ -23,7 +23,7 @@ from gd2raft.core.addresses import is_loopback
 from gd2raft.core.plan import BadExtension
 from gd2raft.daemon import glusterd_socket, safe_decoding
 from gd2raft.daemon.parts import Parts
-from gd2raft.daemon.start import CantStart, listen, make_directories
+from gd2raft.daemon.start import CantStart, allow_enough_files, listen, make_directories
 from gd2raft.daemon.systemd import Supervisor
 from gd2raft.daemon.tls_port import TlsPort
 from gd2raft.peers.identity import IdentityError
@@ -98,6 +98,7 @@ class Daemon:
         for number in (signal.SIGUSR1, signal.SIGUSR2, signal.SIGHUP):
             loop.add_signal_handler(number, log.warning, f"signal {number.name} is ignored")
         self._lock_file = make_directories(self.config)
+        allow_enough_files()
         # Listen before changing anything, so that a port in use leaves nothing half started.
         listeners = listen(self.config)
         self.pool.load()

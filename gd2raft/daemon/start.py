@@ -7,6 +7,7 @@ from __future__ import annotations
 import errno
 import fcntl
 import os
+import resource
 import socket
 import stat
 from pathlib import Path
@@ -17,6 +18,8 @@ from gd2raft.config import Config
 from gd2raft.store.raft.disk import open_lock
 
 log = structlog.get_logger("daemon")
+
+OPEN_FILES = 65536
 
 
 class CantStart(Exception):
@@ -59,6 +62,12 @@ def make_directories(config: Config) -> int:
             f"another gd2raft uses {config.state}: stop it, or choose another localstatedir"
         ) from error
     return lock
+
+
+def allow_enough_files() -> None:
+    """Keep connections from using up the descriptors that the store needs, as 1,024 would."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(OPEN_FILES, hard)), hard))
 
 
 def listen(config: Config) -> list[socket.socket]:

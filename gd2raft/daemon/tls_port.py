@@ -21,6 +21,7 @@ import structlog
 from gd2raft.certificates.own_certificate import OwnCertificate
 from gd2raft.certificates.service_tls import POOL_NAME, ServiceTls
 from gd2raft.core.addresses import canonical
+from gd2raft.core.security.connection_shares import ConnectionShares
 from gd2raft.gluster import tls_files
 from gd2raft.port_mux import PEEK_BYTES, classify
 from gd2raft.rpc.opening import alert_of
@@ -28,7 +29,7 @@ from gd2raft.tasks import loop_time
 
 DECIDE_S = 10.0
 UNDECIDED_MAX = 256
-"""Beyond this many connections that have sent no request yet, the oldest is dropped."""
+"""Beyond this many connections that have sent no request yet, the greediest machine loses one."""
 LOCALHOST = ("127.0.0.1", "::1")
 HELLO_BYTES_MAX = 1 << 14
 OTHER_NAME = "the certificate is for another name"
@@ -53,7 +54,7 @@ class TlsPort:
     ) -> None:
         self._tls = tls
         self._own = own
-        self._undecided: dict[socket.socket, None] = {}  # An ordered set, oldest first.
+        self._undecided = ConnectionShares[socket.socket]()
         if own is not None:
             own.context()  # Report unusable files at startup.
         self._protocols = protocols
@@ -76,25 +77,23 @@ class TlsPort:
         if context is None:
             sock.close()
             return
-        self._admit(sock)
+        self._admit(remote, sock)
         try:
             await asyncio.get_running_loop().connect_accepted_socket(
-                lambda: _FirstBytes(self._protocols, lambda: self._undecided.pop(sock, None)),
+                lambda: _FirstBytes(self._protocols, lambda: self._undecided.discard(sock)),
                 sock,
                 ssl=context,
                 ssl_handshake_timeout=DECIDE_S,
             )
         except OSError as error:
-            self._undecided.pop(sock, None)
+            self._undecided.discard(sock)
             self._failed(remote, error, hello, here, glusterfs=glusterfs)
 
-    def _admit(self, sock: socket.socket) -> None:
-        self._undecided[sock] = None
+    def _admit(self, remote: str, sock: socket.socket) -> None:
+        self._undecided.add(remote, sock)
         if len(self._undecided) > UNDECIDED_MAX:
-            oldest = next(iter(self._undecided))
-            del self._undecided[oldest]
             with contextlib.suppress(OSError):
-                oldest.shutdown(socket.SHUT_RDWR)
+                self._undecided.take_oldest().shutdown(socket.SHUT_RDWR)
 
     def _https_context(self, here: str, hello: bytes) -> ssl.SSLContext | None:
         own = self._own.context() if self._own is not None else None

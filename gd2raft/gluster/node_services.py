@@ -15,6 +15,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.broken_graphs import BrokenGraphs
 from gd2raft.gluster.desired_processes import Basis, basis_of
 from gd2raft.gluster.services import Service, Volfiles
 from gd2raft.gluster.volgen_input import describer_of
@@ -60,7 +61,11 @@ class NodeService(msgspec.Struct, frozen=True, kw_only=True):
         return Volfiles(prefix=self.key, render=self._render)
 
     def _render(self, context: FeatureContext, key: str, is_local: bool) -> str:
-        return self._volfile(context, self._volumes(context)) if key == self.key else ""
+        if key != self.key:
+            return ""
+        volumes = self._volumes(context)
+        context.instance(BrokenGraphs).note_sent(key, volumes)
+        return self._volfile(context, volumes)
 
     def _processes(self, context: FeatureContext) -> list[ServiceSpec]:
         cache, inputs = context.instance(_Specs), (basis_of(context.view()), self._volumes(context))
@@ -70,7 +75,8 @@ class NodeService(msgspec.Struct, frozen=True, kw_only=True):
 
     def _volumes(self, context: FeatureContext) -> list[model.Volume]:
         more = self.more_volumes(context) if self.more_volumes else ()
-        return [v for v in (*context.started_volumes(), *more) if self.option in v.options]
+        wanted = [v for v in (*context.started_volumes(), *more) if self.option in v.options]
+        return context.instance(BrokenGraphs).usable(self.key, wanted)
 
     def _volfile(self, context: FeatureContext, volumes: Sequence[model.Volume]) -> str:
         needing = list(filter(self.needed, map(describer_of(context).describe, volumes)))

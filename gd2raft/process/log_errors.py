@@ -20,6 +20,10 @@ _LINE = re.compile(r"^\[[^\]]*\] [EC] (?:\[MSGID: \d+\] )?\[[^\]]*\] \S+: (.*)$"
 _HUNG_UP = "SSL routines::unexpected eof"
 """GlusterFS logs this as an error whenever a client of a TLS brick disconnects."""
 _FOLLOWS = ("Initialization of volume failed", "initializing translator failed", "init failed")
+_FAILED_XLATOR = re.compile(
+    r"\] \d+-(\S+): (?:validation failed|initializing translator failed)"
+    r"|volume '([^']+)' defined again"
+)
 
 
 def can_log(path: str) -> bool:
@@ -43,6 +47,12 @@ def size_of(path: str) -> int:
 def errors_since(path: str, offset: int) -> str:
     """Return the first distinct errors after `offset`, joined by '; ', or "" if there are none."""
     return first_errors(_text_since(path, offset if offset <= size_of(path) else 0))
+
+
+def failed_xlator_since(path: str, offset: int) -> str:
+    """Return the name of the xlator that has kept the graph from starting, or ""."""
+    found = _FAILED_XLATOR.search(tail_since(path, offset))
+    return (found[1] or found[2]) if found else ""
 
 
 def last_line_since(path: str, offset: int) -> str:

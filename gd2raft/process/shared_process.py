@@ -203,6 +203,9 @@ class SharedProcess:
 
     # Attaching
 
+    def admit_no_others(self) -> None:
+        self._close()
+
     def came_online(self) -> None:
         self._ready = True
         self._changed.set()

@@ -2,7 +2,7 @@
 
 A member joins the first process that accepts it. If there is none, it starts a new process, which
 later members can join. A member that a process refuses thus fails, or succeeds, in a process of its
-own, where its errors are in its own log.
+own, where its errors are in its own log. So does a member whose graph has ended a shared process.
 """
 
 from __future__ import annotations
@@ -40,6 +40,7 @@ class SharedProcesses:
         self._resources = resources
         self._placing = WeakValueDictionary[Sharing, asyncio.Lock]()
         self._failed_attaches = Counter[str]()
+        self._apart: set[str] = set()
 
     async def close(self) -> None:
         for process in list(self.by_pid.values()):
@@ -61,13 +62,24 @@ class SharedProcesses:
         self.attacher.forget(members.note_of(launch, held, "").volfile_id)
         # Members that start together must not each start a process.
         async with self._placing.setdefault(launch.sharing.kind(), asyncio.Lock()):
-            if self._failed_attaches[launch.key] < _FAILED_ATTACHES_MAX:
+            is_apart = launch.key in self._apart
+            if not is_apart and self._failed_attaches[launch.key] < _FAILED_ATTACHES_MAX:
                 for process in list(self.by_pid.values()):
                     if process.accepts(launch, held):
                         offset = log_errors.size_of(process.handle.line.log_file)
                         if member := await self._attach(process, launch, held):
                             return member, offset, True
-            return *await self._start(launch, held, port), False
+            member, offset = await self._start(launch, held, port)
+            if is_apart:
+                member.process.admit_no_others()
+            return member, offset, False
+
+    def keep_apart(self, key: str) -> None:
+        """Give the member a process of its own from now on, which no other member joins.
+
+        A self-heal daemon accepts a graph that cannot start, and then crashes.
+        """
+        self._apart = {key, *self._apart.intersection(self.wanted)}
 
     def came_online(self, member: Member) -> None:
         self._failed_attaches.pop(member.key, None)

@@ -131,6 +131,8 @@ class ProcessStatus(msgspec.Struct, frozen=True, kw_only=True):
     """True if an administrator stopped the process. It is not restarted until it is resumed."""
     reason: str = ""
     """The `conditions.Reason` for `last_error`, if it has one."""
+    failed_xlator: str = ""
+    """The xlator that kept the graph from starting in the last run. It is empty while online."""
 
 
 class Problem(msgspec.Struct, frozen=True):

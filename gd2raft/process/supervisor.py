@@ -72,6 +72,7 @@ class Supervisor:
         self._served = False
         self._port = self._log_offset = self._restarts = self._failed_starts = 0
         self._last_error = ""
+        self._failed_xlator = ""
         self._refusal: Refusal | None = None
         self._shown: ProcessStatus | None = None
         self._task = asyncio.create_task(self._run(), name=f"keep {key}")
@@ -250,6 +251,7 @@ class Supervisor:
             finished=self.finished,
             stopped=self.stopped,
             reason=self._reason(),
+            failed_xlator="" if online else self._failed_xlator,
         )
 
     def _reason(self) -> str:
@@ -530,6 +532,17 @@ class Supervisor:
         self._fail(
             f"{describe_exit(handle.exit_code)}{': ' if errors else ''}{errors}", pid=handle.pid
         )
+        if errors and not handle.line.foreign:
+            self._note_failed_xlator(handle)
+
+    def _note_failed_xlator(self, handle: Running) -> None:
+        xlator = log_errors.failed_xlator_since(handle.line.log_file, self._log_offset)
+        if isinstance(handle, Member):
+            volume = handle.line.volfile_id.removeprefix("shd/").partition(".")[0]
+            if not xlator.startswith(f"{volume}-"):
+                return  # The graph of another member has failed.
+            self._sharing.keep_apart(self.key)
+        self._failed_xlator = xlator
 
     def _fail(self, cause: str, **fields: object) -> None:
         now, ran_s = loop_time(), 0.0
@@ -539,6 +552,7 @@ class Supervisor:
             ran_s = now - self._online_at
         self._restarts += 1
         self._last_error = cause
+        self._failed_xlator = ""
         delay_s = self._backoff.failed(now, ran_s)
         if self.wanted is not None:
             self._resources.log.warning(

@@ -208,6 +208,9 @@ class Call(ApiSender):
 
     # The body
 
+    def note_user(self) -> None:
+        """React to the result of the authentication, which is in `user`."""
+
     def check(self) -> None:
         """Raise Refused if the request is malformed. The server calls this first."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from typing import cast
 
 from aiohttp import web
 from aiohttp.http import HttpVersion10
@@ -11,6 +12,7 @@ from gd2raft.core.addresses import is_loopback
 from gd2raft.core.plan import Refused
 from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.call import Call
+from gd2raft.rest.protocol import Protocol
 from gd2raft.rest.proxies import Sender, sender_of
 from gd2raft.rest.reply import TooBig, TooOld, TooSlow, WrongMediaType
 
@@ -40,6 +42,10 @@ class HttpCall(Call):
     @property
     def encrypted(self) -> bool:
         return self._sender.encrypted
+
+    def note_user(self) -> None:
+        if self.user:
+            cast(Protocol, self.request.protocol).trust()
 
     def check(self) -> None:
         """Refuse an obsolete HTTP version, a target that is not UTF-8, and an oversized body."""

@@ -18,8 +18,11 @@ from aiohttp.web_server import Server
 
 from gd2raft.core.plan import CommandError, Refused
 from gd2raft.core.security.buffer_budget import BufferBudget
+from gd2raft.core.security.connection_shares import ConnectionShares, TurnedAway
+from gd2raft.port_mux import remote_host
 from gd2raft.rest.backend import Limits
 from gd2raft.rest.reply import Internal
+from gd2raft.tasks import loop_time
 
 Respond = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 RespondBroken = Callable[[web.BaseRequest, CommandError], web.StreamResponse]
@@ -41,7 +44,9 @@ class Protocol(RequestHandler):
     ) -> None:
         super().__init__(manager, **options)
         self._limits = limits
+        self._server = manager
         self._budget = manager.budget
+        self._host = ""
         self._broken = broken
         self._head_timer: asyncio.TimerHandle | None = None
         self._body: StreamReader | None = None  # The body of the most recent request.
@@ -54,6 +59,28 @@ class Protocol(RequestHandler):
     def idle(self) -> bool:
         """Whether the connection is waiting for a request. It is False until its task starts."""
         return self._waiter is not None and not self._waiter.done()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        self._host = remote_host(transport.get_extra_info("socket")) or "this machine"
+        self._server.anonymous.add(self._host, self)
+
+    def trust(self) -> None:
+        """Keep callers without credentials from displacing this connection until its reply is sent."""
+        self._server.anonymous.discard(self)
+        self._use_budget(self._server.trusted_budget)
+
+    def _distrust(self) -> None:
+        self._server.anonymous.discard(self)  # It becomes the newest of its machine.
+        if self.transport is not None:
+            self._server.anonymous.add(self._host, self)
+            self._use_budget(self._server.budget)
+
+    def _use_budget(self, budget: BufferBudget) -> None:
+        held = self._budget.held(self)
+        self._budget.hold(self, 0)
+        self._budget = budget
+        budget.hold(self, held)
 
     def data_received(self, data: bytes) -> None:
         """Process incoming data and enforce the deadline for a request's headers.
@@ -90,6 +117,7 @@ class Protocol(RequestHandler):
             return await super().finish_response(request, resp, start_time)
         finally:
             self._budget.hold(self, self._budget.held(self) - size)
+            self._distrust()
 
     def _head_too_slow(self) -> None:
         self._head_timer = None
@@ -131,6 +159,7 @@ class Protocol(RequestHandler):
     def connection_lost(self, exc: BaseException | None) -> None:
         self._stop_head_timer()
         self._budget.hold(self, 0)
+        self._server.anonymous.discard(self)
         super().connection_lost(exc)
         self.gone.set()
 
@@ -181,11 +210,17 @@ def _as_error(status: int, exc: BaseException | None) -> CommandError:
 class HttpServer(Server):
     """Creates a Protocol for each connection and tracks all connections."""
 
-    def __init__(self, respond: Respond, limits: Limits, broken: RespondBroken) -> None:
+    def __init__(
+        self, respond: Respond, limits: Limits, broken: RespondBroken, turned_away: TurnedAway
+    ) -> None:
         super().__init__(respond)
         self._limits = limits
         self._broken = broken
         self.budget = BufferBudget(limits.buffered_bytes_max)
+        self.trusted_budget = BufferBudget(limits.buffered_bytes_max)
+        self.anonymous = ConnectionShares[Protocol]()
+        """The connections that are idle, or whose request has shown no valid credentials."""
+        self._turned_away = turned_away
         self.count: Callable[[], int] = self._connections.__len__
 
     def __call__(self) -> RequestHandler:
@@ -205,15 +240,18 @@ class HttpServer(Server):
         )
 
     def make_room(self) -> bool:
-        """Make room for a new connection, closing the oldest idle one if the limit is reached.
+        """Make room for a new connection, which may have credentials, if the limit is reached.
 
-        Returns False if the limit is reached and every connection is busy.
+        Returns False if every connection is busy with an authenticated request.
         """
-        connections = self.connections
-        if len(connections) < self._limits.connections_max:
+        if self.count() < self._limits.connections_max:
             return True
-        for connection in connections:
-            if isinstance(connection, Protocol) and connection.idle:
-                connection.force_close()
-                return True
-        return False
+        if not len(self.anonymous):
+            return False
+        self._turned_away.note(self.anonymous, loop_time())
+        closed = self.anonymous.take_oldest()
+        if closed.idle:
+            closed.force_close()
+        else:
+            closed.abort()
+        return True

@@ -213,6 +213,13 @@ class Routes(list[Endpoint]):
         return [replace(e, handler=MethodType(e.handler, owner)) for e in self]
 
 
+def with_timeout(endpoint: Endpoint) -> Endpoint:
+    """Give the parameter `timeout` to every route that a client cannot tell from a command."""
+    if endpoint.method == "GET" or any(each.name == TIMEOUT.name for each in endpoint.parameters):
+        return endpoint
+    return replace(endpoint, parameters=(*endpoint.parameters, TIMEOUT))
+
+
 @functools.cache
 def fields_of(path: str) -> tuple[str, ...]:
     return tuple(part[1:-1] for part in path.split("/") if part.startswith("{"))

@@ -22,6 +22,7 @@ from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError, NotFound, OutcomeUnknown, Unavailable
+from gd2raft.core.security.connection_shares import TurnedAway
 from gd2raft.rest import auth, plain_http
 from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.call import Call, base_headers, request_id
@@ -35,7 +36,7 @@ from gd2raft.rest.metrics import Metrics, OfDaemon
 from gd2raft.rest.pages import with_pages
 from gd2raft.rest.protocol import HttpServer, Protocol, Refusal
 from gd2raft.rest.reply import Internal, Late, NotAllowed, Reply, error_reply
-from gd2raft.rest.routes import Endpoint, Router
+from gd2raft.rest.routes import TIMEOUT, Endpoint, Router, with_timeout
 from gd2raft.rest.ui import files, history, manual, sessions
 from gd2raft.rest.v1 import (
     accounts,
@@ -102,10 +103,11 @@ class RestServer:
         self._heketi_keys = (heketi_keys or Keys()) if auth_required else None
         self._health = health.HealthRoutes(quorum_lost_at)
         self._closing = False
+        self.turned_away = TurnedAway("the connections to the API")
         self._heketi: HeketiServer
 
     async def start(self) -> None:
-        self._http = HttpServer(self._respond, self.limits, self._respond_broken)
+        self._http = HttpServer(self._respond, self.limits, self._respond_broken, self.turned_away)
         self.metrics = Metrics(self.api, self._http.count, self._of_daemon)
         self._watches = watch.Watches()
         outlets = exports.Exports()
@@ -139,7 +141,7 @@ class RestServer:
             *watch.ROUTES.of(self._watches),
             self._heketi.described(),
         ]
-        self._router = Router(with_dry_run(with_pages(each)) for each in endpoints)
+        self._router = Router(with_timeout(with_dry_run(with_pages(each))) for each in endpoints)
         self._heketi.queue.start()
 
     def on_events(self, events: Sequence[Event] | None) -> None:
@@ -272,6 +274,7 @@ class RestServer:
         if self._heketi.owns(call.raw_path):
             return await self._answer_heketi(call)
         self._authenticate(call)
+        call.note_user()
         await accounts.check_unchanged(call)
         if call.method == "OPTIONS":
             return Reply(status=204, headers={"Allow": self._router.allow(call.raw_path)})
@@ -279,10 +282,9 @@ class RestServer:
         call.endpoint = endpoint
         call.read_query(endpoint)
         await permissions.authorize(call, endpoint)
+        is_timed = endpoint.command or (TIMEOUT in endpoint.parameters and "timeout" in call.query)
         limit_s = (
-            (call.timeout_s() if endpoint.command else self.limits.read_s)
-            + call.wait_s()
-            + HANDLER_GRACE_S
+            (call.timeout_s() if is_timed else self.limits.read_s) + call.wait_s() + HANDLER_GRACE_S
         )
         try:
             async with asyncio.timeout(limit_s):

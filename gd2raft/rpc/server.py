@@ -1,8 +1,9 @@
 """The peer RPC's listener. It accepts connections and passes established ones to the daemon.
 
 An unauthenticated caller holds one of handshakes_max slots for at most handshake_deadline_s. When
-all slots are taken, the oldest handshake is dropped. Such callers never use the slots of
-established connections and cannot flood the log. This module does not interpret methods.
+all slots are taken, the machine with the most loses its oldest handshake. Anyone can connect in join
+mode, so those connections have slots of their own. Such callers never use the slots of the pool's
+members and cannot flood the log. This module does not interpret methods.
 """
 
 from __future__ import annotations
@@ -17,7 +18,9 @@ from collections.abc import Awaitable, Callable
 
 import structlog
 
-from gd2raft.port_mux import PortMux
+from gd2raft.core.model import host_of
+from gd2raft.core.security.connection_shares import ConnectionShares, TurnedAway
+from gd2raft.port_mux import PortMux, remote_host
 from gd2raft.rpc import handshake, hello
 from gd2raft.rpc.connection import Connection, OnClose, address_text
 from gd2raft.rpc.dispatch import Endpoint, Explain, Handlers, Standing
@@ -78,7 +81,9 @@ class RpcServer:
         self._listeners: list[socket.socket] = []
         self._muxes: list[PortMux] = []
         self._accepting: list[asyncio.Task[None]] = []
-        self._openings: dict[Opening, None] = {}  # In order of arrival.
+        self._openings = ConnectionShares[Opening]()
+        self._joining = ConnectionShares[Connection]()
+        self.turned_away = TurnedAway("the connections to the peer port")
         self._connections: set[Connection] = set()
         self._by_peer: dict[str, set[Connection]] = {}
         self._log_budget = _LogBudget()
@@ -131,7 +136,7 @@ class RpcServer:
     async def close(self) -> None:
         """Stop listening and close every connection, within close_timeout_s."""
         await cancel_tasks(*self._accepting)
-        for opening in list(self._openings):
+        for opening in self._openings.connections():
             opening.fail(HelloRefused(hello.H_CLOSED, "this peer is stopping"), abort=True)
         await asyncio.gather(
             *(connection.close("this peer is stopping") for connection in list(self._connections))
@@ -141,7 +146,8 @@ class RpcServer:
         if self._until_ready is not None:
             await self._until_ready()
         with contextlib.suppress(OSError):  # The other end has already disconnected.
-            await asyncio.get_running_loop().connect_accepted_socket(self._accept, sock)
+            accept = functools.partial(self._accept, remote_host(sock))
+            await asyncio.get_running_loop().connect_accepted_socket(accept, sock)
 
     async def _adopt_tls(self, sock: socket.socket) -> None:
         if self._tls is None:
@@ -155,7 +161,7 @@ class RpcServer:
         if self._until_ready is not None:
             await self._until_ready()
         tls = self._tls()
-        opening = self._accept(tls.certificate, remote)
+        opening = self._accept(remote_host(sock), tls.certificate, remote)
         try:
             await asyncio.get_running_loop().connect_accepted_socket(
                 lambda: opening,
@@ -168,14 +174,12 @@ class RpcServer:
         except OSError as error:
             opening.fail(tls_refused(error))
 
-    def _accept(self, certificate: bytes | None = None, remote: str = "") -> Opening:
+    def _accept(self, host: str, certificate: bytes | None = None, remote: str = "") -> Opening:
         if len(self._openings) >= self._endpoint.limits.handshakes_max:
-            oldest = next(iter(self._openings))
-            oldest.fail(
+            self._openings.take_oldest().fail(
                 HelloRefused(hello.H_TIMEOUT, "too many handshakes at once; try again later"),
                 abort=True,
             )
-            self._openings.pop(oldest, None)
         opening = Opening(
             self._handshake,
             self._endpoint.limits.handshake_deadline_s,
@@ -183,7 +187,7 @@ class RpcServer:
             functools.partial(self._failed, remote),
             certificate,
         )
-        self._openings[opening] = None
+        self._openings.add(host, opening)
         return opening
 
     def _handshake(self, link: LinkNow) -> Handshake:
@@ -191,12 +195,15 @@ class RpcServer:
         return handshake.listener(self._policy, nonce, self._endpoint.limits, link)
 
     def _ready(self, opening: Opening, agreed: Agreed, transport: asyncio.Transport) -> Connection:
-        self._openings.pop(opening, None)
+        self._openings.discard(opening)
         connection = Connection(agreed, self._endpoint, self._closed)
         self._connections.add(connection)
         self._by_peer.setdefault(connection.peer.peer_id, set()).add(connection)
         connection.start(transport)
-        if len(self._connections) > self._endpoint.limits.connections_max:
+        if connection.join_mode:
+            self._count_joining(connection)
+        members = len(self._connections) - len(self._joining)
+        if not connection.join_mode and members > self._endpoint.limits.connections_max:
             log.warning(
                 "rpc connection closed: too many connections to the peer port; check which "
                 "machines connect to it",
@@ -204,12 +211,21 @@ class RpcServer:
                 remote=connection.remote,
             )
             connection.abort("too many connections to the peer port")
-        elif self._on_connection is not None:
+        elif self._on_connection is not None and connection in self._connections:
             self._on_connection(connection)
         return connection
 
+    def _count_joining(self, connection: Connection) -> None:
+        host = host_of(connection.remote)
+        self._joining.add(host, connection)
+        if len(self._joining) > self._endpoint.limits.connections_max:
+            closed = self._joining.take_newest(host)
+            self._connections.discard(closed)
+            self.turned_away.note(self._joining, loop_time())
+            closed.abort("too many connections to the peer port")
+
     def _failed(self, remote: str, opening: Opening, error: Exception) -> None:
-        self._openings.pop(opening, None)
+        self._openings.discard(opening)
         remote = remote or (
             address_text(opening.transport.get_extra_info("peername")) if opening.transport else "?"
         )
@@ -233,6 +249,7 @@ class RpcServer:
 
     def _closed(self, connection: Connection) -> None:
         self._connections.discard(connection)
+        self._joining.discard(connection)
         if (others := self._by_peer.get(connection.peer.peer_id)) is not None:
             others.discard(connection)
             if not others:

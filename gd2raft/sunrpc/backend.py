@@ -21,6 +21,7 @@ class Limits(msgspec.Struct, frozen=True):
     """Limits of one server. Times are in seconds and sizes are in bytes."""
 
     connections_max: int = 4096
+    """The connections of root on this machine are not counted, and have their own buffers."""
     buffered_bytes_max: int = 32 << 20
     """Maximum size of the incomplete records of all connections together."""
     record_bytes_max: int = 1 << 20

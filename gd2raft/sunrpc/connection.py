@@ -54,6 +54,7 @@ class Connection:
         limits: Limits,
         connected_at: float,
         budget: BufferBudget,
+        of_root: bool,
     ) -> None:
         self.info = info
         peer = "unix socket" if info.is_unix else f"{info.peer_host}:{info.peer_port}"
@@ -65,12 +66,13 @@ class Connection:
         self.dropped: set[str] = set()
         """The volfiles of detached members. Sending one would attach its member again."""
         self.unconfirmed = False  # Notified of a change, and not yet known to have applied it.
-        self.of_root: bool | None = None  # None until it has been looked up.
+        self.of_root = of_root
+        """Whether the client runs on this machine, as root or as this daemon's user."""
         self._reader = reader
         self._writer = writer
         self._limits = limits
         self._assembler = RecordAssembler(limits.record_bytes_max)
-        self._budget = budget
+        self.budget = budget
         self._callbacks = 0
 
     async def receive(self) -> bytes | None:
@@ -88,8 +90,8 @@ class Connection:
                 self._check_whole()
                 return None
             self._assembler.feed(data)
-            self._budget.hold(self, self._assembler.buffered)
-        self._budget.hold(self, self._assembler.buffered)
+            self.budget.hold(self, self._assembler.buffered)
+        self.budget.hold(self, self._assembler.buffered)
         return record
 
     async def _read(self, deadline: float | None) -> bytes:

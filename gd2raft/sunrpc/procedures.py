@@ -33,7 +33,6 @@ from gd2raft.sunrpc.oncrpc import (
     encode_success,
 )
 from gd2raft.sunrpc.recent_clients import RecentClients
-from gd2raft.sunrpc.socket_owner import is_of_root
 from gd2raft.sunrpc.xdr import Reader, XdrError, printable
 
 CALLBACK_PROGRAM, CALLBACK_VERSION, CALLBACK_FETCHSPEC = 52743234, 1, 1
@@ -160,7 +159,7 @@ class Procedures:
         if args.key in connection.dropped:
             return m.getspec_refused(errno.ENOENT)
         info = connection.info
-        if info.is_local and not self._note_user(connection):  # Only root may receive passwords.
+        if info.is_local and not connection.of_root:  # Only root may receive passwords.
             info = msgspec.structs.replace(info, is_local=False)
         request = GetspecRequest(args.key, args.flags, args.xdata, info)
         if not info.is_local:
@@ -203,7 +202,6 @@ class Procedures:
     async def sign_in(self, connection: Connection, args: m.SigninArgs) -> bytes:
         if not self._is_welcome(connection, "sign-in", args.brick):
             return m.portmap_result(-1, errno.EPERM)
-        self._note_user(connection)
         if not args.brick or not 0 < args.port <= PORT_MAX:
             return m.portmap_result(-1, errno.EINVAL)
         if not self.backend.sign_in(connection.info, args.brick, args.port, args.pid):
@@ -236,25 +234,14 @@ class Procedures:
             )
         return connection.info.is_local
 
-    def _note_user(self, connection: Connection) -> bool:
-        """Return whether the client runs as root, and cache the result.
-
-        Look this up at a process's first request. By its last request the process may have exited,
-        and the kernel then no longer knows who owned the socket.
-        """
-        if connection.of_root is None:
-            connection.of_root = is_of_root(connection.info)
-        return connection.of_root
-
     def _is_ours(self, connection: Connection, what: str) -> bool:
         """Return whether the caller is a local GlusterFS process. Any user can connect."""
-        ours = connection.info.is_local and self._note_user(connection)
-        if not ours:
+        if not connection.of_root:
             self._log.warning(
                 f"{what} refused: the caller is not a GlusterFS process on this machine",
                 **connection.log_fields,
             )
-        return ours
+        return connection.of_root
 
 
 class Procedure(NamedTuple):

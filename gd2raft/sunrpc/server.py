@@ -11,6 +11,7 @@ import asyncio
 import contextlib
 import functools
 import itertools
+import os
 import socket
 import time
 from collections.abc import Awaitable, Callable, Collection, Sequence
@@ -19,6 +20,7 @@ import msgspec
 from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.core.security.buffer_budget import BufferBudget
+from gd2raft.core.security.connection_shares import ConnectionShares, TurnedAway
 from gd2raft.sunrpc.addresses import describe, is_local_address, keep_alive
 from gd2raft.sunrpc.backend import (
     Backend,
@@ -34,6 +36,7 @@ from gd2raft.sunrpc.lookups import Lookups
 from gd2raft.sunrpc.oncrpc import CALL, message_type
 from gd2raft.sunrpc.procedures import Procedures, fetchspec, spec_hash, statedump
 from gd2raft.sunrpc.records import RecordError
+from gd2raft.sunrpc.socket_owner import user_of
 from gd2raft.sunrpc.xdr import XdrError
 from gd2raft.tasks import Tasks, cancel_tasks, loop_time
 
@@ -73,17 +76,18 @@ class SunRpcServer:
         self._ids = itertools.count(1)
         self._connections: dict[int, Connection] = {}
         self._budget = BufferBudget(self._limits.buffered_bytes_max)
+        self._own_budget = BufferBudget(self._limits.buffered_bytes_max)
+        self._others = ConnectionShares[Connection]()
+        self.turned_away = TurnedAway("the connections of GlusterFS clients")
         self._tasks = Tasks()
-        self._adopting = 0
         self._closing = False
         self._refusal_logged_at = float("-inf")
 
     async def adopt(self, sock: socket.socket) -> None:
         """Start serving an accepted, unread socket in a new task and return. Never raises."""
-        if not self._has_room():
+        if self._closing:
             sock.close()
             return
-        self._adopting += 1
         try:
             sock.setblocking(False)
             unix = sock.family == socket.AF_UNIX
@@ -93,8 +97,6 @@ class SunRpcServer:
             sock.close()
             self._log.debug("connection lost before it was served", cause=str(error))
             return
-        finally:
-            self._adopting -= 1
         self._tasks.spawn(self.serve(reader, writer))
 
     def protocol(self) -> asyncio.Protocol:
@@ -138,7 +140,7 @@ class SunRpcServer:
     def _open(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> Connection | None:
-        if not self._has_room():
+        if self._closing:
             return None
         sock: socket.socket = writer.get_extra_info("socket")
         try:
@@ -147,28 +149,40 @@ class SunRpcServer:
         except OSError as error:
             self._log.debug("connection lost before it was served", cause=str(error))
             return None
-        connection = Connection(info, reader, writer, self._limits, time.time(), self._budget)
+        # The kernel knows the owner of a socket only for as long as the process lives.
+        user = user_of(info) if info.is_local else None
+        of_root = user in (0, os.geteuid())
+        budget = self._own_budget if of_root else self._budget
+        connection = Connection(info, reader, writer, self._limits, time.time(), budget, of_root)
+        # A local user can choose among many loopback addresses.
+        caller = f"the local user {user}" if info.is_local else info.peer_host
+        if not of_root and not self._make_room(caller, connection):
+            return None
         self._connections[info.id] = connection
         self._log.debug(
             "GlusterFS RPC connection opened", **connection.log_fields, local=info.is_local
         )
         return connection
 
-    def _has_room(self) -> bool:
-        if self._closing:
-            return False
-        if len(self._connections) + self._adopting < self._limits.connections_max:
+    def _make_room(self, caller: str, connection: Connection) -> bool:
+        """Count a connection against the limit, and return whether it may stay."""
+        self._others.add(caller, connection)
+        if len(self._others) <= self._limits.connections_max:
             return True
+        closed = self._others.take_newest(caller)
+        closed.abort()
         now = loop_time()
+        self.turned_away.note(self._others, now)
         # Keep a flood of refused clients from flooding the log.
         if now - self._refusal_logged_at > _REFUSAL_LOG_S:
             self._refusal_logged_at = now
             self._log.warning(
-                "too many GlusterFS connections, new ones are refused; check which machines "
-                "connect to the client port, and spread the mounts over more peers",
+                "too many GlusterFS connections, so the machine with the most is refused; check "
+                "that machine, or spread the mounts over more peers",
                 connections_max=self._limits.connections_max,
+                cause=self.turned_away.problem(now),
             )
-        return False
+        return closed is not connection
 
     async def _converse(self, connection: Connection) -> None:
         while (record := await connection.receive()) is not None:
@@ -183,7 +197,8 @@ class SunRpcServer:
     async def _forget(self, connection: Connection) -> None:
         del self._connections[connection.info.id]
         self._lookups.forget(connection)
-        self._budget.hold(connection, 0)
+        self._others.discard(connection)
+        connection.budget.hold(connection, 0)
         if self._closing:
             connection.abort()
             return

@@ -18,16 +18,11 @@ _REQUEST = struct.Struct(f"=BBxxI{_ENDS.size}sIII")  # inet_diag_req_v2
 _ANSWER = struct.Struct("=4x2s2s44x12xII")  # From inet_diag_msg: ports, uid, inode
 
 
-def is_of_root(info: ConnectionInfo) -> bool:
-    """Return whether the local client runs as root or as this daemon's user.
+def user_of(info: ConnectionInfo) -> int | None:
+    """Return the uid of a local client, or None if it cannot be determined.
 
     The user of a unix socket was checked when it was accepted (see daemon/glusterd_socket.py).
     """
-    return user_of(info) in (0, os.geteuid())
-
-
-def user_of(info: ConnectionInfo) -> int | None:
-    """Return the uid of a local client, or None if it cannot be determined."""
     if info.is_unix:
         return os.geteuid()
     user = by_sock_diag(info)

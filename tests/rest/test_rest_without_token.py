@@ -12,12 +12,13 @@ from typing import Any
 
 import pytest
 from kit.waiting import until
-from rest_kit import OTHER, PEER, SECRET, Rest, read_answer
+from rest_kit import OTHER, PEER, SECRET, Rest, make_token, read_answer
 
 from gd2raft import config
 from gd2raft.core.security import login_limit
 from gd2raft.rest.backend import Limits
 from gd2raft.rest.proxies import Sender, sender_of
+from gd2raft.tasks import loop_time
 
 MakeRest = Callable[..., Rest]
 LOGIN = {"secret": SECRET.decode()}
@@ -55,21 +56,48 @@ def test_answered_requests_return_their_bytes(make_rest: MakeRest) -> None:
             assert read_answer(sock).status == 200
 
 
-def test_the_connection_limit_applies_to_connections_from_the_tls_port(make_rest: MakeRest) -> None:
+@pytest.mark.parametrize("through_tls_port", [False, True])
+def test_a_stalled_request_without_a_token_makes_room_for_a_new_one(
+    make_rest: MakeRest, through_tls_port: bool
+) -> None:
     rest = make_rest(Limits(connections_max=1, body_s=600))
-    ours, theirs = socket.socketpair()
-    with rest.connect() as busy, ours:
+    with rest.connect() as busy:
         busy.sendall(
             b"POST /ui/session HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n"
         )
         assert busy.recv(100).startswith(b"HTTP/1.1 100")
+        with adopted(rest) if through_tls_port else rest.connect() as sock:
+            sock.sendall(request("/v1/volumes"))
+            assert read_answer(sock).status == 200
+        with contextlib.suppress(ConnectionResetError):
+            assert busy.recv(100) == b""
+    assert "holds the most (1)" in rest.do(lambda: rest.server.turned_away.problem(loop_time()))
 
-        async def adopt() -> None:
-            await asyncio.get_running_loop().connect_accepted_socket(rest.server.protocol, theirs)
 
-        rest.wait(adopt())
-        ours.settimeout(30)
-        assert read_answer(ours).error["fields"]["code"] == "too-many-connections"
+def test_the_connection_limit_applies_to_connections_from_the_tls_port(make_rest: MakeRest) -> None:
+    rest = make_rest(Limits(connections_max=1))
+    with rest.connect() as busy:
+        busy.sendall(request("/v1/watch"))
+        assert busy.recv(12) == b"HTTP/1.1 200"
+        with adopted(rest) as sock:
+            assert read_answer(sock).error["fields"]["code"] == "too-many-connections"
+
+
+def request(path: str) -> bytes:
+    token = make_token("GET", path)
+    return f"GET {path} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {token}\r\n\r\n".encode()
+
+
+def adopted(rest: Rest) -> socket.socket:
+    """Return a connection that the server has taken over as it does from the TLS port."""
+    ours, theirs = socket.socketpair()
+
+    async def adopt() -> None:
+        await asyncio.get_running_loop().connect_accepted_socket(rest.server.protocol, theirs)
+
+    rest.wait(adopt())
+    ours.settimeout(30)
+    return ours
 
 
 def test_failed_logins_are_limited_for_each_address(

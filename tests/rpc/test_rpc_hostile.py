@@ -23,6 +23,7 @@ from gd2raft.rpc.hello import JoinDial, key_id_of
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.opening import dial
 from gd2raft.rpc.server import RpcServer
+from gd2raft.tasks import loop_time
 
 
 async def works(server: RpcServer) -> None:
@@ -212,6 +213,28 @@ def test_members_past_the_connection_limit_are_closed() -> None:
             second = await dial(server.address, policy("second"), Endpoint({}))
             await asyncio.wait_for(second.wait_closed(), 30)
             assert (await first.call(ECHO, Say("x"), timeout_s=30)).text == "x"
+
+    run(main())
+
+
+def test_callers_in_join_mode_take_no_slot_of_a_member_or_of_another_machine() -> None:
+    async def main() -> None:
+        rules = policy("peer-b", accept_join=lambda info: None)
+        async with serving(limits=RpcLimits(connections_max=3), rules=rules) as server:
+
+            async def joined(source: str) -> Connection:
+                return await dial(
+                    server.address, policy(), Endpoint({}), join=JoinDial(), local_address=source
+                )
+
+            greedy = [await joined("127.14.0.2") for _ in range(3)]
+            await until(lambda: len(server.connections) == 3)
+            other = await joined("127.14.0.3")
+            await asyncio.wait_for(greedy[-1].wait_closed(), 30)
+            assert "127.14.0.2 holds the most" in server.turned_away.problem(loop_time())
+            async with dialled(server) as member:
+                assert (await member.call(ECHO, Say("x"), timeout_s=30)).text == "x"
+            assert not other.closed
 
     run(main())
 

@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from gd2raft.sunrpc.addresses import describe
-from gd2raft.sunrpc.socket_owner import by_sock_diag, by_table, is_of_root
+from gd2raft.sunrpc.socket_owner import by_sock_diag, by_table, user_of
 
 pytestmark = pytest.mark.fast
 NOBODY = 65534
@@ -31,15 +31,15 @@ def test_the_user_of_a_connection_is_found(host, user):
     client, info = connected(host, user)
     with client:
         assert (by_sock_diag(info), by_table(info)) == (user, user)
-        assert is_of_root(info) is (user == 0)
+        assert user_of(info) == user
 
 
 def test_a_closed_connection_is_not_attributed_to_a_new_listener_on_its_port():
     client, info = connected("127.0.0.1", os.geteuid())
     client.close()
-    assert not is_of_root(info)
+    assert user_of(info) is None
     with socket.create_server(("127.0.0.1", 0)) as listener:
         info = type(info)(
             1, "127.0.0.1", listener.getsockname()[1], "127.0.0.1", True, local_port=1
         )
-        assert not is_of_root(info)
+        assert user_of(info) is None

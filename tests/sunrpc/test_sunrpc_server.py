@@ -14,12 +14,14 @@ from sunrpc_kit import DUMP, HANDSHAKE, PORTMAP, Client, getspec_args, opaque, r
 from waiting import until
 
 from gd2raft.core.addresses import canonical
+from gd2raft.sunrpc import server
 from gd2raft.sunrpc.addresses import is_local_address
 from gd2raft.sunrpc.backend import GetspecReply, GetspecRequest, Limits
 from gd2raft.sunrpc.oncrpc import encode_call
 from gd2raft.sunrpc.procedures import fetchspec
 from gd2raft.sunrpc.records import frame
 from gd2raft.sunrpc.server import SunRpcServer
+from gd2raft.tasks import loop_time
 
 pytestmark = pytest.mark.fast
 
@@ -252,9 +254,12 @@ def test_callbacks_to_a_stuck_reader_do_not_pile_up() -> None:
     asyncio.run(main())
 
 
-def test_connections_over_the_limit_are_refused_and_freed_slots_are_reused() -> None:
+def test_connections_over_the_limit_are_refused_and_freed_slots_are_reused(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     async def main() -> None:
         async with running(Limits(connections_max=2)) as h:
+            monkeypatch.setattr(server, "user_of", lambda info: 65534)
             first, second = await h.client(), await h.client()
             assert await first.alive() and await second.alive()
             assert await (await h.client()).closed_by_server()
@@ -262,7 +267,13 @@ def test_connections_over_the_limit_are_refused_and_freed_slots_are_reused() -> 
             assert len(h.log.at("warning")) == 1, "a storm of refusals is one line"
             first.close()
             await until(lambda: len(h.server.clients()) == 1, "room")
-            assert await (await h.client()).alive()
+            third = await h.client()
+            assert await third.alive()
+            assert "the local user 65534 holds" in h.server.turned_away.problem(loop_time())
+
+            monkeypatch.undo()
+            own = [await h.client() for _ in range(3)]
+            assert all([await client.alive() for client in (*own, second, third)])
 
     asyncio.run(main())
 

@@ -72,7 +72,7 @@ def gluster_of(pool: Pool, number: int) -> Reconciler:
         view=known.view,
         peer_id=known.peer_id,
         state_dir=Path("/var/lib/glusterd"),
-        processes=SimpleNamespace(inherited=SimpleNamespace(elsewhere=())),
+        processes=SimpleNamespace(inherited=SimpleNamespace(elsewhere=()), status=processes.status),
         started_volumes=lambda: gluster.started_volumes(),
         bricks=lambda volume: [b for b in volume.bricks() if b.peer_id == known.peer_id],
         instance=lambda factory: factory(context),

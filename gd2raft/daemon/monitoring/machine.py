@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
 
 from gd2raft import tasks
 from gd2raft.certificates import own_certificate
 from gd2raft.config import Config
+from gd2raft.core.security.connection_shares import TurnedAway
 from gd2raft.core.wording import some
 from gd2raft.devices.manager import Storage
 from gd2raft.gluster import crash_note
@@ -29,6 +31,7 @@ HANG_S = 5.0
 """Until a disk has been silent for this long, it counts as busy, and the previous result applies."""
 TASK_FAILING = "TASK_FAILING"
 HTTPS_CERTIFICATE = "HTTPS_CERTIFICATE"
+CONNECTIONS_REFUSED = "CONNECTIONS_REFUSED"
 SERVER_QUORUM_LOST = "SERVER_QUORUM_LOST"
 
 
@@ -61,6 +64,14 @@ class Machine:
         self._processes = processes
         self._quorum = quorum
         self._storage = storage
+        self._sources: list[tuple[str, Callable[[], str]]] = []
+
+    def report(self, code: str, problem: Callable[[], str]) -> None:
+        """Add a source of notices. `problem` must not block, and returns "" if there is none."""
+        self._sources.append((code, problem))
+
+    def report_refusals(self, turned_away: TurnedAway) -> None:
+        self.report(CONNECTIONS_REFUSED, lambda: turned_away.problem(tasks.loop_time()))
 
     async def notices(self, *, patient: bool = False) -> list[methods.Notice]:
         """Return the notices. A `patient` caller waits until a silent disk counts as hung."""
@@ -74,7 +85,8 @@ class Machine:
             )
             found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
         found = [*found, *_failing_tasks(peer.name if peer else me)]
-        found += _of_storage(peer.name if peer else me, self._storage.problems())
+        reported = [(code, text) for code, source in self._sources if (text := source())]
+        found += _by_code(peer.name if peer else me, [*self._storage.problems(), *reported])
         if problem := self._quorum.problem():
             text = f"peer {peer.name if peer else me} {problem}"
             found.append(machine.MachineNotice(SERVER_QUORUM_LOST, text))
@@ -156,7 +168,7 @@ class Machine:
         ]
 
 
-def _of_storage(peer_name: str, problems: list[tuple[str, str]]) -> list[machine.MachineNotice]:
+def _by_code(peer_name: str, problems: list[tuple[str, str]]) -> list[machine.MachineNotice]:
     """Return one notice per code, because a peer stores only one condition for each."""
     texts: dict[str, list[str]] = {}
     for code, text in problems:

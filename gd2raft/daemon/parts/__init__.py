@@ -60,6 +60,7 @@ from gd2raft.daemon.step_context import StepDependencies
 from gd2raft.devices.manager import MOUNTS, Storage
 from gd2raft.extension.controller import AnyController, Controller
 from gd2raft.gluster import tls_files
+from gd2raft.gluster.broken_graphs import VOLUME_NOT_SERVED, BrokenGraphs
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.glusterd_files import keeper
 from gd2raft.gluster.hooks import Hooks
@@ -264,6 +265,9 @@ class Parts:
             lookups=self.local.features.lookups,
         )
         self.local.gluster.server = self.sunrpc
+        self.machine.report(VOLUME_NOT_SERVED, self.local.context.instance(BrokenGraphs).problems)
+        for server in (self.sunrpc, self.rest, self.link.rpc):
+            self.machine.report_refusals(server.turned_away)
         self.stale = stale_volfiles.StaleVolfiles(
             pool,
             self.link.peers,
@@ -404,6 +408,8 @@ class Parts:
 
     def _process_changed(self, key: str) -> None:
         self.local.gluster.rebalances.process_changed(key)
+        if self.local.processes.status(key).failed_xlator:
+            self.local.gluster.changed(())  # A shared service now leaves that volume out.
         self.observer.process_changed()
         self.local.generations.wake()
         self.glusterd_files.process_changed()

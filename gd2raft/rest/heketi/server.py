@@ -98,6 +98,7 @@ class HeketiServer:
     async def answer(self, call: Call) -> Reply:
         """Answer a request. The caller passes a raised CommandError to replies.error_reply."""
         call.user = self._authenticated(call)
+        call.note_user()
         path = _SLASHES.sub("/", call.raw_path).rstrip("/")
         try:
             endpoint, call.fields = self._router.find(call.method, path)

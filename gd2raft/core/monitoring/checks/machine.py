@@ -118,6 +118,23 @@ MOUNT_SHOWS_PASSWORD = Code(
     "`gd2 volume rekey gluster_shared_storage force`, which remounts it on all peers and interrupts "
     "SMB shares. For a secondary volume, restart the session, and then rotate that volume's password.",
 )
+CONNECTIONS_REFUSED = Code(
+    "CONNECTIONS_REFUSED",
+    Severity.WARNING,
+    "A peer has refused or closed connections in the last five minutes, because callers without "
+    "credentials have reached a [limit](../rest.md#limits). The pool's own processes are not affected.",
+    "Find out why the named machine holds so many connections, and block it if they are not needed. "
+    "If many machines hold a few each, spread their mounts over more peers.",
+)
+VOLUME_NOT_SERVED = Code(
+    "VOLUME_NOT_SERVED",
+    Severity.WARNING,
+    "GlusterFS cannot start a volume's graph in a brick or a service. The other volumes are served "
+    "without it. Without the quota daemon, writes below this volume's limits fail.",
+    "Reset or correct the option that the finding names. Any change of the volume makes the daemon "
+    "try again.",
+    "gd2 volume info",
+)
 PROCESS_OUTDATED = Code(
     "PROCESS_OUTDATED",
     Severity.INFO,
