@@ -82,17 +82,17 @@ func main() {
 	client := api.NewAPIClient(configuration).DefaultAPI
 	ctx := context.WithValue(context.Background(), api.ContextAccessToken, os.Args[2])
 
-	create := api.VolumeCreateRequest{}
+	create := api.VolumeCreate{}
 	create.SetName("made")
 	create.SetBricks([]string{os.Args[3]})
 	create.SetForce(true)
-	execute("dry run", client.VolumeCreate(ctx).VolumeCreateRequest(create).DryRun(true))
-	execute("create", client.VolumeCreate(ctx).VolumeCreateRequest(create))
+	execute("dry run", client.VolumeCreate(ctx).VolumeCreate(create).DryRun(true))
+	execute("create", client.VolumeCreate(ctx).VolumeCreate(create))
 	execute("start", client.VolumeStart(ctx, "made"))
-	set := api.VolumeSetRequest{}
+	set := api.VolumeSet{}
 	set.SetOptions(map[string]string{"performance.cache-size": "64MB"})
-	execute("set", client.VolumeSet(ctx, "made").VolumeSetRequest(set))
-	execute("plan", client.VolumeRepairPlan(ctx, "data").VolumeRepairPlanRequest(api.VolumeRepairPlanRequest{}))
+	execute("set", client.VolumeSet(ctx, "made").VolumeSet(set))
+	execute("plan", client.VolumeRepairPlan(ctx, "data").RepairPlanRequest(api.RepairPlanRequest{}))
 
 	var reads map[string][]string
 	listed, _ := os.ReadFile(os.Args[4])
