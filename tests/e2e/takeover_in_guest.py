@@ -83,6 +83,15 @@ def holds(cluster: Cluster, source: str, text: str, directory: str = "") -> None
         until(readable, f"{source}/{directory} holds {text!r}", WAIT_S, every=1.0)
 
 
+def take_over(cluster: Cluster) -> None:
+    first, second = cluster.peers
+    token = cluster.take_over(first)
+    cluster.until_adopted(first, "v")
+    cluster.take_over(second, token)
+    cluster.until_adopted(second, "v")
+    cluster.take_over(second)  # This returns when the pool has recorded it.
+
+
 def power_off(peer: Host) -> None:
     """Kill everything, and undo the mounts and activations that a daemon has to repeat."""
     machine.kill_everything(peer)
@@ -118,9 +127,7 @@ def test_snapshots_clones_and_restored_volumes_are_taken_over_and_handed_back(
     gluster("snapshot config v snap-max-hard-limit 20")
     gluster("volume set v features.uss on")
 
-    cluster.take_over(second, cluster.take_over(first))
-    until(lambda: "Started" in cluster.gluster("volume", "info", check=False), "an answer", WAIT_S)
-    cluster.until_adopted(first, "v")
+    take_over(cluster)
     assert gluster("snapshot list").split() == ["kept", "deleted"]
     assert "snap-max-hard-limit : 20" in gluster("snapshot config v")
     holds(cluster, "v", "kept", ".snaps/kept")
@@ -228,9 +235,7 @@ def test_an_undo_writes_the_same_files_as_glusterd(cluster: Cluster) -> None:
             cluster.gluster(*words.split())
 
     create("v")
-    cluster.take_over(second, cluster.take_over(first))
-    cluster.until_adopted(second, "v")
-    cluster.take_over(second)  # This returns when the pool has recorded it.
+    take_over(cluster)
     create("w")
 
     # A peer that changes its mind must find its logical volumes by the names in the pool's records.
