@@ -109,14 +109,15 @@ def bundled_requirements() -> str:
 
 def dependencies() -> list[Path]:
     requirements = bundled_requirements()
-    directory = (
-        KEPT / hashlib.sha256(f"{sys.version_info[:2]} {requirements}".encode()).hexdigest()[:16]
-    )
-    if not directory.exists():
+    of_lock = KEPT / hashlib.sha256(requirements.encode()).hexdigest()[:16]
+    directory = of_lock / f"built-with-{sysconfig.get_python_version()}"
+    if not of_lock.exists():
         shutil.rmtree(KEPT, ignore_errors=True)
-        KEPT.mkdir(parents=True)
+        of_lock.mkdir(parents=True)
+    if not directory.exists():
         (KEPT / "requirements.txt").write_text(requirements)
         new = KEPT / "new"
+        shutil.rmtree(new, ignore_errors=True)
         words = [*PIP, "--require-hashes", f"--wheel-dir={new}", f"-r{KEPT}/requirements.txt"]
         if not from_downloads(words):
             print("bundle: fetching the locked wheels (once)", file=sys.stderr)

@@ -13,6 +13,7 @@ upgrade. Files that are the same for several versions are stored once, in `share
 from __future__ import annotations
 
 import gzip
+import io
 import os
 import platform
 import re
@@ -68,7 +69,7 @@ def wheels_for(python: tuple[int, int], here: list[Path]) -> list[Path]:
     needed = bundle.needed(python)
     universal = set(filter(is_universal, needed))
     same = [wheel for wheel in here if bundle.normal(wheel.name.split("-")[0]) in universal]
-    directory = here[0].parent.with_name(f"{here[0].parent.name}-for-{names(python)}")
+    directory = here[0].parent.with_name(f"for-{names(python)}")
     if not directory.exists():
         print(f"package: fetching wheels for Python {names(python)} (once)", file=sys.stderr)
         download(bundle.locked(needed - universal), python, directory)
@@ -170,7 +171,11 @@ def files_of_the_machine(root: Path, own: Path) -> None:
 
 
 def packed(data: bytes) -> bytes:
-    return gzip.compress(data, 9, mtime=0)
+    """Compress with the same header on every Python, which `gzip.compress` does not write."""
+    result = io.BytesIO()
+    with gzip.GzipFile(fileobj=result, mode="wb", mtime=0) as file:
+        file.write(data)
+    return result.getvalue()
 
 
 def write(path: Path, data: bytes) -> None:
