@@ -16,7 +16,7 @@ from bench.rig.namespaces import Host
 from gd2raft import __version__
 
 PEERS = 2
-INSTALL_S = 300.0
+INSTALL_S = 500.0  # The first package of a checkout downloads wheels for five Pythons.
 NEWER = f"{__version__}.1"
 NAMES = f"gd2raft-{__version__}", f"gd2raft-{NEWER}"
 GLUSTERD_INFO = "/var/lib/glusterd/glusterd.info"
