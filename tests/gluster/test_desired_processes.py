@@ -6,7 +6,7 @@ import random
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 import msgspec
 import pytest
@@ -66,8 +66,7 @@ def desired_of(known: KnownPool, rebalances: Any) -> DesiredProcesses:
     quorum = ServerQuorum(
         membership=known,
         running=lambda path: False,
-        ping=AsyncMock(),
-        machines=Mock(),
+        links=Mock(),
         on_change=lambda: None,
     )
     return DesiredProcesses(

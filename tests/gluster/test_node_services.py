@@ -14,6 +14,7 @@ import gd2volgen
 from gd2raft.core import model
 from gd2raft.features.quota import quotad
 from gd2raft.gluster.volgen_input import Describer
+from gd2raft.process.specs import ProcessStatus
 from gd2raft.takeover import quotad_filter
 
 sys.path.append(str(Path(__file__).parents[1] / "commands"))
@@ -43,7 +44,9 @@ def digests(pool: Pool) -> dict[str, str]:
         peer_id=peer_id(1),
         state_dir="/w",
         mounts=SimpleNamespace(host="h", port=1),
-        processes=SimpleNamespace(inherited=SimpleNamespace(elsewhere=())),
+        processes=SimpleNamespace(
+            inherited=SimpleNamespace(elsewhere=()), status=lambda key: ProcessStatus(key=key)
+        ),
         started_volumes=lambda: [v for v in view.volumes() if v.state is model.VolumeState.STARTED],
         instance=lambda factory: factory(context),
     )

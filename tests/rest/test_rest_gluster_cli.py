@@ -25,7 +25,7 @@ from gd2raft.rest.backend import BrickFacts
 from gd2raft.rest.schemas import BrickStatus, VolumeInfo
 from gd2raft.sunrpc.backend import Caller, ConnectionInfo
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
-from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
+from gd2raft.sunrpc.xdr import Reader, Writer
 
 pytestmark = pytest.mark.fast
 
@@ -290,8 +290,10 @@ def test_get_state_counts_the_clients_only_of_a_brick_that_has_some(rest: Rest) 
 
 
 def test_texts_that_are_not_utf8_are_refused() -> None:
-    with pytest.raises(XdrError, match="UTF-8"):
-        wire.decode(START, bytes(Writer().opaque(encode_dict({"volname": b"\xff\0"}))))
+    sent = {"volname": b"\xff\0", "path": b"/\xe9\0"}
+    values = wire.decode(START, bytes(Writer().opaque(encode_dict(sent))))
+    assert wire.not_text(values, ("path",)) == "\\xff"
+    assert wire.not_text(values, ("path", "volname")) == ""
 
 
 @pytest.mark.parametrize("sent", [b" c:/ta ", b"\x90\xfe c:/ta ", b"c c:/ta \x95", b"c c:/t\x95"])

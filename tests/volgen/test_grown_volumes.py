@@ -13,7 +13,7 @@ from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 import msgspec
 import pytest
@@ -83,7 +83,7 @@ def gluster_of(pool: Pool, number: int) -> Reconciler:
         features=FeatureServices(context, (), registry().volfiles),
         misplaced=lambda: False,
         stale=lambda path: False, certificates=VolumeTls(Path("/nowhere"), known),
-        quorum=ServerQuorum(membership=known, running=lambda path: False, ping=AsyncMock(), machines=Mock(), on_change=lambda: None),
+        quorum=ServerQuorum(membership=known, running=lambda path: False, links=Mock(), on_change=lambda: None),
     )  # fmt: skip
     return gluster
 
