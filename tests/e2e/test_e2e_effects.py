@@ -225,7 +225,7 @@ def test_a_schedule_goes_ahead_despite_a_warning_and_records_it(site: Site) -> N
     until(lambda: site.peer.get("/v1/snapshots"), "the snapshot is taken", WAIT_S)
     until(lambda: "probe warns" in site.pool.leader().log_tail(), "the warning is logged")
     site.says("refuse", "ContentsReplaced")
-    (name,) = site.peer.gd2_done("snapshot", "list").out.split()
+    name = site.peer.get("/v1/snapshots")[0]["snaps"][0]["snapinfo"]["name"]
     site.peer.gd2_done("volume", "stop", "v")
     for words in (("restore", name), ("clone", "w", name)):
         assert "probe refuses" in site.gd2("snapshot", *words)

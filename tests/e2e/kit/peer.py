@@ -5,7 +5,6 @@ Tests start and kill it, and query it as users do: over REST and with `gd2`.
 
 from __future__ import annotations
 
-import contextlib
 import http.client
 import json
 import os
@@ -331,17 +330,25 @@ class Peer:
         return f"<peer {self.address}>"
 
 
+ON_TERMINAL = """
+import contextlib, os, subprocess, sys
+ours, theirs = os.openpty()
+os.write(ours, sys.argv[1].encode() + b"\\n")
+code = subprocess.call(sys.argv[2:], timeout=90, stdin=theirs, stdout=theirs, stderr=theirs)
+os.close(theirs)
+with contextlib.suppress(OSError):
+    while more := os.read(ours, 4096):
+        sys.stdout.buffer.write(more)
+sys.exit(code)
+"""
+
+
 def at_terminal(peer: Peer, answer: str, *words: str) -> tuple[int, str]:
-    """Run gd2 on a pseudo-terminal, and return its exit code and output."""
-    ours, theirs = os.openpty()
+    """Run gd2 on a pseudo-terminal, and return its exit code and output.
+
+    It runs on the peer's machine, because the address of a peer in a namespace exists only there.
+    """
     options = [f"--endpoints=http://{peer.address}:{REST_PORT}", f"--secret-file={peer.state}/auth"]
-    os.write(ours, f"{answer}\n".encode())
-    streams = {"stdin": theirs, "stdout": theirs, "stderr": theirs}
-    code = subprocess.call([BIN / "gd2", *options, *words], timeout=90, **streams)
-    os.close(theirs)
-    shown = b""
-    with contextlib.suppress(OSError):
-        while more := os.read(ours, 4096):
-            shown += more
-    os.close(ours)
-    return code, " ".join(shown.decode().split())
+    command = [sys.executable, "-c", ON_TERMINAL, answer, BIN / "gd2", *options, *words]
+    done = peer.machine.run(list(map(str, command)), 100.0)
+    return done.returncode, " ".join(done.stdout.split())
