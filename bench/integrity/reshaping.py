@@ -119,7 +119,10 @@ def exchange_brick(cell: Cell) -> None:
 
 def _replace(cell: Cell) -> None:
     old = cell.pool.bricks_of(cell.volume)[cell.victim]
-    (new,) = cell.pool.new_bricks(cell.volume, range(cell.victim, cell.victim + 1), "-new")
+    # On another peer, the brick gives the workload a new graph, whose first write can race self-heal.
+    has_free_peer = cell.kind.sharded and cell.kind.width < len(cell.pool.hosts)
+    place = cell.kind.width if has_free_peer else cell.victim
+    (new,) = cell.pool.new_bricks(cell.volume, range(place, place + 1), "-new")
     cell.change_bricks("volume", "replace-brick", cell.volume, old, new, "commit", "force")
 
 
