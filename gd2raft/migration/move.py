@@ -119,7 +119,7 @@ class Move(contextlib.ExitStack):
         on_source, on_target = self._healthy_on_both(name)
         self._check_unused(on_source, own_descriptors=0)
         # A program that opened the file before it left the target still has that deleted copy. If
-        # the file returned, its client would see no reason to open it again, and lose every write.
+        # the file returned, its client might not open it again, and would then lose its writes.
         if any(status.number(DESCRIPTORS) for status in on_target):
             raise InUse("a program has kept it open since it left the set that it would return to")
         self.find_names(name, on_source[0])
