@@ -169,6 +169,24 @@ def test_the_preview_says_that_a_clone_loses_its_files_and_its_source_does_not()
     assert storage(pool, "volume-delete", volume="v").startswith("leaves the files on node1:/b")
 
 
+def test_a_clone_stays_while_its_file_system_holds_something_else() -> None:
+    pool = started(3, replica=3)
+    do(pool, "volume-clone", volume="v", name="w")
+    path = next(volume(pool, "w").bricks()).path
+    mount = path.rpartition("/")[0]
+    pool.volume("other", f"node1:{mount}/other")
+    assert "of volume other" in refusal(pool, "volume-delete", volume="w", force=True).message
+    do(pool, "volume-delete", volume="other")
+    do(pool, "volume-start", volume="w")
+    move = {"src_peerid": "node1", "src_brickpath": path, "dst_peerid": "node1"}
+    error = refusal(pool, "volume-replace-brick", volume="w", **move, dst_brickpath=f"{mount}/new")
+    assert f"also holds brick {mount}/new" in error.message
+    do(pool, "volume-stop", volume="w")
+    assert pool.plan("volume-delete", volume="w")
+    do(pool, "device-add", peer="node1", device=f"{mount}/images", provisioner="loop")
+    assert "also holds device" in refusal(pool, "volume-delete", volume="w").message
+
+
 def test_damage_travels_with_a_snapshot_until_a_deep_check() -> None:
     pool = started(3, replica=3)
     take(pool, "good")

@@ -13,6 +13,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.guards.effects import BricksGivenUp, DisksGivenUp, Fate
 from gd2raft.core.guards.harms import Concern, Harm
+from gd2raft.core.paths import within
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY
@@ -69,6 +70,24 @@ def register(sources: Iterable[HoldingSource]) -> None:
 def on_disks(view: model.View, disks: DisksGivenUp) -> list[Holding]:
     finders = [source.on_disks for source in _SOURCES if source.on_disks]
     return [holding for find in finders for holding in find(view, disks)]
+
+
+def beside_brick(view: model.View, effect: BricksGivenUp, brick: model.Brick) -> Iterator[str]:
+    """Yield the other bricks and the devices on the file system that is destroyed with a brick."""
+    if effect.fates[brick.id] not in (Fate.DESTROYED, Fate.DESTROYED_LATER):
+        return
+    copy = disk_copies.under(view, brick)
+    mount = copy.mount if copy else brick.path.rpartition("/")[0]
+    leaving = {each.id for each in effect.bricks}
+    for path, claim in view.bricks_near(brick.peer_id, mount):
+        if within(mount, path) and claim.brick not in leaving and not claim.leaving:
+            yield f"brick {path} of volume {claim.volume}"
+    for new in effect.after.bricks() if effect.after else ():
+        if new.peer_id == brick.peer_id and within(mount, new.path):
+            yield f"brick {new.path} of volume {effect.volume.name}"
+    for device in devices.of_peer(view, brick.peer_id):
+        if device.path == mount or within(mount, device.path):
+            yield f"device {device.path}"
 
 
 def on_brick(

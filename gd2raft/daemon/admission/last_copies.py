@@ -49,6 +49,20 @@ def _preceded(plan: Plan, checks: tuple[Barrier, ...]) -> Plan:
     return replace(plan, before=(*checks, *plan.before), changes=tuple(changes))
 
 
+def _check_neighbours(view: View, effect: BricksGivenUp, request: Request, plan: Plan) -> Plan:
+    """Nothing overrides this, because the administrator has not named what would be lost."""
+    for brick in effect.bricks:
+        if other := next(holdings.beside_brick(view.glance, effect, brick), ""):
+            raise Refused(
+                f"the file system of brick {brick_name(view, brick)} would be destroyed, but it "
+                f"also holds {other}",
+                hint="move that to another disk or remove it first",
+                code="has-bricks",
+                http=403,
+            )
+    return plan
+
+
 def _check_disks(view: View, effect: DisksGivenUp, request: Request, plan: Plan) -> Plan:
     """Not even `force` drops a last copy, because the disk may still work or return."""
     is_peer = effect.device is None
@@ -111,6 +125,11 @@ async def _warn_of_spreading_damage(
 
 
 RULES = (
+    Rule(
+        effect=BricksGivenUp,
+        summary="A file system that is destroyed holds no other brick and no device.",
+        amend=_check_neighbours,
+    ),
     Rule(
         effect=BricksGivenUp,
         summary="The rest of each set has all files, and clients can use it while it is refilled.",
