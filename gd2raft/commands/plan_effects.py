@@ -104,10 +104,7 @@ def _of_volume(
             fates = {brick.id: _fate(view, final, brick) for brick in bricks}
             yield BricksGivenUp(before, None, bricks, fates)
         return
-    places = _places(before)
-    if places != _places(after):
-        new = tuple(b for b in after.bricks() if (b.id, b.peer_id, b.path) not in places)
-        yield BricksChanged(before, after, new)
+    yield from _changed_bricks(final, before, after)
     if replaced := _replaced_contents(view, plan, before, after):
         yield replaced
     elif before is not None:
@@ -115,8 +112,24 @@ def _of_volume(
         yield from _migration(final, before, after)
 
 
-def _places(volume: model.Volume | None) -> set[tuple[str, str, str]]:
-    return {(b.id, b.peer_id, b.path) for b in volume.bricks()} if volume else set()
+def _changed_bricks(
+    final: Mapping[str, Change], before: model.Volume | None, after: model.Volume
+) -> Iterator[BricksChanged]:
+    former = {brick.id: brick for brick in before.bricks()} if before else {}
+
+    def is_new(brick: model.Brick) -> bool:
+        if (old := former.get(brick.id)) is None:
+            return True
+        if (old.peer_id, old.path) == (brick.peer_id, brick.path):
+            return False
+        # An adopted device and a peer's successor bring the whole disk, with its snapshots.
+        peer = final.get(model.peer_key(old.peer_id))
+        has_successor = peer is not None and peer.record is None
+        return not (brick.device or has_successor)
+
+    new = tuple(filter(is_new, after.bricks()))
+    if new or len(former) != len(list(after.bricks())):
+        yield BricksChanged(before, after, new)
 
 
 def _of_bricks(
@@ -137,9 +150,9 @@ def _of_bricks(
         elif remaining[brick.id].reset and not brick.reset:
             fates[brick.id] = Fate.STOPPED
     given_up = tuple(brick for brick in before.bricks() if brick.id in fates)
-    if given_up and brick_lists.unsettled(view, before) is not None:
-        # A restored pool only learns what happened after its export, so no data is copied.
-        yield BricksGivenUp(before, after, given_up, fates)
+    if _declares_current_copies(view, before, remaining):
+        if given_up:
+            yield BricksGivenUp(before, after, given_up, fates)
         return
     covered = _covered(before, given_up, remaining)
     if given_up:
@@ -152,6 +165,21 @@ def _of_bricks(
     offline = tuple(brick for brick in before.bricks() if brick.id in stopped and not brick.reset)
     if offline and before.state is after.state is model.VolumeState.STARTED:
         yield BricksOffline(before, after, offline)
+
+
+def _declares_current_copies(
+    view: model.View, volume: model.Volume, remaining: Mapping[str, model.Brick]
+) -> bool:
+    """Return whether the plan says which copies count, so that none is filled or has to cover.
+
+    An administrator does that by trusting an older copy. A restored pool does it when it learns
+    of the bricks that the volume got after the export.
+    """
+    for brick in volume.bricks():
+        if remaining.get(brick.id, brick).valid_from > brick.valid_from:
+            return True
+    has_others = any(brick.id not in remaining for brick in volume.bricks())
+    return has_others and brick_lists.unsettled(view, volume) is not None
 
 
 def _covered(

@@ -17,11 +17,13 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
+from gd2raft.core.plan import Refused
 from gd2raft.core.unknown import Incomplete
-from gd2raft.core.volumes import new_copies, removal, suspect_copies
+from gd2raft.core.volumes import known_damage, new_copies, removal, suspect_copies
 from gd2raft.core.volumes.heal_sources import Found, is_lost, staying
 from gd2raft.core.volumes.rating import Unconfirmed
 from gd2raft.core.volumes.removal import Need
+from gd2raft.gluster.evidence.open_files import Inquirer
 from gd2raft.gluster.marks_search import MarksSearch
 from gd2raft.healing.passes import hurry
 from gd2raft.queries.built_in import HEAL_MARKS, MarksWanted
@@ -70,6 +72,19 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
             raise _refusal(context.view(), volume, arguments, need, found)
         await hurry(context.features, volume, number)
         await asyncio.sleep(POLL_S)
+
+
+async def check_damage(context: Inquirer, arguments: BrickRedundant) -> None:
+    """Raise Refused in a dry run if known damage would fail the step, which no waiting changes."""
+    view = context.view()
+    volume = view.volume(arguments.volume)
+    if volume is None or not known_damage.of_volume(view, volume):
+        return
+    search = MarksSearch(context.view, context, volume, arguments.subvolume, wait=False)
+    result = await _need(search, arguments.leaving, loop_time() + HEAL_S)
+    if not isinstance(result, Incomplete) and result[0].lasting:
+        refusal = _refusal_for_damage(view, volume, arguments, result[0])
+        raise Refused(str(refusal), hint=refusal.hint, code="step-failed")
 
 
 async def _successor_has_them(

@@ -10,13 +10,20 @@ from typing import Any
 import msgspec
 
 from gd2raft.commands.disk_copies import RESTORE_BRICK
-from gd2raft.commands.step_kinds import PREPARE_BRICK, SET_UP_DEVICE, PrepareBrick, SetUpDevice
+from gd2raft.commands.step_kinds import (
+    BRICK_REDUNDANT,
+    PREPARE_BRICK,
+    SET_UP_DEVICE,
+    BrickRedundant,
+    PrepareBrick,
+    SetUpDevice,
+)
 from gd2raft.core.plan import Refused, Step, StepKind
 from gd2raft.devices import lvm
 from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.gluster.diagnostics.query import DiskQuery
 from gd2raft.gluster.evidence.open_files import Inquirer
-from gd2raft.steps import brick_contents, brick_paths, copy_steps
+from gd2raft.steps import brick_contents, brick_paths, brick_redundant, copy_steps
 from gd2raft.steps.step import Facts, StepFailed, StepRefused
 from gd2raft.steps.threads import in_thread
 
@@ -93,6 +100,8 @@ QUERY = DiskQuery("step-preview", _answer, Question)
 
 async def check(context: Inquirer, step: Step) -> Facts:
     """Return the facts that a step would supply, or raise Refused if its peer would refuse it."""
+    if step.kind == BRICK_REDUNDANT.name:
+        await brick_redundant.check_damage(context, msgspec.convert(step.arguments, BrickRedundant))
     if step.kind not in CHECKS:
         return {}
     question = Question(step.kind, step.arguments)

@@ -17,6 +17,7 @@ from gd2raft.commands.plan_effects import effects_of
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.guards import harms
+from gd2raft.core.guards.effects import BricksGivenUp
 from gd2raft.core.guards.harms import Harm
 from gd2raft.core.monitoring import feature_checks
 from gd2raft.core.plan import (
@@ -28,12 +29,14 @@ from gd2raft.core.plan import (
     Request,
     Route,
     View,
+    delete,
     put,
 )
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.transactions.effects import preview
 from gd2raft.core.volumes import jobs, known_damage
 from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
+from gd2raft.core.volumes.generations import left_behind, rewritten
 from gd2raft.core.volumes.open_files import Consent
 from gd2raft.daemon.registry import Registry, registry
 from gd2raft.extension.feature import Feature
@@ -100,6 +103,33 @@ def test_the_effects_follow_from_the_plan(command: str, fields: Any, expected: s
     pool = started(6, replica=3)
     found = effects_of(pool.view(), pool.plan(command, volume="v", **fields))
     assert " ".join(type(effect).__name__ for effect in found) == expected
+
+
+def test_trusting_an_older_copy_fills_nothing_and_needs_no_other_copy() -> None:
+    pool = started(3, replica=3)
+    trusted = volume(pool).with_bricks(lambda b: left_behind(b) if b.index else rewritten(b))
+    plan = Plan(changes=(put(pool.view(), model.volume_key("v"), trusted),))
+    (effect,) = effects_of(pool.view(), plan)
+    assert isinstance(effect, BricksGivenUp) and len(effect.bricks) == 2 and not effect.covered
+
+
+def test_the_successor_of_a_peer_does_not_change_the_bricks() -> None:
+    pool = started(3, replica=3)
+    moved = volume(pool).with_bricks(lambda b: b if b.index else replace(b, peer_id="new"))
+    stored = put(pool.view(), model.volume_key("v"), moved)
+    gone = delete(model.peer_key(peer_id(1)))
+    assert effects_of(pool.view(), Plan(changes=(stored,)))
+    assert not effects_of(pool.view(), Plan(changes=(stored, gone), result={"peer": "new"}))
+
+
+def test_ending_a_running_check_is_a_harm() -> None:
+    fleet = Fleet(3)
+    fleet.pool.volume("v", "node1:/b", "node2:/b")
+    do(fleet.pool, "volume-start", volume="v")
+    assert not concerns(fleet, "rebalance-start", volume="v")
+    do(fleet.pool, "volume-check", volume="v")
+    (harm,) = concerns(fleet, "rebalance-start", volume="v")
+    assert isinstance(harm, Harm) and "ends the running check" in harm.text
 
 
 class Shuffle(Request, frozen=True):

@@ -49,6 +49,10 @@ def test_known_damage_stops_a_rebalance_and_returns_with_a_restore(pool: Pool) -
         ran = refused("volume", "rebalance", "v", "start")
         assert ran.code and "cannot be migrated safely" in ran.prose
 
+    good = [f"{each.address}:{DISK}/v{n}/brick" for n, each in enumerate(pool.peers * 2) if n % 3]
+    tried = peer.gd2("volume", "remove-brick", "v", "replica", "1", *good, "force", "--dry-run")
+    assert tried.code and "only good copy" in tried.prose
+
     assert "known damage" in peer.gd2_done("snapshot", "create", "bad", "v", "no-timestamp").prose
     assert checks.run(pool, "repair", "v")["result"] == "consistent"
     peer.gd2_done("snapshot", "clone", "w", "bad")

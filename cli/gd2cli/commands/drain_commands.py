@@ -25,6 +25,7 @@ STATUS, CANCEL = "status", "cancel"
 EVERYONE = PeerSelection()
 PATIENCE_S = {"blocked": 10.0, "waiting": 300.0}
 """How long --wait tolerates these states. The leader looks at a brick again every five seconds."""
+WARNINGS = frozenset({"open-files", "warning"})
 HELD_S = 45.0
 """The leader looks at a brick that a warning holds up only every 30 seconds."""
 
@@ -80,7 +81,8 @@ def _start(session: Session, selection: PeerSelection, words: Parsed) -> bool:
     session.confirm(question)
     session.write("POST", "drain", body=body)
     if session.settings.script:  # It has not seen the question.
-        session.warn(tuple(drain_text.notes(answer.data)))
+        held = (s["what"] for s in answer.data["stays"] if s["reason"] in WARNINGS)
+        session.warn((*drain_text.notes(answer.data), *held))
     return True
 
 
@@ -139,7 +141,7 @@ def _until_ended(session: Session, selection: PeerSelection) -> Response:
 
 def _patience_s(status: dict[str, Any]) -> float:
     patience_s = PATIENCE_S.get(status["state"], 0.0)
-    may_be_outdated = not {"open-files", "warning"}.isdisjoint(status["staying"])
+    may_be_outdated = not WARNINGS.isdisjoint(status["staying"])
     return max(patience_s, HELD_S) if may_be_outdated else patience_s
 
 

@@ -68,7 +68,7 @@ def _offline_lines(peers: list[dict[str, Any]]) -> list[str]:
         lines += _more(len(offline) - PEERS_MAX)
         lines.append(
             "The bricks of an offline peer are copied in full from the rest of their sets, and the "
-            "old ones are deleted if it returns. If it can return soon, waiting is cheaper."
+            "old ones on devices are deleted if it returns. If it can return soon, waiting is cheaper."
         )
         lines.append("")
     return lines

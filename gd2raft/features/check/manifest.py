@@ -35,6 +35,7 @@ from gd2raft.features.check import (
     refill_room,
     rest,
     runner,
+    running_checks,
     top_directories,
     upkeep,
 )
@@ -78,7 +79,7 @@ FEATURE = Feature(
     ),
     health=(*monitoring.CHECKS, refill_room.CHECK, former_bricks.CHECK),
     damage=(damaged_bricks.SOURCE, inherited.SOURCE),
-    rules=inherited.RULES,
+    rules=(*inherited.RULES, running_checks.RULE),
     pool_file=(pool_file.SECTION,),
     routes=rest.ROUTES,
     replies=rest.REPLIES,

@@ -103,9 +103,19 @@ class Adviser:
                 return f"Remove the cause, or accept all warnings of that volume with {self._accept(stay)}."
         if stay.hint:
             return (
-                f"The move is tried again every few seconds. `replace-brick` advises: {stay.hint}."
+                f"The move is tried again every few seconds. To move the brick yourself, run "
+                f"{self._typed_move(stay)}, whose advice is: {stay.hint}."
             )
         return "The move is tried again every few seconds. See `gd2 health` if the cause lasts."
+
+    def _typed_move(self, stay: Stay) -> str:
+        brick = stay.brick
+        drain = drains.of_peer(self._view, brick.peer_id)
+        new = f"NEWHOST:{NEW_PATH}"
+        if drain is not None and drain.to and not brick.device:
+            new = f"{self._view.host(drain.to)}:{brick.path}"
+        old = brick_name(self._view, brick)
+        return quoted("volume", "replace-brick", stay.volume.name, old, new, "commit")
 
     def _on_offline_peer(self, stay: Stay) -> str:
         if stay.reason is Reason.DIRECTORY:
@@ -132,7 +142,9 @@ class Adviser:
 
     def _new_directory(self, stay: Stay) -> tuple[str, str]:
         """Return a new brick's name, and the id of its peer or "" if a new server is needed."""
-        if target := self._emptying(stay).free_peer(stay.volume, stay.brick):
+        drain = drains.of_peer(self._view, stay.brick.peer_id)
+        chosen = drain.to if drain and drain.to in self._remaining else ""
+        if target := chosen or self._emptying(stay).free_peer(stay.volume, stay.brick):
             new = replace(stay.brick, peer_id=target, path=NEW_PATH, host="")
             return brick_name(self._view, new), target
         return f"NEWHOST:{NEW_PATH}", ""
