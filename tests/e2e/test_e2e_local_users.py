@@ -88,7 +88,7 @@ def test_nobody_gains_nothing_from_any_mount_of_a_peer() -> None:
 
         assert found[SHARED_POINT] == found["/run/gluster/v_quota_list"] == {"reached"}
         assert found["/run/own"] == {"reached"}
-        assert tried_below("/run/gluster/snaps/") == [{"reached"}]
+        assert tried_below("/run/gluster/snaps/") == [set()]
         assert tried_below("/var/lib/gd2raft/mounts/") == [set(), set()]
         assert tried_below("/run/gd2geo-") == [set()]
         assert not any(tried_below("/run/gd2raft/mounts/"))

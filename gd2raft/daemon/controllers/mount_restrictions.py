@@ -10,7 +10,9 @@ import asyncio
 from collections.abc import Callable, Collection
 
 from gd2raft import mount_table
+from gd2raft.commands.disk_copies import MOUNTS
 from gd2raft.devices import mounts
+from gd2raft.devices.snapshots import mounting
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.exposed_mounts import GLUSTER_RUN
@@ -23,6 +25,8 @@ def controller(brick_mounts: Callable[[], Collection[str]]) -> Controller:
 
     async def reconcile(_: FeatureContext) -> float:
         table = await asyncio.to_thread(mount_table.mounts)
+        if any(mount.point.startswith(f"{MOUNTS}/") for mount in table):
+            await mounting.close_to_other_users()
         of_bricks = brick_mounts()
         await mounts.restrict(
             mount

@@ -16,6 +16,7 @@ import uuid
 
 from msgspec.structs import replace
 
+from gd2raft.commands.disk_copies import MOUNTS
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.devices import mounts
 from gd2raft.devices.run_command import DeviceAway
@@ -28,11 +29,18 @@ HIDDEN = ".gd2-root"
 VOLUME_ID = "trusted.glusterfs.volume-id"
 
 
+async def close_to_other_users() -> None:
+    """A copy is mounted writable, and a restore would bring a local user's changes into the volume."""
+    with contextlib.suppress(FileNotFoundError):
+        await DISKS.run(MOUNTS, os.chmod, MOUNTS, 0o700)
+
+
 async def mount(copy: DiskCopy, location: Location) -> None:
     direct = replace(copy, location=location).natural_path == copy.path
     root = copy.mount if direct else f"{copy.mount}/{HIDDEN}"
     if not is_mounted(root):
         await DISKS.run(root, mounts.make_point, root)
+        await close_to_other_users()
         await mounts.mount((*await backends.of(location).attach(location), root), root)
     if copy.mark:
         brick = f"{root}/{location.subdir}"
