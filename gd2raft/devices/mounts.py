@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 from collections.abc import Iterable
 
 from gd2raft.devices import command_lines
 from gd2raft.devices.run_command import ProvisionFailed, Words, run
 from gd2raft.mount_table import Mount, is_mounted
-from gd2raft.process import mount_commands
+from gd2raft.process import mount_commands, procfs
 from gd2raft.process.disk_calls import DISKS
 
 UMOUNT_S = 20.0
@@ -49,7 +50,11 @@ def make_point(directory: str) -> None:
 async def unmount(directory: str, *, keep_point: bool = False) -> None:
     """Unmount a brick and remove its mount point. Raises ProvisionFailed if it is in use."""
     if is_mounted(directory):
-        await run(command_lines.umount(directory), UMOUNT_S)
+        try:
+            await run(command_lines.umount(directory), UMOUNT_S)
+        except ProvisionFailed as error:
+            error.hint = await asyncio.to_thread(_advice_on_bricks, directory) or error.hint
+            raise
     try:
         # A read-only file system refuses to remove even a missing directory.
         if not keep_point and os.path.lexists(directory):
@@ -61,3 +66,18 @@ async def unmount(directory: str, *, keep_point: bool = False) -> None:
             f"{directory} can't be removed: {error.strerror}",
             hint="files were written there while nothing was mounted: move them away",
         ) from error
+
+
+def _advice_on_bricks(directory: str) -> str:
+    """Name a brick process that has kept files open, as a shared one can after a detach.
+
+    Once the bitrot signer has disconnected from a brick's changelog, GlusterFS believes that it has
+    already shut that brick down, and never closes it.
+    """
+    for pid, _ in procfs.bricks():
+        if any(path.startswith(f"{directory}/") for path in procfs.open_files(pid).values()):
+            return (
+                f"the brick process {pid} still has its files open. If `gd2 peer ok-to-stop` allows "
+                f"it for this peer, run `kill -KILL {pid}` there, and its other bricks restart"
+            )
+    return ""

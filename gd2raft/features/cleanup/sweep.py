@@ -1,4 +1,4 @@
-"""Finds and removes the run directories and logs that no volume or process uses."""
+"""Finds and removes the run directories, job notes and logs that no volume or process uses."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ LOG = re.compile(r"(.+\.log)([.-]\d+)?(\.gz)?")
 async def sweep(context: FeatureContext) -> float:
     await asyncio.sleep(SETTLE_S)  # Pid files go first, and many deletions share one pass.
     _remove_run_directories(context)
+    await _remove_job_notes(context)
     if await _unused_logs(context, time.time()):
         now = await context.instance(expiry.Clock).trusted_now()
         old = await _unused_logs(context, now) if now else []
@@ -43,6 +44,14 @@ def _remove_run_directories(context: FeatureContext) -> None:
             if directory.name not in used and view.volume(directory.name) is None:
                 with contextlib.suppress(OSError):  # It is not empty.
                     directory.rmdir()
+
+
+async def _remove_job_notes(context: FeatureContext) -> None:
+    notes = await asyncio.to_thread(lambda: list(context.state_dir.glob("jobs/*.json")))
+    for note in notes:
+        if context.view().volume(note.name.partition(".")[0]) is None:
+            with contextlib.suppress(OSError):
+                await asyncio.to_thread(note.unlink)
 
 
 def _logs_in_use(context: FeatureContext) -> set[str]:
