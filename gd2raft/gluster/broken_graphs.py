@@ -15,9 +15,11 @@ from gd2raft.core import model
 from gd2raft.core.wording import some
 from gd2raft.feature_context import FeatureContext
 from gd2raft.process.specs import ProcessStatus
+from gd2volgen.graph import RENAMED_IN_QUOTAD
 from gd2volgen.tables import option_table
 
 VOLUME_NOT_SERVED = "VOLUME_NOT_SERVED"
+_NUMBERED = re.compile(r"(.+)-(?:client|ta|replicate|disperse|readdir-ahead|bit-rot)-\d+")
 _DISTRIBUTING = ("distribute", "nufa", "switch")
 """In quotad, these xlators have the bare name of their volume."""
 
@@ -73,13 +75,15 @@ class BrokenGraphs:
 
 def _owner(xlator: str, volumes: Iterable[model.Volume]) -> model.Volume | None:
     """Return the volume after which the xlator is named."""
-    fitting = (each for each in volumes if f"{xlator}-".startswith(f"{each.name}-"))
-    return max(fitting, key=lambda each: len(each.name), default=None)
+    by_name = {volume.name: volume for volume in volumes}
+    if numbered := _NUMBERED.fullmatch(xlator):
+        return by_name.get(numbered[1])
+    prefix = xlator.removesuffix(RENAMED_IN_QUOTAD)
+    fitting = (name for name in by_name if f"{prefix}-".startswith(f"{name}-"))
+    return by_name.get(max(fitting, key=len, default=""))
 
 
 def _explained(volume: model.Volume, status: ProcessStatus) -> str:
-    if "defined again" in status.last_error:
-        return "its name is also that of another xlator, so the volume must be renamed"
     suspects = blamed_options(volume, status.failed_xlator, status.last_error)
     cause = f"with the option {' or '.join(suspects)} " if suspects else ""
     return f"{cause}its xlator {status.failed_xlator} cannot start ({status.last_error})"
@@ -87,7 +91,7 @@ def _explained(volume: model.Volume, status: ProcessStatus) -> str:
 
 def blamed_options(volume: model.Volume, xlator: str, errors: str) -> list[str]:
     """Return the xlator's options that the errors mention, or else its likeliest ones."""
-    suffix = xlator.removeprefix(volume.name)
+    suffix = xlator.removeprefix(volume.name).removesuffix(RENAMED_IN_QUOTAD)
     table = option_table().options
     mentioned = []
     of_xlator = []

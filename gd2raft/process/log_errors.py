@@ -20,10 +20,7 @@ _LINE = re.compile(r"^\[[^\]]*\] [EC] (?:\[MSGID: \d+\] )?\[[^\]]*\] \S+: (.*)$"
 _HUNG_UP = "SSL routines::unexpected eof"
 """GlusterFS logs this as an error whenever a client of a TLS brick disconnects."""
 _FOLLOWS = ("Initialization of volume failed", "initializing translator failed", "init failed")
-_FAILED_XLATOR = re.compile(
-    r"\] \d+-(\S+): (?:validation failed|initializing translator failed)"
-    r"|volume '([^']+)' defined again"
-)
+_FAILED_XLATOR = re.compile(r"\] \d+-(\S+): (?:validation failed|initializing translator failed)")
 
 
 def can_log(path: str) -> bool:
@@ -52,7 +49,7 @@ def errors_since(path: str, offset: int) -> str:
 def failed_xlator_since(path: str, offset: int) -> str:
     """Return the name of the xlator that has kept the graph from starting, or ""."""
     found = _FAILED_XLATOR.search(tail_since(path, offset))
-    return (found[1] or found[2]) if found else ""
+    return found[1] if found else ""
 
 
 def last_line_since(path: str, offset: int) -> str:

@@ -541,7 +541,8 @@ class Supervisor:
             volume = handle.line.volfile_id.removeprefix("shd/").partition(".")[0]
             if not xlator.startswith(f"{volume}-"):
                 return  # The graph of another member has failed.
-            self._sharing.keep_apart(self.key)
+            if not handle.line.brick_name:  # A process refuses such a brick, and survives.
+                self._sharing.keep_apart(self.key)
         self._failed_xlator = xlator
 
     def _fail(self, cause: str, **fields: object) -> None:

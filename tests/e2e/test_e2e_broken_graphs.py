@@ -8,7 +8,7 @@ import os
 import pytest
 from kit.network import health_says
 from kit.peer import Peer
-from kit.pool import MakePool, Pool
+from kit.pool import MakePool, Mount, Pool
 from kit.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -43,6 +43,18 @@ def until_all_services_serve(peer: Peer, name: str) -> None:
     until(serve, f"the four services serve {name}", every=0.5)
 
 
+def check_limit(peer: Peer, mount: Mount, name: str) -> None:
+    """Without cached usage, the bricks ask quotad before each write."""
+    (mount.path / name).mkdir()
+    peer.gd2_done("volume", "quota", mount.volume, "limit-usage", f"/{name}", "1MB")
+    (mount.path / name / "small").write_text("text")
+    with pytest.raises(OSError) as refused, (mount.path / name / "large").open("wb", 0) as file:
+        for _ in range(200):
+            file.write(bytes(1 << 17))
+            os.fsync(file.fileno())
+    assert refused.value.errno == errno.EDQUOT
+
+
 def is_reported(peer: Peer) -> bool:
     return NOT_SERVED in peer.text("/v1/health")
 
@@ -58,20 +70,9 @@ def test_the_other_volumes_are_served_and_health_names_the_option(make_pool: Mak
     for setting in ("soft-timeout", "hard-timeout"):
         peer.gd2_done("volume", "quota", "theirs", setting, "0")
 
-    def limit_is_enforced(name: str) -> None:
-        """Without cached usage, the bricks ask quotad before each write."""
-        (mount.path / name).mkdir()
-        peer.gd2_done("volume", "quota", "theirs", "limit-usage", f"/{name}", "1MB")
-        (mount.path / name / "small").write_text("text")
-        with pytest.raises(OSError) as refused, (mount.path / name / "large").open("wb", 0) as file:
-            for _ in range(200):
-                file.write(bytes(1 << 17))
-                os.fsync(file.fileno())
-        assert refused.value.errno == errno.EDQUOT
-
     restart_with(peer, "mine", "cluster.nufa", "on", "cluster.local-volume-name", "node1")
     health_says(peer, NOT_SERVED, "quotad", "volume mine", "option cluster.local-volume-name ")
-    limit_is_enforced("first")
+    check_limit(peer, mount, "first")
     peer.gd2_done("volume", "reset", "mine", "cluster.local-volume-name")
     until(lambda: not is_reported(peer), "the volume is served again")
     until_all_services_serve(peer, "mine")
@@ -79,19 +80,25 @@ def test_the_other_volumes_are_served_and_health_names_the_option(make_pool: Mak
     restart_with(peer, "mine", "features.scrub-throttle", "never", "features.expiry-time", "never")
     health_says(peer, NOT_SERVED, "bitd runs", "scrub runs", "option features.expiry-time ")
     until_all_services_serve(peer, "theirs")
-    limit_is_enforced("second")
+    check_limit(peer, mount, "second")
 
     # A new daemon finds the cause again.
     peer.restart()
     health_says(peer, NOT_SERVED, "bitd runs", "scrub runs", "volume mine")
     until_all_services_serve(peer, "theirs")
-    limit_is_enforced("third")
+    check_limit(peer, mount, "third")
 
-    peer.gd2_done("volume", "stop", "mine")
-    pool.made("quotad")
-    peer.gd2("volume", "quota", "quotad", "enable")
-    health_says(peer, NOT_SERVED, "volume quotad", "must be renamed")
-    limit_is_enforced("fourth")
+
+def test_volumes_that_are_named_like_xlators_keep_their_quota(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces").start().form()
+    names = ("web-client-1", "web", "quotad")
+    for name in names:
+        pool.made(name, peers=(0, 0))
+        for words in (("enable",), ("hard-timeout", "0"), ("soft-timeout", "0")):
+            pool[0].gd2_done("volume", "quota", name, *words)
+    for name in names:
+        check_limit(pool[0], pool.mount(name), "limited")
+    assert not is_reported(pool[0])
 
 
 def test_a_brick_and_a_self_heal_graph_fail_alone(make_pool: MakePool) -> None:

@@ -8,6 +8,7 @@ know the syntax of a volfile, and must not name an option that a table could hol
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -24,6 +25,8 @@ from gd2volgen.tables import Layer, graph_table, option_table, targets
 PARALLEL_READDIR = "performance.parallel-readdir"
 RDA_CACHE_LIMIT = "performance.rda-cache-limit"
 FIXED_OPTIONS = ("remote-host", "remote-subvolume")
+RENAMED_IN_QUOTAD = ".dht"
+_LIKE_AN_XLATOR = re.compile(r"quotad|.+-(client|ta|replicate|disperse|readdir-ahead)-\d+")
 
 Facts = frozenset[str]
 NO_FACTS: Facts = frozenset()
@@ -367,7 +370,12 @@ def quotad_graph(descriptions: Sequence[Description]) -> list[Block]:
     """Build quotad on top of one distribute per volume, each named after its volume."""
     ordered = sorted(descriptions, key=lambda description: description.name)
     parts = [_distributed(description, "quotad", frozenset({"trusted"})) for description in ordered]
-    ids = {f"{part[-1].name}.volume-id": part[-1].name for part in parts}
+    ids = {}
+    for part in parts:
+        volume = part[-1].name
+        if _LIKE_AN_XLATOR.fullmatch(volume):  # The graph would define that name twice.
+            part[-1] = part[-1]._replace(name=volume + RENAMED_IN_QUOTAD)
+        ids[f"{part[-1].name}.volume-id"] = volume
     return _joined(parts, "quotad", "features/quotad", ids)
 
 

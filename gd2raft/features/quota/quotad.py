@@ -40,7 +40,7 @@ def quotad_volfile(volumes: Sequence[Description]) -> str:
     if not quotad_overflows(volumes[0].op_version, len(volumes)):
         return text
     below, head, top = text.rpartition("volume quotad\n")
-    names = " ".join(sorted(volume.name for volume in volumes))
+    names = top.partition("    subvolumes ")[2].partition("\n")[0]
     sink = f"volume {ALL_VOLUMES}\n    type debug/sink\n    subvolumes {names}\nend-volume\n\n"
     top = top.replace(f"subvolumes {names}\n", f"subvolumes {ALL_VOLUMES} {names} {ALL_VOLUMES}\n")
     return below + sink + head + top
