@@ -30,12 +30,12 @@ class BadBody(Refused):
 
 
 def decode_object(body: bytes) -> dict[str, Any]:
-    """Decode a JSON object. An empty body decodes to {}.
+    """Decode a JSON object. An empty body decodes to {}, and so does Go's `null` for no body.
 
     Raises BadBody for invalid JSON or UTF-8, excessive nesting, a duplicate field or a number that
     is too large.
     """
-    if not body.strip():
+    if body.strip() in (b"", b"null"):
         return {}
     try:
         value = msgspec.json.decode(body)  # msgspec is strict and reports the byte offset.

@@ -50,7 +50,7 @@ def post(rest: Rest, body: bytes, **headers: str) -> tuple[int, str, dict[str, s
         (b"{", "truncated"),
         (b'"v1"', "object"),
         (b"[]", "object"),
-        (b"null", "object"),
+        (b"true", "object"),
         (b"\xef\xbb\xbf{}", "byte 0"),
         (b'{"name": "\xff\xfe"}', "utf-8"),
         (b"\x00", "byte 0"),

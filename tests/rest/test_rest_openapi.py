@@ -504,3 +504,8 @@ def test_replies_may_gain_fields_and_bodies_require_no_field_of_the_path(rest: R
             content = operation.get("requestBody", {}).get("content", {})
             fields = content.get("application/json", {}).get("schema", {}).get("required", ())
             assert not any(f"{{{name}}}" in path for name in fields), operation["operationId"]
+
+
+def test_the_null_of_a_go_client_is_an_empty_body(rest: Rest) -> None:
+    rest.create("v1")
+    assert rest.ask("POST", "/v1/volumes/v1/start", b"null\n").status == 200
