@@ -249,7 +249,7 @@ class TestUse:
         lock_mount = LOCK_FILE.removesuffix("/ctdb/lock")
         for directory in (MOUNT, lock_mount):
             shell(PLANT.format(directory))
-        shell("gd2 snapshot create planted data no-timestamp")
+        name = re.findall(r"planted_GMT\S+\d", shell("gd2 snapshot create planted data"))[0]
 
         def points() -> list[str]:
             return [point for point in mounts(shell) if point.startswith("/run/gluster/")]
@@ -258,7 +258,7 @@ class TestUse:
         found = {point: gains(shell, point) for point in points()}
         assert found[MOUNT] == found[lock_mount] == {"reached"}
         assert all(each <= {"reached"} for each in found.values()), found
-        shell(f"rm {{{MOUNT},{lock_mount}}}/{{id,zero}}; gd2 -y snapshot delete planted")
+        shell(f"rm {{{MOUNT},{lock_mount}}}/{{id,zero}}; gd2 -y snapshot delete {name}")
 
     def test_shares_work_after_shared_storage_gets_a_new_password(self, site: Office) -> None:
         show = "gluster system:: getspec gluster_shared_storage | grep -m 1 'option password'"
