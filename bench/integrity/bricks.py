@@ -87,6 +87,22 @@ def differences(kind: VolumeType, bricks: Sequence[Brick], wanted: Tree) -> list
     return faults
 
 
+def holes(kind: VolumeType, bricks: Sequence[Brick]) -> list[tuple[str, int]]:
+    """Return the file and the offset of each shard that no brick has."""
+    if not kind.sharded:
+        return []
+    present = {path for brick in bricks for path in brick.copies}
+    found = {
+        (path, start)
+        for brick in bricks
+        for path, copy in brick.copies.items()
+        if path.partition("/")[0] != SHARDS
+        for number, start in enumerate(range(SHARD, copy.size or 0, SHARD), 1)
+        if f"{SHARDS}/{copy.gfid}.{number}" not in present
+    }
+    return sorted(found)
+
+
 def doubled_names(kind: VolumeType, bricks: Sequence[Brick]) -> set[str]:
     """Return the names that stand for different files in different sets."""
     files = {(path, copy.gfid) for b in bricks[:: kind.width] for path, copy in b.copies.items()}

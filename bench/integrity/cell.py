@@ -360,6 +360,8 @@ class Cell:
         with self._fresh_mount(volume, pool, *WITHOUT_HEALS) as path:
             listed = self.workload.list_names(path)
             servers = self.pool.clients.servers_of(path)
+            # A read creates a hole's shard. Without one peer, that would leave an incomplete copy.
+            self.workload.read_at(path, bricks.holes(self.kind, copies))
         for server, xlators in sorted(self._spare_bricks(servers).items()):
             self.judge_mount(
                 f"{what}, without {server}", volume, recording, pool, WITHOUT_HEALS, names, xlators

@@ -6,6 +6,7 @@ cannot hold their files open, because each child would flush them and block whil
 
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
 from collections.abc import Collection, Sequence
@@ -165,6 +166,12 @@ class Workload:
 
     def list_names(self, root: str) -> set[str]:
         return list_names(root, HIDDEN)
+
+    def read_at(self, root: str, places: Sequence[tuple[str, int]]) -> None:
+        """Read a byte of each file at its offset. `inspect` reports the files that cannot be read."""
+        for path, offset in places:
+            with contextlib.suppress(OSError), open(f"{root}/{path}", "rb", buffering=0) as file:
+                os.pread(file.fileno(), 1, offset)
 
     def unlisted_at_top(self, root: str) -> list[str]:
         """Return the names at the top that a listing lacks. This looks no name up."""
