@@ -98,7 +98,7 @@ def _of_volume(view: model.View, volume: model.Volume) -> Iterator[RefillInfo]:
             files_done=refill.files_done,
             size=refill.size,
             size_done=refill.size_done,
-            fraction=refill.fraction,
+            fraction=1.0 if refill.finished else refill.fraction,
             estimated=refill.estimated,
             waiting=not works,
             time_left_s=progress.time_left_s(refill, time.time()) if works else None,
