@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit.backups import power_off
 from kit.devices import all_there, write
 from kit.disks import shell
 from kit.network import firewall
@@ -112,3 +113,27 @@ def test_a_server_is_replaced_by_probe_drain_and_detach(
         root = pool.mount(name, 3).path
         listed = {str(p.relative_to(root)) for p in root.rglob("*") if p.is_file()}
         assert listed == texts[name].keys() and all_there(root, texts[name])
+
+
+def test_the_preview_does_not_move_a_dead_brick_that_has_the_only_current_copy(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3).start().form()
+    behind, current, new = pool.peers
+    bricks = [peer.brick("v") for peer in (current, behind)]
+    behind.gd2_done("volume", "create", "v", "replica", 2, *bricks, "force")
+    behind.gd2_done("volume", "start", "v")
+    behind.gd2_done("volume", "heal", "v", "disable")
+    pool.online("v")
+    mount = pool.mount("v")
+    behind.gd2_done("volume", "reset-brick", "v", bricks[1], "start")
+    write(mount.path, "missed")
+    mount.detach()
+    behind.gd2_done("volume", "reset-brick", "v", bricks[1], bricks[1], "commit", "force")
+    until(lambda: "HEAL_PENDING" in behind.gd2("--json", "events").out, "the backlog is recorded")
+    power_off(current)
+
+    drain = ("peer", "drain", current.address, "to", new.address, "--dry-run")
+    until(lambda: "only current copy" in behind.gd2(*drain).prose, "the brick stays", every=1)
+    preview = behind.gd2(*drain).prose
+    assert "moves no brick" in preview and f"because {bricks[1]} was still waiting" in preview
