@@ -118,13 +118,13 @@ def test_the_bundle_has_the_daemons_dependencies_and_no_development_tools() -> N
     assert sorted(re.split("==", line)[0] for line in entries) == sorted(names)
 
 
-@pytest.mark.fast
+@pytest.mark.system  # The first tier does not install the CSI driver's dependencies.
 def test_each_python_gets_its_own_dependencies_whichever_one_builds() -> None:
     assert "typing-extensions" in bundle.needed((3, 11)) - bundle.needed((3, 14))
     assert "\ntyping-extensions==" in bundle.bundled_requirements()
 
 
-@pytest.mark.fast
+@pytest.mark.system
 def test_the_build_fails_if_the_lock_file_lacks_a_dependency_of_one_python(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
