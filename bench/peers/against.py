@@ -35,9 +35,14 @@ ROWS = {
     "leader_kill_s": "leader killed, writes work again, s",
     "cluster_status_ms": "`cluster status`, ms",
     "idle_cores": "cores used at rest",
+    "idle_messages_per_s": "messages per second at rest",
     "memory_gib": "memory, GiB",
 }
-FORMING_ROWS = {"form_s": ROWS["form_s"], "form_cpu_s": "CPU time of all daemons for that, s"}
+ONLY_ROWS = {
+    "form": {"form_s": ROWS["form_s"], "form_cpu_s": "CPU time of all daemons for that, s"},
+    "rest": {name: ROWS[name] for name in ("idle_cores", "idle_messages_per_s")},
+}
+"""The rows of each experiment that can be compared alone."""
 
 
 def compare(options: argparse.Namespace) -> int:
@@ -68,7 +73,7 @@ def compare(options: argparse.Namespace) -> int:
             ],
             report.markdown(rows),
             repeat=f"peers --against {options.against} --peers {options.peers}"
-            + (" --only form" if options.only else ""),
+            + (f" --only {options.only}" if options.only else ""),
         )
     if options.json:
         other = {name: theirs[name] for name in ratios}
@@ -81,7 +86,7 @@ def compare(options: argparse.Namespace) -> int:
 
 
 def _rows(options: argparse.Namespace) -> dict[str, str]:
-    return FORMING_ROWS if options.only else ROWS
+    return ONLY_ROWS[options.only] if options.only else ROWS
 
 
 def unpack(commit: str, directory: Path) -> None:

@@ -122,7 +122,7 @@ def main(words: list[str]) -> int:
     parser.add_argument(
         "--against",
         metavar="COMMIT",
-        help="compare with an earlier commit or release; `--only form` compares only the forming",
+        help="compare with an earlier commit or release; `--only form` and `--only rest` are quicker",
     )
     parser.add_argument(
         "--quick",
@@ -192,8 +192,11 @@ def main(words: list[str]) -> int:
     )
     arguments.output(parser, "store the results in bench/results, and write the table and the plot")
     options = parser.parse_args(words)
-    if options.against and (options.glusterd or options.only not in (None, "form") or options.skip):
-        parser.error("--against cannot be combined with --glusterd, --skip or any --only but form")
+    is_comparable = options.only is None or options.only in against.ONLY_ROWS
+    if options.against and (options.glusterd or options.skip or not is_comparable):
+        parser.error(
+            "--against cannot be combined with --glusterd, --skip or any --only but form or rest"
+        )
     if options.quick and not options.against:
         parser.error("--quick requires --against")
     if options.peers is None:
