@@ -9,6 +9,7 @@ from typing import Any, Protocol, TypeVar
 from gd2raft.core import model
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Request
+from gd2raft.core.pool.links import Faults as LinkFaults
 from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.membership import Membership
@@ -128,6 +129,10 @@ class FeatureContext(Membership, Protocol):
 
     async def health(self) -> Health:
         """Return what `gd2 health` shows on this peer. It queries other peers."""
+        ...
+
+    async def faults_among_voters(self) -> LinkFaults:
+        """Test the links between the voters now, and return what is wrong with them."""
         ...
 
     async def clock_offsets(self, peers: Sequence[str]) -> list[float | None]:

@@ -11,6 +11,7 @@ from typing import Any, TypeVar, cast
 from gd2raft.core import model
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Request
+from gd2raft.core.pool.links import Faults as LinkFaults
 from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.daemon.admission.gate import Gate
@@ -18,6 +19,7 @@ from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.feature_context import FeatureContext, Operation
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.peers.links.knowledge import Links
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.process.disk_calls import DISKS
@@ -36,6 +38,7 @@ class DaemonFeatureContext:
         self,
         pool: PoolMembership,
         *,
+        links: Links,
         processes: ProcessManager,
         mounts: MountPlace,
         state_dir: Path,
@@ -52,6 +55,7 @@ class DaemonFeatureContext:
         self.services = services
         self.has_glusterd_socket = False
         self._pool = pool
+        self._links = links
         self._instances: dict[object, object] = {}
 
     def connect(self, gluster: Reconciler, queries: VolumeQueries) -> None:
@@ -165,6 +169,9 @@ class DaemonFeatureContext:
 
     async def health(self) -> Health:
         return await self._health()
+
+    async def faults_among_voters(self) -> LinkFaults:
+        return (await self._links.survey(of_voters=True)).faults()
 
     async def clock_offsets(self, peers: Sequence[str]) -> list[float | None]:
         return await asyncio.gather(*map(self._clock_offset, peers))

@@ -145,6 +145,6 @@ def test_the_event_of_an_exit_after_a_plain_reboot_names_the_peer() -> None:
 def test_a_voter_must_stay_while_the_other_two_cannot_work_together(links: LinkSurvey) -> None:
     pool = pool_of(3)
     survey = Survey(voters=tuple(sorted(pool.online)))
-    first = judge(pool.view(), survey, Stop({peer_id(1)}, pool.online, links=links))
+    first = judge(pool.view(), survey, Stop({peer_id(1)}, pool.online, links=links.faults()))
     assert [obstacle.reason for obstacle in first.obstacles] == ["voters"]
-    assert judge(pool.view(), survey, Stop({peer_id(3)}, pool.online, links=links)).ok
+    assert judge(pool.view(), survey, Stop({peer_id(3)}, pool.online, links=links.faults())).ok

@@ -84,10 +84,10 @@ def test_a_second_survivor_of_five_prevents_a_recovery_only_until_its_link_works
 
 
 def test_voters_work_together_only_if_they_keep_up_and_one_reaches_the_others() -> None:
-    parted = Survey(links={Pair(B, C): SILENT})
+    parted = Survey(links={Pair(B, C): SILENT}).faults()
     assert parted.largest_group([A, B, C]) == {A, B, C}
     assert len(parted.largest_group([B, C])) == 1
-    assert Survey(behind={C}).largest_group([B, C]) == {B}
+    assert Survey(behind={C}).faults().largest_group([B, C]) == {B}
 
 
 def test_a_follower_is_behind_once_it_has_lacked_an_entry_for_long() -> None:

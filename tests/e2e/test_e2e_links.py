@@ -110,6 +110,8 @@ def test_a_switch_port_without_jumbo_frames_is_named_and_stops_no_brick(
     assert narrow.get("/v1/cluster/recovery")["warning"]
     verdict = leader.get(f"/v1/peers/{other.id}/ok-to-stop", **{"keep-bricks": "true"})
     assert [each["reason"] for each in verdict["obstacles"]] == ["voters"]
+    entered = leader.gd2("peer", "maintenance", other.address, "enter", "keep-bricks")
+    assert "do not all reach each other" in entered.err
 
     narrow.restart().ready()  # No handshake completes any more.
     pause(10)

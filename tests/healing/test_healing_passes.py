@@ -25,7 +25,7 @@ def test_only_a_daemon_that_accepts_the_request_and_stays_silent_is_killed(
     volume.name = "v"
     directories = {"state_dir": tmp_path, "glusterd_workdir": tmp_path}
     context = DaemonFeatureContext(
-        Mock(), processes=processes, mounts=Mock(), services=(), **directories
+        Mock(), links=Mock(), processes=processes, mounts=Mock(), services=(), **directories
     )
     with socket.socket(socket.AF_UNIX) as daemon:
         if listens:

@@ -105,12 +105,22 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
     def _is_hindered(self, pair: Pair) -> bool:
         return pair not in self.links or self.links[pair].state is not State.WORKS
 
+    def faults(self) -> Faults:
+        return Faults(broken=tuple(sorted(self.broken())), behind=tuple(sorted(self.behind)))
+
+
+class Faults(msgspec.Struct, frozen=True, kw_only=True):
+    """The broken links and the lagging peers of a survey, in a form that a request can carry."""
+
+    broken: tuple[Pair, ...] = ()
+    behind: tuple[str, ...] = ()
+
     def largest_group(self, peers: Iterable[str]) -> frozenset[str]:
         """Return the most of these peers that keep up and that one of them reaches both ways."""
-        fit = sorted(set(peers) - self.behind)
-        broken = self.broken()
+        fit = sorted(set(peers).difference(self.behind))
+        broken = set(self.broken)
         groups = (
-            frozenset(peer for peer in fit if broken.keys().isdisjoint(both_ways(leader, peer)))
+            frozenset(peer for peer in fit if broken.isdisjoint(both_ways(leader, peer)))
             for leader in fit
         )
         return max(groups, key=len, default=frozenset())

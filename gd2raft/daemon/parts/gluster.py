@@ -74,6 +74,7 @@ class GlusterParts:
         registry = self._registry
         self.context = DaemonFeatureContext(
             pool,
+            links=self._network.links,
             processes=self.processes,
             mounts=self.mounts,
             state_dir=config.state,

@@ -32,7 +32,8 @@ async def _with_survey(
         set() if request.keep_bricks else {p.id for p in context.view().find_peers(request.peer)}
     )
     survey = await Surveyor.of_daemon(context).around_peers(peers)
-    return msgspec.structs.replace(request, survey=survey)
+    links = await context.faults_among_voters()
+    return msgspec.structs.replace(request, survey=survey, links=links)
 
 
 async def _check_clients_can_spare(

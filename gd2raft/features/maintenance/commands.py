@@ -11,6 +11,7 @@ from gd2raft.commands import lookup
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
+from gd2raft.core.pool.links import Faults as LinkFaults
 from gd2raft.core.records import Maintenance
 from gd2raft.core.transactions.requests import FOUND
 from gd2raft.core.volumes import jobs
@@ -33,6 +34,7 @@ class PeerMaintenanceEnter(Request, frozen=True, kw_only=True):
     keep_bricks: bool = False
     force: bool = False
     survey: Annotated[Survey, FOUND] = Survey()
+    links: Annotated[LinkFaults, FOUND] = LinkFaults()
 
 
 class PeerMaintenanceExit(Request, frozen=True, kw_only=True):
@@ -50,7 +52,7 @@ def plan_enter(view: View, request: PeerMaintenanceEnter, ids: Ids) -> Plan:
             code="in-maintenance",
         )
     depend_on_all_copies(view)
-    stop = Stop({peer.id}, view.online, request.keep_bricks, request.accept)
+    stop = Stop({peer.id}, view.online, request.keep_bricks, request.accept, links=request.links)
     verdict = judge(view.glance, request.survey, stop)
     if not verdict.ok and not request.force:
         raise refusal(f"peer {peer.name}", verdict, request.accept)

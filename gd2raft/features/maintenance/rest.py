@@ -112,7 +112,7 @@ async def _verdict(
     call: Call, survey: Survey, peers: AbstractSet[str], *, is_current: bool
 ) -> Reply:
     keep_bricks = bool(call.truth("keep-bricks"))
-    links = await call.api.survey_links(of_voters=True)
+    links = (await call.api.survey_links(of_voters=True)).faults()
     stop = Stop(peers, call.api.online().keys(), keep_bricks, _listed(call, "accept"), links=links)
     verdict = await beside_loop(judge, call.frozen_view(), survey, stop)
     if not is_current:

@@ -12,7 +12,7 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.pool import duties, server_quorum
-from gd2raft.core.pool.links import Survey as LinkSurvey
+from gd2raft.core.pool.links import Faults as LinkFaults
 from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.core.volumes import availability, jobs
 from gd2raft.core.volumes.brick_survey import Survey, started_volumes
@@ -52,7 +52,7 @@ class Stop(NamedTuple):
 
     With `keep_bricks`, only their daemons stop. `accept` names the volumes that may go offline.
     `spared` names the volumes whose copies have just been judged, and need not be rated again.
-    `links` has the tests of the links between the voters.
+    `links` has the faults of the links between the voters.
     """
 
     peers: AbstractSet[str]
@@ -60,7 +60,7 @@ class Stop(NamedTuple):
     keep_bricks: bool = False
     accept: Sequence[str] = ()
     spared: AbstractSet[str] = frozenset()
-    links: LinkSurvey = LinkSurvey()
+    links: LinkFaults = LinkFaults()
 
 
 def judge(view: model.View, survey: Survey, stop: Stop) -> Verdict:
@@ -233,7 +233,7 @@ def _of_voters(
             what=f"the pool needs {needed} of its {len(voters)} voters, but those that would "
             "remain do not all reach each other or keep up with the configuration changes",
             do="Repair the link or the peer that `gd2 health` names first.",
-            waiting_helps=not stop.links.broken(),
+            waiting_helps=not stop.links.broken,
         )
 
 

@@ -155,7 +155,8 @@ async def _with_judgement(
     peers = {peer.id for peer in lookup.zone(context.view(), request.zone)}
     surveyed = set() if request.keep_bricks else peers
     survey = await Surveyor.of_daemon(context).around_zone(frozen_view(), request.zone, surveyed)
-    stop = Stop(peers, set(context.online()), request.keep_bricks, request.accept)
+    links = await context.faults_among_voters()
+    stop = Stop(peers, set(context.online()), request.keep_bricks, request.accept, links=links)
     return replace(request, judgement=await beside_loop(judgement_of, frozen_view(), survey, stop))
 
 
