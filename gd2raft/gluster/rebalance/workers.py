@@ -24,7 +24,7 @@ from gd2raft.tasks import loop_time
 
 POLL_S = 0.5
 HEAL_AGAIN_S = 5.0
-LANES = 4
+LANES = 8
 DISPERSED_LANES = 2
 """The moves in one directory of a dispersed volume take turns for half of their steps."""
 LANE_CONNECTIONS_MAX = 200
