@@ -15,6 +15,7 @@ from pool_kit import peer_id, peer_record
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.pool.links import Faults as LinkFaults
 from gd2raft.core.records import Maintenance
 from gd2raft.core.volumes.brick_survey import BrickReport, Survey
 from gd2raft.core.volumes.heal_sources import Marks
@@ -163,6 +164,9 @@ def test_the_initiator_asks_the_bricks_unless_they_keep_running_or_it_is_forced(
     async def without_quorum(timeout_s: float) -> None:
         raise StoreError("no quorum")
 
+    async def faults_among_voters() -> LinkFaults:
+        return LinkFaults()
+
     def prepared(**fields: Any) -> Judgement:
         request = fleet.pool.request(ENTER, zone="b", **fields)
         return asyncio.run(zone_commands.ADMISSION.prepare(fleet, request)).judgement
@@ -171,6 +175,7 @@ def test_the_initiator_asks_the_bricks_unless_they_keep_running_or_it_is_forced(
     fleet.store = SimpleNamespace(
         **vars(fleet.store), revision=revision, linearizable=without_quorum
     )
+    fleet.faults_among_voters = faults_among_voters
     fleet.stale.add(fleet.brick(1).id)
     assert prepared(force=True) == Judgement()
     assert not prepared(keep_bricks=True).obstacles and not fleet.queries.total()

@@ -108,6 +108,7 @@ Feature = Literal[
     "fragment-holes",
     "handed-over-jobs",
     "widened-shrinks",
+    "maintenance-links",
     "snapd-logins",
     "overlapping-moves",
     "sharded-subdirectories",
@@ -238,6 +239,8 @@ FEATURES: Mapping[Feature, int] = {
     "handed-over-jobs": 10,
     # An older daemon's mover would leave the remaining sets' files to GlusterFS's process.
     "widened-shrinks": 11,
+    # An older leader would reject a request for maintenance that names faults of links.
+    "maintenance-links": 11,
     # The snapshot bricks of an older daemon would refuse snapd's own login.
     "snapd-logins": 11,
     # After a downgrade, an older daemon would find the journal of only one interrupted move.

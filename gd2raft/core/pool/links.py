@@ -10,9 +10,11 @@ import enum
 import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import msgspec
+
+from gd2raft.core.transactions.requests import ADDED
 
 
 class State(enum.Enum):
@@ -112,8 +114,8 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
 class Faults(msgspec.Struct, frozen=True, kw_only=True):
     """The broken links and the lagging peers of a survey, in a form that a request can carry."""
 
-    broken: tuple[Pair, ...] = ()
-    behind: tuple[str, ...] = ()
+    broken: Annotated[tuple[Pair, ...], ADDED] = ()
+    behind: Annotated[tuple[str, ...], ADDED] = ()
 
     def largest_group(self, peers: Iterable[str]) -> frozenset[str]:
         """Return the most of these peers that keep up and that one of them reaches both ways."""

@@ -11,6 +11,7 @@ from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.core.guards.effects import BricksOffline
 from gd2raft.core.guards.harms import Harm
 from gd2raft.core.monitoring import redundancy
+from gd2raft.core.pool import feature_levels
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
@@ -32,6 +33,8 @@ async def _with_survey(
         set() if request.keep_bricks else {p.id for p in context.view().find_peers(request.peer)}
     )
     survey = await Surveyor.of_daemon(context).around_peers(peers)
+    if request.force or not feature_levels.enabled(context.view(), "maintenance-links"):
+        return msgspec.structs.replace(request, survey=survey)
     links = await context.faults_among_voters()
     return msgspec.structs.replace(request, survey=survey, links=links)
 

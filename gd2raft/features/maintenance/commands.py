@@ -13,7 +13,7 @@ from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Ro
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.links import Faults as LinkFaults
 from gd2raft.core.records import Maintenance
-from gd2raft.core.transactions.requests import FOUND
+from gd2raft.core.transactions.requests import ADDED, FOUND
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.brick_survey import Survey
 from gd2raft.core.wording import listed
@@ -34,7 +34,7 @@ class PeerMaintenanceEnter(Request, frozen=True, kw_only=True):
     keep_bricks: bool = False
     force: bool = False
     survey: Annotated[Survey, FOUND] = Survey()
-    links: Annotated[LinkFaults, FOUND] = LinkFaults()
+    links: Annotated[LinkFaults, ADDED, FOUND] = LinkFaults()
 
 
 class PeerMaintenanceExit(Request, frozen=True, kw_only=True):
@@ -136,7 +136,9 @@ ENTER = Command(
     request=PeerMaintenanceEnter,
     role="operator",
     plan=plan_enter,
-    route=Route("POST", "/v1/peers/{peer}/maintenance/enter", 200, "peer", internal=("survey",)),
+    route=Route(
+        "POST", "/v1/peers/{peer}/maintenance/enter", 200, "peer", internal=("survey", "links")
+    ),
     summary="Take a peer out of service if that causes no outage. The peer can be stopped once its "
     "maintenance state is `active`.",
 )
