@@ -38,12 +38,16 @@ ELSEWHERE = (
     "/var/lib/dpkg/lock",
     "/var/cache/apt/",
     "/etc/.pwd.lock",
+    "/etc/.updated",
+    "/var/.updated",
+    "/etc/ld.so.cache",
+    "/var/cache/ldconfig/",
+    "/var/lib/systemd/catalog/",
     "/var/lib/glusterd/geo-replication/",
     GLUSTERFS,
 )
-"""What systemd, apt and GlusterFS have written: glusterd when it is started for the first time on a
-machine, as the test does, and the last compiles its scripts when the first of the machine's tests
-uses them."""
+"""These files are written by systemd at a system's first boot, by apt, and by glusterd at its first
+start. GlusterFS also compiles its scripts when a test first uses them."""
 HEALTHY = "healthy: 1 peer, 0 volumes (0 started)"
 
 

@@ -45,7 +45,8 @@ def test_a_mount_that_health_accepts_keeps_its_names(
     run("mount", "--mkdir", "-o", f"loop,{options}", image, root)
     try:
         for each in remounts:
-            run("mount", "-o", each, root)
+            # From util-linux 2.39 on, mount uses a newer call, which refuses to change dirsync.
+            run("env", "LIBMOUNT_FORCE_MOUNT2=always", "mount", "-o", each, root)
         (brick := root / "brick").mkdir()
         troubles = list(durable_names.troubles(mount_table.mounts(), [str(brick)]))
         run("touch", brick / "journal", brick / "head.lock")

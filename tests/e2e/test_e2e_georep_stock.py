@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from kit.waiting import until
 
+from bench import debian
 from bench.georep import sessions, trees
 from bench.georep.sessions import StockSession
 from bench.rig import machine
@@ -23,6 +24,8 @@ WORKERS = "/var/lib/misc/gluster/gsyncd"
 SILENT_S = 45.0
 """Three times the period at which glusterd's bricks close a changelog."""
 STARTS_MAX = 3
+AFTER_A_SETTING = "geo-replication command executed successfully\n" if debian.running() > 12 else ""
+"""gsyncd cannot print a setting on Python 3.12 or later. `gluster` adds this to the daemon's text."""
 
 
 def volumes(primary: Pool, secondary: Pool) -> tuple[Path, Path]:
@@ -128,7 +131,7 @@ def test_a_session_works_through_its_whole_lifecycle() -> None:
         assert "is already created" in session.refusal("create", "no-verify")
         assert session.gluster("config", "sync_jobs", "2").endswith("updated successfully\n")
         assert "sync_jobs:2\n" in session.gluster("config", at=1)
-        assert session.gluster("config", "ssh-port") == "2222\n"
+        assert session.gluster("config", "ssh-port") == f"2222\n{AFTER_A_SETTING}"
         assert "from 1 to 100" in session.refusal("config", "sync-jobs", "many")
         started = "Starting geo-replication session between v & peer3::w has been successful\n"
         assert session.gluster("start") == started

@@ -152,6 +152,7 @@ async def test_an_etcd_whose_configuration_file_leaves_the_gateway_off_is_explai
         "listen-peer-urls": peer,
         "initial-advertise-peer-urls": peer,
         "initial-cluster": f"e0={peer}",
+        "enable-grpc-gateway": False,  # In a file, this is the default of etcd 3.4 but not of 3.5.
     }
     file.write_text(json.dumps(settings))
     with etcd_servers(tmp_path, places=[place], **{"config-file": str(file)}) as etcd:
