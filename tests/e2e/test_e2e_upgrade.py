@@ -25,7 +25,7 @@ from kit.traffic import Writer
 from kit.volfile import volfile
 from kit.waiting import until
 from kit.wire import recorded, streams
-from releases import RELEASES, Release
+from releases import RELEASES, Release, newest
 from searches import draws
 
 from gd2raft import __version__
@@ -288,10 +288,7 @@ def test_a_pool_from_before_tls_switches_to_it_automatically(
     assert not is_readable("when-all-are-new")
 
 
-LATEST = max(
-    (release for release in RELEASES if "." in release.name),
-    key=lambda release: [int(number) for number in release.name.split(".")],
-)
+LATEST = newest(RELEASES)
 
 
 @pytest.mark.parametrize(

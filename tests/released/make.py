@@ -23,11 +23,10 @@ from kit.peer import Peer
 from kit.pool import Pool, open_pool
 from kit.waiting import until
 from promises import error_codes, modules, names, promises
-from releases import git
+from releases import Release, git
 
 from gd2raft import __version__
 
-HERE = Path(__file__).parent
 VOLUMES: dict[str, tuple[object, ...]] = {
     "dist": (),
     "rep": ("replica", 3),
@@ -42,13 +41,14 @@ def main() -> int:
     if changed := git("status", "--porcelain").stdout.decode():
         print(f"commit first, since a release is a commit:\n{changed}", file=sys.stderr)
         return 1
-    target = HERE / __version__
+    release = Release(__version__)
+    target = release.folder
     target.mkdir(exist_ok=True)
     (target / "commit").write_text(git("rev-parse", "HEAD").stdout.decode())
-    (target / "promises.txt").write_text("\n".join(sorted(promises())) + "\n")
-    (target / "modules.txt").write_text("\n".join(modules()) + "\n")
-    (target / "errors.txt").write_text("\n".join(error_codes()) + "\n")
-    (target / "names.txt").write_text("\n".join(names()) + "\n")
+    release.record("promises.txt", promises())
+    release.record("modules.txt", modules())
+    release.record("errors.txt", error_codes())
+    release.record("names.txt", names())
     with (
         tempfile.TemporaryDirectory(prefix="gd2-") as folder,
         open_pool(3, Path(folder), spare=1) as pool,

@@ -17,6 +17,7 @@ from typing import Any, cast
 
 import click
 import msgspec
+from releases import RELEASES, newest
 
 from gd2cli import main as cli
 from gd2cli import problems
@@ -186,9 +187,7 @@ def modules() -> list[str]:
 
 
 def _released(file: str) -> set[str]:
-    lists = Path(__file__).parent.glob(f"*/{file}")
-    latest = max(lists, key=lambda path: tuple(map(int, path.parent.name.split("."))))
-    return set(latest.read_text().splitlines())
+    return newest(RELEASES).listed(file)
 
 
 # between peers

@@ -1,5 +1,7 @@
-"""The releases whose word is kept, each with a folder of what it promised and stored beside this
-file, and their sources from the git history.
+"""The recorded releases: their promises and stored pools, and their sources from the git history.
+
+Each release has a directory beside this file. Its text files hold only the difference from the
+previous release: the lines that it adds, and, after a `-`, the lines that it no longer lists.
 """
 
 from __future__ import annotations
@@ -10,6 +12,7 @@ import json
 import os
 import subprocess
 import tarfile
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -35,8 +38,37 @@ class Release(NamedTuple):
     def folder(self) -> Path:
         return HERE / self.name
 
+    @property
+    def version(self) -> tuple[int, ...]:
+        """Return the version's numbers. The first release has none, and is named by its commit."""
+        return tuple(map(int, self.name.split("."))) if "." in self.name else ()
+
     def promises(self) -> set[str]:
-        return set((self.folder / "promises.txt").read_text().splitlines())
+        return self.listed("promises.txt")
+
+    def listed(self, file: str) -> set[str]:
+        """Return the whole list that the differences in `file` add up to at this release."""
+        lines = self._inherited(file)
+        path = self.folder / file
+        for line in path.read_text().splitlines() if path.exists() else ():
+            if line.startswith("-"):
+                lines.remove(line[1:])
+            else:
+                lines.add(line)
+        return lines
+
+    def record(self, file: str, lines: Iterable[str]) -> None:
+        """Store a whole list as its difference from the previous release's, if there is one."""
+        inherited = self._inherited(file)
+        current = set(lines)
+        difference = sorted(current - inherited) + sorted(f"-{x}" for x in inherited - current)
+        (self.folder / file).unlink(missing_ok=True)
+        if difference:
+            (self.folder / file).write_text("\n".join(difference) + "\n")
+
+    def _inherited(self, file: str) -> set[str]:
+        earlier = [release for release in RELEASES if release.version < self.version]
+        return newest(earlier).listed(file) if earlier else set()
 
     def answers(self) -> dict[str, Any]:
         """{route: what the release answered about its stored pool}."""
@@ -88,4 +120,13 @@ def git(*words: str) -> subprocess.CompletedProcess[bytes]:
     )
 
 
-RELEASES = [Release(path.parent.name) for path in sorted(HERE.glob("*/promises.txt"))]
+def newest(releases: Iterable[Release]) -> Release:
+    return max(releases, key=lambda release: release.version)
+
+
+def ever_listed(file: str) -> set[str]:
+    """Return the lines that any release has had in `file`."""
+    return {line for release in RELEASES for line in release.listed(file)}
+
+
+RELEASES = [Release(path.parent.name) for path in sorted(HERE.glob("*/commit"))]

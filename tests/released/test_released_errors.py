@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 from promises import error_codes
-from releases import HERE
+from releases import ever_listed
 
 pytestmark = pytest.mark.fast
 
 
 def test_every_released_error_code_is_still_in_use() -> None:
-    released = {code for file in HERE.glob("*/errors.txt") for code in file.read_text().split()}
+    released = ever_listed("errors.txt")
     assert len(released) > 150
     assert released - set(error_codes()) == set()

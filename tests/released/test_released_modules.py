@@ -9,13 +9,13 @@ import sys
 
 import pytest
 from promises import ROOT
-from releases import HERE
+from releases import ever_listed
 
 from gd2raft.moved_modules import MOVED
 
 pytestmark = pytest.mark.fast
 
-RELEASED = sorted({m for file in HERE.glob("*/modules.txt") for m in file.read_text().split()})
+RELEASED = sorted(ever_listed("modules.txt"))
 
 
 def can_import(name: str) -> bool:
@@ -33,7 +33,7 @@ def test_every_released_module_can_be_imported() -> None:
 
 
 def test_every_public_name_of_a_released_module_can_be_imported() -> None:
-    lines = [line for file in HERE.glob("*/names.txt") for line in file.read_text().splitlines()]
+    lines = sorted(ever_listed("names.txt"))
     assert len(lines) > 1000
     pairs = (line.split() for line in lines)
     gone = [(m, name) for m, name in pairs if not hasattr(importlib.import_module(m), name)]
