@@ -13,26 +13,10 @@ from types import FrameType
 
 from bench import debian
 
-BENCHMARKS = {
+MEASUREMENTS = {
     "commands": (
         "bench.commands.run",
         "Compare the speed of management commands with glusterd.",
-    ),
-    "publish": (
-        "bench.publish",
-        "Measure nothing, and generate bench/RESULTS.md from the stored records.",
-    ),
-    "volfiles": (
-        "bench.volfiles.run",
-        "Compare volume info and volfiles with glusterd after random commands.",
-    ),
-    "options": (
-        "bench.options.run",
-        "Check that gd2raft accepts the same option values as glusterd, and that they work.",
-    ),
-    "sim": (
-        "bench.simulation.sim",
-        "Test the store with a simulated clock, network and disk, including planted bugs.",
     ),
     "peers": (
         "bench.peers.run",
@@ -46,10 +30,6 @@ BENCHMARKS = {
         "bench.resources.multiplex",
         "Compare the memory and cold boot of many started volumes with glusterd.",
     ),
-    "takeover": (
-        "bench.takeover.run",
-        "Migrate a glusterd cluster to gd2raft and back while clients write.",
-    ),
     "reboot": (
         "bench.reboot.run",
         "Measure client errors and stalls during a rolling reboot, compared with glusterd.",
@@ -57,10 +37,6 @@ BENCHMARKS = {
     "outage": (
         "bench.outage.run",
         "Measure how long clients wait for a dead server, a dead client or a hung disk.",
-    ),
-    "diagnose": (
-        "bench.diagnose.run",
-        "Check that `volume diagnose` names the causes of slowness that are planted at random.",
     ),
     "share": (
         "bench.share.run",
@@ -73,10 +49,6 @@ BENCHMARKS = {
     "files": (
         "bench.files.run",
         "Compare the speed of file operations under glusterd's defaults, ours and read-mostly.",
-    ),
-    "caches": (
-        "bench.files.caches",
-        "Check that a client with read-mostly sees another client's changes within 3 seconds.",
     ),
     "refill": (
         "bench.refill.run",
@@ -94,13 +66,55 @@ BENCHMARKS = {
         "bench.size.run",
         "Measure how checks, repairs and refills cope with many files.",
     ),
-    "repair": (
-        "bench.repair.run",
-        "Check that a repair never makes randomly damaged bricks worse, and does what it shows.",
-    ),
     "georep": (
         "bench.georep.run",
         "Compare the set-up time, lag and idle cost of geo-replication with glusterd.",
+    ),
+    "commit": (
+        "bench.commit.run",
+        "Compare commits on three daemons with etcd, both with fsync.",
+    ),
+    "growth": (
+        "bench.peers.growth",
+        "Measure how the load on real daemons grows from 10 to 10,000 simulated peers.",
+    ),
+    "volumes": (
+        "bench.resources.many_volumes",
+        "Compare a pool of 2,000 volumes with a pool of 20, or 100 started volumes with 10.",
+    ),
+    "footprint": (
+        "bench.resources.footprint",
+        "Compare memory use, start time and installed size with glusterd and etcd.",
+    ),
+}
+CHECKS = {
+    "volfiles": (
+        "bench.volfiles.run",
+        "Compare volume info and volfiles with glusterd after random commands.",
+    ),
+    "options": (
+        "bench.options.run",
+        "Check that gd2raft accepts the same option values as glusterd, and that they work.",
+    ),
+    "sim": (
+        "bench.simulation.sim",
+        "Test the store with a simulated clock, network and disk, including planted bugs.",
+    ),
+    "takeover": (
+        "bench.takeover.run",
+        "Migrate a glusterd cluster to gd2raft and back while clients write.",
+    ),
+    "diagnose": (
+        "bench.diagnose.run",
+        "Check that `volume diagnose` names the causes of slowness that are planted at random.",
+    ),
+    "caches": (
+        "bench.files.caches",
+        "Check that a client with read-mostly sees another client's changes within 3 seconds.",
+    ),
+    "repair": (
+        "bench.repair.run",
+        "Check that a repair never makes randomly damaged bricks worse, and does what it shows.",
     ),
     "integrity": (
         "bench.integrity.run",
@@ -126,25 +140,9 @@ BENCHMARKS = {
         "bench.upstream.run",
         "Run GlusterFS's own regression tests against gd2raft, each in a sandbox.",
     ),
-    "commit": (
-        "bench.commit.run",
-        "Compare commits on three daemons with etcd, both with fsync.",
-    ),
-    "growth": (
-        "bench.peers.growth",
-        "Measure how the load on real daemons grows from 10 to 10,000 simulated peers.",
-    ),
     "fleet": (
         "bench.fleet.run",
         "Check that no read blocks the voters of a pool with 1,000 peers and 5,000 volumes.",
-    ),
-    "volumes": (
-        "bench.resources.many_volumes",
-        "Compare a pool of 2,000 volumes with a pool of 20, or 100 started volumes with 10.",
-    ),
-    "footprint": (
-        "bench.resources.footprint",
-        "Compare memory use, start time and installed size with glusterd and etcd.",
     ),
     "space": (
         "bench.space.run",
@@ -163,13 +161,27 @@ BENCHMARKS = {
         "Check the guarantees under crashes, partitions, slow links and disk failures.",
     ),
 }
+TOOLS = {
+    "publish": (
+        "bench.publish",
+        "Measure nothing, and generate bench/RESULTS.md from the stored records.",
+    ),
+}
+SECTIONS = {
+    "Measurements, which report figures": MEASUREMENTS,
+    "Checks, which pass or fail": CHECKS,
+    "Tools": TOOLS,
+}
+BENCHMARKS = MEASUREMENTS | CHECKS | TOOLS
 
 
 def main(arguments: list[str]) -> int:
     if not arguments or arguments[0] in ("-h", "--help"):
-        print("usage: bench NAME [--json] [--debian 12|13] [options]\n")
-        for name, (_, about) in BENCHMARKS.items():
-            print(f"  {name:12} {about}")
+        print("usage: bench NAME [--json] [--debian 12|13] [options]")
+        for title, section in SECTIONS.items():
+            print(f"\n{title}:")
+            for name, (_, about) in section.items():
+                print(f"  {name:12} {about}")
         return 0 if arguments else 2
     if arguments[0] not in BENCHMARKS:
         print(
