@@ -75,11 +75,12 @@ class Parsed(NamedTuple):
     def flag(self, name: str) -> bool:
         return self.values.get(name) is True
 
-    def given(self, name: str) -> dict[str, bool]:
-        """Return the flag as a body field only if it is set, since an older daemon may reject
-        it.
+    def given(self, name: str) -> dict[str, int | str | bool]:
+        """Return a flag, a text or a count as a body field, or nothing if it was not typed.
+
+        An older daemon refuses a field that it does not know, even an empty one.
         """
-        return {name: True} if self.flag(name) else {}
+        return {name: self.values[name]} if name in self.values else {}
 
     def count(self, name: str) -> int:
         """Return a keyword's count, or 0 if the keyword was not given."""

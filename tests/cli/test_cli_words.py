@@ -204,3 +204,12 @@ def test_global_options_may_appear_anywhere_except_after_a_double_dash(line, wan
 def test_a_global_option_at_the_end_without_its_value_is_refused():
     with pytest.raises(WordError, match="--timeout needs a value"):
         hoist(["volume", "list", "--timeout"], GLOBAL)
+
+
+def test_given_returns_only_the_flags_texts_and_counts_that_were_typed() -> None:
+    grammar = Grammar("", words=(Word("force"), Word("reason", "text"), Word("tries", "count")))
+    typed = parse(grammar, ["force", "reason", "new disks", "--tries=3"])
+    assert typed.given("force") == {"force": True}
+    assert typed.given("reason") == {"reason": "new disks"}
+    assert typed.given("tries") == {"tries": 3}
+    assert [parse(grammar, []).given(word.name) for word in grammar.words] == [{}, {}, {}]

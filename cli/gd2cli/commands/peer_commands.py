@@ -112,7 +112,7 @@ def detach(session: Session, words: Parsed) -> None:
     session.show(answer, lambda _: f"peer detach: success: {peer} is no longer in the pool")
 
 
-def _detach_zone(session: Session, zone: str, body: dict[str, bool]) -> None:
+def _detach_zone(session: Session, zone: str, body: dict[str, Any]) -> None:
     warning = (
         f"All peers of zone {zone} will be detached from the pool and will drop their copies of "
         "the volume configuration."
