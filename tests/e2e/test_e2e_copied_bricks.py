@@ -22,7 +22,7 @@ pytestmark = [
 ]
 
 CODE = "BRICK_LINKS_BROKEN"
-MANUAL = Path(__file__).resolve().parents[2] / "docs/operate/replace.md"
+MANUAL = Path(__file__).resolve().parents[2] / "docs/operate/move.md"
 
 
 @pytest.fixture(autouse=True)

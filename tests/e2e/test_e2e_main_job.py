@@ -7,12 +7,16 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
+import shutil
 from pathlib import Path
 
 import pytest
 from kit.pool import MakePool, Mount, Pool
 from kit.waiting import until
 from searches import LONG
+
+import gd2raft
 
 pytestmark = pytest.mark.real
 
@@ -45,6 +49,34 @@ def test_a_pool_keeps_serving_a_volume_through_every_kind_of_failure(
     else:
         two_of_three_daemons_are_killed(pool, mount)
     everything_is_taken_down(pool, mount)
+
+
+def test_the_main_job_needs_only_the_features_that_a_takeover_imports(
+    make_pool: MakePool, tmp_path: Path
+) -> None:
+    sources = sources_without_other_features(tmp_path / "sources")
+    pool = make_pool(3, "loopback")
+    for peer in pool.peers:
+        peer.program = ["env", f"--chdir={sources}", f"PYTHONPATH={sources}", *peer.program]
+    pool.start().form()
+    assert pool[0].call("GET", "/v1/refills").status == 404, "a deleted feature is running"
+    mount = a_volume_is_created_started_and_mounted(pool)
+    what_is_written_is_on_every_brick(pool, mount)
+    the_daemon_that_serves_the_mount_is_killed(pool, mount)
+    two_of_three_daemons_are_killed(pool, mount)
+    everything_is_taken_down(pool, mount)
+
+
+def sources_without_other_features(target: Path) -> Path:
+    """Copy the daemon's package, and delete every feature that takeover/ does not import."""
+    package = shutil.copytree(Path(gd2raft.__file__).parent, target / "gd2raft")
+    takeover = "".join(file.read_text() for file in (package / "takeover").glob("*.py"))
+    imported = set(re.findall(r"gd2raft\.features\.(\w+)", takeover))
+    assert imported == {"georep", "quota", "snapshot"}, "update docs/design/architecture.md"
+    for manifest in list(package.glob("features/*/manifest.py")):
+        if manifest.parent.name not in imported:
+            shutil.rmtree(manifest.parent)
+    return target
 
 
 def a_volume_is_created_started_and_mounted(pool: Pool) -> Mount:
