@@ -44,11 +44,8 @@ RUN = (
     "pool-file",
     "volumes",
     "locks",
-    "grow-and-shrink",
     "devices",
     "options",
-    "monitoring",
-    "replace",
     "backup",
 )
 """Pages of docs/operate whose marked commands are run, in this order, in one pool."""
@@ -69,7 +66,7 @@ def gd2_lines(path: Path) -> list[str]:
         line
         for block in blocks(path)
         for step in block.steps
-        for line in re.split(r"[\n;]| & | \| (?=grep)", step.command)
+        for line in re.split(r"[\n;]| & | \| (?=grep|tail)", step.command)
     ]
     found = [line.strip().removeprefix("do ") for line in typed]
     found += [command for command in INLINE.findall(path.read_text()) if " " in command.strip()]

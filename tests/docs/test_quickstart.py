@@ -22,11 +22,16 @@ PAGE = ROOT / "docs" / "quickstart.md"
 DIRECTORY, NET = "/tmp/gd2-tour", "127.77.0."
 STEPS = [step for block in blocks(PAGE) for step in block.steps]
 ONLY_LOOKS = re.compile(
-    r"^(gd2 (--\S+ \S+ )*(status|peer list|cluster status|volume (status|get)|health)|cat |for i in 1 2 3; do gd2 )"
+    r"^(gd2 (--\S+ \S+ )*(peer list|volume (status|get)|health)|cat |for i in 1 2 3; do gd2 )"
 )
 """Commands that a person would retry after a second, as the test does. All others run once."""
 LOOK_S = 45.0
 STATUS = "gd2 volume status tour"
+MASKS = {
+    r"^Plan \w+:": "Plan ID:",
+    r" +\d+ +Y +\d+$": " PORT Y PID",
+    r" +N/A +Y +\d+$": " N/A Y PID",
+}
 
 
 @pytest.fixture
@@ -48,30 +53,9 @@ def shell(directory: Path) -> Iterator[Shell]:
     typed.close()
 
 
-def masks(command: str) -> dict[str, str]:
-    """Return the patterns that may differ.
-
-    After the leader is killed the new leader is random, so addresses are ignored there.
-    """
-    if "cluster status" in command:
-        return {
-            r"^((Term|Revision|Log|Versions): .*)$": r"\2: N",
-            r"\b127(\.\d+){3}\b": "ADDRESS",
-            r"\((leader|follower)[^)]*\)": "(ROLE)",
-        }
-    if command == "gd2 status":
-        return {r"[\d.]+ ([KMGT]i)?B|\d+%|\d+\.\d+\.\d+ (?= )|leader|voter|learner": "N"}
-    return {
-        r"^Plan \w+:": "Plan ID:",
-        r" +\d+ +Y +\d+$": " PORT Y PID",
-        r" +N/A +Y +\d+$": " N/A Y PID",
-        r"^(Gluster process) +": r"\1 ",
-    }  # widths depend on the directory name
-
-
 def same(step: Step, output: Output) -> bool:
     """Compare two outputs. Peer rows are sorted by random ids, so their order is ignored."""
-    wanted, got = alike(step.output, masks(step.command)), alike(output.lines, masks(step.command))
+    wanted, got = alike(step.output, MASKS), alike(output.lines, MASKS)
     return sorted(wanted) == sorted(got) if "peer list" in step.command else wanted == got
 
 
