@@ -18,6 +18,9 @@ from mkdocs.structure.pages import Page
 ROOT = Path(__file__).resolve().parents[2]
 INDEX = "docs/README.md"
 WORKER = "assets/search-worker.js"
+STYLE = "assets/manual.css"
+STYLE_RULES = ".md-grid { max-width: 76rem } .md-typeset pre > code { white-space: pre-wrap }"
+"""The output of `gd2` has 100 columns or more, which the theme's narrow page would cut off."""
 CONSOLE_BLOCK = re.compile(r"^(?P<indent> *)```console\n(?P<text>.*?)^(?P=indent)```$", re.S | re.M)
 TASK_BOOST = 3
 """The search ranks the pages of docs/operate this much higher than the others."""
@@ -37,6 +40,7 @@ def on_config(config: MkDocsConfig) -> None:
         pages = [{title: posixpath.normpath(f"docs/{path}")} for title, path in links]
         config.nav.append({section.splitlines()[0]: pages})
     config.extra["polyfills"] = [WORKER]
+    config.extra_css = [STYLE]
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
@@ -44,7 +48,8 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
     theme = [file for file in files if file.src_dir != config.docs_dir]
     paths = runpy.run_path(str(ROOT / "docs/deploy/package/documents.py"))["files"]()
     manual = [File(str(path), str(ROOT), config.site_dir, False) for path in paths]
-    return Files([*theme, *manual, File.generated(config, WORKER, content=_inline_worker(theme))])
+    worker = File.generated(config, WORKER, content=_inline_worker(theme))
+    return Files([*theme, *manual, worker, File.generated(config, STYLE, content=STYLE_RULES)])
 
 
 def _inline_worker(theme: list[File]) -> str:

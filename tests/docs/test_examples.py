@@ -1,0 +1,164 @@
+"""The task pages show what their commands really print.
+
+Each test causes the situation that a page describes, and runs the page's examples in their order.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from docs_examples import PAGES, Site, examples_of, on_server, page, sites
+
+from bench.rig import machine
+
+MIB = 1 << 20
+ROLES = {r"\b(leader|voter|follower)\b": "ROLE"}
+NUMBERS = {r"\b\d+\b": "N"}
+MOVES = {r"(node\d) \d+ SIZE \d+": r"\1 MOVED"}
+"""The peers share the files by their random ids."""
+
+
+@pytest.fixture
+def site() -> Iterator[Site]:
+    with sites(3) as (three,):
+        yield three
+
+
+def write_reports(mount: Path, count: int, size: int) -> dict[str, bytes]:
+    (mount / "reports").mkdir()
+    files = {f"reports/{number}.pdf": os.urandom(size) for number in range(1, count + 1)}
+    for name, contents in files.items():
+        (mount / name).write_bytes(contents)
+    return files
+
+
+@contextlib.contextmanager
+def slow_link(site: Site, node: int) -> Iterator[None]:
+    """Limit what a server receives, so that its heal lasts long enough to be seen."""
+
+    def tc(verb: str, *words: str) -> None:
+        with site.pool.rig.switch_network():
+            subprocess.run(["tc", "qdisc", verb, "dev", f"p{node}", "root", *words], check=True)
+
+    tc("add", "tbf", "rate", "10mbit", "burst", "32kb", "latency", "50ms")
+    yield
+    tc("del")
+
+
+@pytest.mark.real
+@pytest.mark.timeout(400)
+def test_a_dead_disk_is_replaced(site: Site) -> None:
+    files = write_reports(site.create_volume(), 100, MIB)
+    site.run("xfs_io -x -c shutdown /bricks/b1", node=2)
+    with page("replace.md", site) as replace:
+        # The reason changes when the brick's process exits.
+        replace.next_example(
+            {r"its disk has failed|cannot read the brick's disk: \S+ error": "WHY"}
+        )
+        site.run("umount --lazy /bricks/b1", node=2)
+        site.add_disk("/bricks/b2", 2)
+        with slow_link(site, 2):
+            replace.next_example()
+            replace.next_example({r"\d+ of": "N of"})
+        replace.next_example()
+    new_brick = site.pool.hosts[1].path(on_server("/bricks/b2/data"))
+    assert {name: (new_brick / name).read_bytes() for name in files} == files
+
+
+@pytest.mark.real
+@pytest.mark.timeout(400)
+def test_a_volume_grows_and_shrinks(site: Site) -> None:
+    mount = site.create_volume(disk_size="320M")
+    files = write_reports(mount, 40, 5 * MIB)
+    with page("grow-and-shrink.md", site) as grow:
+        grow.next_example()
+        site.add_disk("/bricks/b2", 1, 2, 3, size="640M")
+        grow.next_example()
+        grow.next_example(MOVES)
+        grow.next_example(MOVES)
+    assert {name: (mount / name).read_bytes() for name in files} == files
+
+
+@pytest.mark.real
+@pytest.mark.timeout(400)
+def test_a_stopped_brick_is_reported_guarded_and_healed(site: Site) -> None:
+    mount = site.create_volume()
+    with (
+        page("monitoring.md", site) as monitoring,
+        page("heal.md", site) as heal,
+        page("maintenance.md", site) as maintenance,
+    ):
+        monitoring.next_example(ROLES)
+        site.run("kill $(cat /run/gluster/vols/data/*.pid)", node=2)
+        site.run("while gd2 health --check; do sleep 0.5; done")
+        write_reports(mount, 2, 1000)
+        monitoring.next_example()
+        monitoring.next_example(NUMBERS)
+        monitoring.next_example(ROLES | NUMBERS | {r"Leader: node\d": "Leader: PEER"})
+        maintenance.next_example()
+        heal.next_example()
+        heal.next_example()
+        maintenance.next_example()
+
+
+@pytest.mark.real
+@pytest.mark.timeout(400)
+def test_a_damaged_copy_is_found_repaired_and_kept(site: Site) -> None:
+    files = write_reports(site.create_volume(), 20, 50_000)
+    site.run("gd2 volume heal data --wait")
+    site.run("echo rotten | dd of=/bricks/b1/data/reports/7.pdf conv=notrunc", node=2)
+    with page("check.md", site) as check, page("kept.md", site) as kept:
+        check.next_example()
+        check.next_example()
+        kept.next_example({r"\b[0-9a-f]{12}\b": "ID"})
+    copy = site.pool.hosts[1].path(on_server("/bricks/b1/data/reports/7.pdf"))
+    assert copy.read_bytes() == files["reports/7.pdf"]
+
+
+@pytest.mark.real
+@pytest.mark.timeout(400)
+def test_a_server_is_drained() -> None:
+    with sites(3, spare=1) as (site,), page("drain.md", site) as drain:
+        write_reports(site.create_volume(), 20, 50_000)
+        site.add_disk("/bricks/b1", 4)
+        site.pool.until_answers(3)
+        site.run("gd2 peer probe node4")
+        drain.next_example()
+
+
+@pytest.mark.real
+@pytest.mark.timeout(400)
+def test_snapshots_are_listed() -> None:
+    with sites(1) as (site,), page("snapshots.md", site) as snapshots:
+        site.add_disk("/bricks/devices", 1)
+        site.run("gd2 device add node1 /bricks/devices provisioner loop")
+        site.run("gd2 volume create gv0 size 1GiB; gd2 volume start gv0")
+        site.run("gd2 snapshot create before-upgrade gv0 no-timestamp")
+        site.run("gd2 snapshot activate before-upgrade")
+        snapshots.next_example()
+
+
+@pytest.mark.real
+@pytest.mark.timeout(400)
+def test_a_second_site_is_up_to_date() -> None:
+    with sites(3, 1) as (primary, secondary), page("geo-replication.md", primary) as georep:
+        machine.start_sshd(secondary.pool.hosts[0])
+        primary.create_volume()
+        secondary.create_volume("backup")
+        primary.run(f"gd2 georep create data {secondary.run('gd2 georep invite backup')}")
+        georep.next_example(
+            {r"Active live|Passive -": "STATUS"}
+        )  # Any brick can be the active one.
+        assert primary.run("gd2 georep status").count("Active") == 1
+
+
+@pytest.mark.fast
+def test_every_task_page_that_shows_output_is_compared() -> None:
+    compared = set(re.findall(r'page\("(\S+\.md)"', Path(__file__).read_text()))
+    assert {path.name for path in PAGES.glob("*.md") if examples_of(path)} == compared
