@@ -30,10 +30,8 @@ def command_line_of(pid: int) -> CommandLine | None:
             return None
     except OSError:
         return None
-    data = _read(f"/proc/{pid}/cmdline", _CMDLINE_BYTES_MAX)
-    return (
-        parse_command_line([os.fsdecode(word) for word in data.split(b"\0")[:-1]]) if data else None
-    )
+    arguments = arguments_of(pid)
+    return parse_command_line(arguments) if arguments else None
 
 
 def xlators_of(pid: int) -> set[str]:
@@ -152,6 +150,28 @@ def sockets_of(pid: int) -> set[int]:
             if found and open_files(int(thread)):  # Otherwise it exited while it was being read.
                 return found
     return set()
+
+
+def owners_of(sockets: Container[int]) -> dict[int, list[int]]:
+    """Return the inodes of those sockets that each process has open, by pid."""
+    found = {}
+    for name in filter(str.isdecimal, os.listdir("/proc")):
+        inodes = {int(inode) for inode in _socket_inodes(int(name))}
+        if own := sorted(inode for inode in inodes if inode in sockets):
+            found[int(name)] = own
+    return found
+
+
+def started_at(pid: int) -> int | None:
+    """Return the clock tick of a process's start, which tells it from others with the same pid."""
+    fields = _read(f"/proc/{pid}/stat", 1024).rpartition(b") ")[2].split()
+    return int(fields[19]) if len(fields) > 19 else None
+
+
+def arguments_of(pid: int) -> list[str]:
+    """Return the command line of any user's process."""
+    data = _read(f"/proc/{pid}/cmdline", _CMDLINE_BYTES_MAX)
+    return [os.fsdecode(word) for word in data.split(b"\0")[:-1]]
 
 
 def listens(pid: int, port: int) -> bool:

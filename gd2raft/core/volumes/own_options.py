@@ -32,6 +32,13 @@ OWN_OPTIONS = (
         "it can, and GlusterFS's process takes what is left of a remove-brick.",
     ),
     Option(
+        name="user.isolate-dead-peers",
+        type="bool",
+        default="off",
+        help="Let clients that run on a peer continue after about 6 seconds without a server that "
+        "has died, if all other copies are good.",
+    ),
+    Option(
         name="user.isolate-hung-bricks",
         type="bool",
         default="off",
