@@ -27,8 +27,10 @@ class OutagePool(BarePool):
     command_s = DEADLINE_S
     label: str
 
-    def __init__(self, daemon: str, rig: Rig, volumes: Mapping[str, Sequence[str]]) -> None:
-        super().__init__(daemon, rig, PEERS)
+    def __init__(
+        self, daemon: str, rig: Rig, volumes: Mapping[str, Sequence[str]], size: int = PEERS
+    ) -> None:
+        super().__init__(daemon, rig, size)
         self.volumes = volumes
         self.other_client = rig.hosts[-1]
 
