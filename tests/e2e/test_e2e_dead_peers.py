@@ -6,6 +6,7 @@ All timeouts of the clients are longer than the tests, so only a reset lets a wr
 from __future__ import annotations
 
 import json
+import os
 import re
 import signal
 
@@ -82,6 +83,30 @@ def test_mounts_continue_without_the_dead_leader_but_give_up_no_second_server(
     pool[other].machine.unplug()
     declines(pool[guest], "it has already been disconnected from another brick")
     pool[other].machine.plug()
+
+
+def test_the_writes_to_an_open_image_are_marked_before_the_silent_server_returns(
+    make_pool: MakePool,
+) -> None:
+    """The client itself would mark nothing, because it never pauses for its post-op delay."""
+    pool = make_pool(3, "namespaces").start().form()
+    pool.made("v", replica=3, options=PATIENT | {"cluster.post-op-delay-secs": "1000"})
+    mount = pool.mount("v")
+    (mount.path / "image").touch()
+    known_connections(pool[0], 3)
+    until(lambda: not pool[0].gd2("peer", "ok-to-stop", pool[2].id).code, "all is well")
+    pool[2].machine.unplug()
+    write(mount, "other", "during")
+    with (mount.path / "image").open("r+b", buffering=0) as image:
+
+        def is_marked() -> bool:
+            image.write(b"block")
+            copy = pool[1].brick_directory("v") / "image"
+            return any(os.getxattr(copy, "trusted.afr.v-client-2")[:4])
+
+        until(is_marked, "the second copy accuses the third", every=0.2)
+    until(lambda: "had missed" in pool[1].log.read_text(), "the daemon has set that mark")
+    pool[2].machine.plug()
 
 
 def test_a_machine_that_answers_anybody_keeps_its_clients(make_pool: MakePool) -> None:

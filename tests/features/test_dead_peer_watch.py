@@ -28,12 +28,14 @@ from gd2raft.core.volumes.brick_survey import BrickReport
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.features.dead_peers import local_clients, rules, watch, witness
 from gd2raft.features.dead_peers.rules import OPTION, SILENT_S
+from gd2raft.healing import missed_writes
 from gd2raft.queries.kind import Answered
 
 pytestmark = pytest.mark.fast
 
 SERVERS = {peer_id(number): f"b{number}" for number in (1, 2, 3)}
 THIRD = peer_id(3)
+IMAGE = "00000000-0000-0000-0000-000000000007"
 
 
 class Hypervisor:
@@ -56,6 +58,7 @@ class Hypervisor:
         self.silent: set[str] = set()
         self.heard_by: set[str] = set()
         self.accused: list[str] = []
+        self.marked: list[tuple[str, Any]] = []
         self.on_question: Callable[[], object] = lambda: None
         self.resets: list[AbstractSet[int]] = []
         self.events: list[dict[str, str]] = []
@@ -110,6 +113,8 @@ class Hypervisor:
     ) -> Mapping[str, Answered]:
         if query != local_clients.QUERY.name:
             assert self.silent.isdisjoint(peers), "this query would wait for its deadline"
+        if query == missed_writes.ACCUSE.name:
+            self.marked += ((peer, arguments) for peer in peers)
         answers = {peer: self._answer(peer, query) for peer in peers if peer not in self.silent}
         return {peer: Answered(value=msgspec.to_builtins(each)) for peer, each in answers.items()}
 
@@ -120,6 +125,8 @@ class Hypervisor:
         if query == witness.QUERY.name:
             self.on_question()
             return rules.Testimony(peer not in self.heard_by, dict.fromkeys(own, 1))
+        if query in (missed_writes.WRITTEN.name, missed_writes.ACCUSE.name):
+            return missed_writes.Written(unrecorded=[IMAGE])
         report = BrickReport(online=True, mounts=1, marks=Marks(pending=self.accused))
         return dict.fromkeys(own, report)
 
@@ -143,6 +150,38 @@ def test_only_the_connection_to_the_silent_machine_is_reset_and_that_is_an_event
     assert peer.run(THIRD) == ["b3"]
     assert peer.events == [{"server": "node3", "brick": "/b3", "pids": str(os.getpid())}]
     assert peer.run(THIRD) == []
+
+
+def test_missed_writes_are_marked_only_after_a_reset_and_while_only_that_machine_is_silent(
+    peer: Hypervisor,
+) -> None:
+    peer.heard_by = {peer_id(2)}
+    peer.run(THIRD)
+    peer.run(THIRD)
+    assert peer.marked == []
+    peer.heard_by = set()
+    peer.run(THIRD)
+    peer.marked.clear()
+    peer.run(THIRD)
+    assert peer.marked == [(peer_id(n), {"brick": "b3", "gfids": [IMAGE]}) for n in (1, 2)]
+    peer.marked.clear()
+    peer.run(THIRD, peer_id(2))
+    peer.run()
+    assert peer.marked == []
+
+
+def test_a_clients_pending_attempt_to_connect_is_aborted_once_when_the_machine_returns(
+    peer: Hypervisor,
+) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as deaf, socket.socket() as attempt:
+        drop_incoming(deaf)
+        attempt.setblocking(False)
+        attempt.connect_ex(deaf.getsockname())
+        assert peer.run(THIRD) == ["b3"]
+        peer.run()
+        assert peer.resets == [{os.fstat(attempt.fileno()).st_ino}]
+        peer.run()
+        assert peer.resets == []
 
 
 def test_a_restarted_daemon_resets_the_same_brick_again_but_no_other(peer: Hypervisor) -> None:

@@ -210,6 +210,20 @@ class LocalClients:
         write_atomically(self._file, msgspec.json.encode(self._memory), 0o600)
 
 
+def hurry_reconnection(clients: Iterable[Client], addresses: AbstractSet[str]) -> None:
+    """Abort the clients' unanswered attempts to reach these addresses. Raises OSError.
+
+    The kernel repeats an attempt after ever longer pauses, but GlusterFS starts a new one in 3 s.
+    """
+    attempts = {inode for inode, c in connections.connecting().items() if c.remote in addresses}
+    own: set[int] = set()
+    for client in clients:
+        if procfs.started_at(client.pid) == client.started_at:
+            own |= procfs.sockets_of(client.pid)
+    if stale := attempts & own:
+        connections.reset(stale)
+
+
 def _clients(known: Mapping[int, BrickConnection], resets: AbstractSet[Reset]) -> list[Client]:
     owners = procfs.owners_of(known)
     # A child shares its parent's sockets until it executes a program, but not its history.

@@ -62,9 +62,13 @@ class Suspicion(NamedTuple):
     observer: str
 
     @property
+    def silent_bricks(self) -> list[model.Brick]:
+        return [brick for brick in self.subvol.bricks if brick.peer_id == self.silent]
+
+    @property
     def going(self) -> frozenset[str]:
-        """The ids of the set's bricks on the silent machine."""
-        return frozenset(b.id for b in self.subvol.bricks if b.peer_id == self.silent)
+        """The ids of the silent bricks."""
+        return frozenset(brick.id for brick in self.silent_bricks)
 
     @property
     def staying(self) -> frozenset[str]:

@@ -6,6 +6,7 @@ Nothing runs while no started volume has the option.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
@@ -18,9 +19,10 @@ from gd2raft.core.volumes.rating import Fault
 from gd2raft.extension.controller import Controller, Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.dead_peers import rules, witness
-from gd2raft.features.dead_peers.local_clients import LocalClients
+from gd2raft.features.dead_peers.local_clients import LocalClients, hurry_reconnection
 from gd2raft.features.dead_peers.rules import SILENT_S, Client, Suspicion, Testimony
 from gd2raft.gluster.survey import Surveyor
+from gd2raft.healing import missed_writes
 from gd2raft.observe import journal
 from gd2raft.queries.kind import Answered
 from gd2raft.tasks import loop_time
@@ -55,11 +57,19 @@ class _WithoutPeer(NamedTuple):
         )
 
 
+class Isolation(NamedTuple):
+    """A reset whose peer has not answered since."""
+
+    suspicion: Suspicion
+    clients: Sequence[Client]
+
+
 class Watch:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
         self.watched: frozenset[str] = frozenset()
         self._heard_since: dict[str, float] = {}
+        self._isolations: dict[str, list[Isolation]] = {}
         self._logged: dict[str, set[tuple[str, str]]] = {}  # The obstacles of each silent peer.
 
     @property
@@ -91,6 +101,7 @@ class Watch:
 
     def forget(self, peer_id: str) -> None:
         self._heard_since.pop(peer_id, None)
+        self._isolations.pop(peer_id, None)
         self._logged.pop(peer_id, None)
 
     async def look_at(self, peer_id: str) -> float:
@@ -99,15 +110,45 @@ class Watch:
         if peer_id in links.connected():
             self._heard_since.setdefault(peer_id, loop_time())
             self._logged.pop(peer_id, None)
+            await self._welcome_back(self._isolations.pop(peer_id, []))
         else:
             self._heard_since.pop(peer_id, None)
         silent_s = links.silent_s(peer_id) or 0.0
         if silent_s < SILENT_S:
             return min(LOOK_S, SILENT_S - silent_s)
+        await asyncio.gather(self._isolate_all(peer_id), self._record_missed_writes(peer_id))
+        return LOOK_S
+
+    async def _isolate_all(self, peer_id: str) -> None:
         if suspicions := list(filter(self._is_founded, self._suspicions(peer_id))):
             clients = await self._clients.processes()
             await asyncio.gather(*(self._isolate(each, clients) for each in suspicions))
-        return LOOK_S
+
+    async def _record_missed_writes(self, peer_id: str) -> None:
+        """Keep a client that writes throughout a break from reading old data after it.
+
+        The returning peer does that too, but only if it reaches the others before the client
+        reaches it. This ends after a minute of silence, when all clients have given up anyway.
+        """
+        absent = {}
+        for suspicion, _ in self._isolations.get(peer_id, ()):
+            if suspicion.volume.kind == "replicate" and self._is_founded(suspicion):
+                absent |= dict.fromkeys(suspicion.silent_bricks, suspicion.volume)
+        await asyncio.gather(
+            *(missed_writes.record_in_absence(self._context, v, b) for b, v in absent.items())
+        )
+
+    async def _welcome_back(self, isolations: Sequence[Isolation]) -> None:
+        """Shorten the time in which the clients have one copy less."""
+        clients = []
+        addresses = set()
+        for suspicion, disconnected in isolations:
+            for client in disconnected:
+                clients.append(client)
+                addresses.update(each.address for each in suspicion.connections_of(client))
+        if clients:
+            with contextlib.suppress(OSError):  # The clients then only reconnect later.
+                await asyncio.to_thread(hurry_reconnection, clients, addresses)
 
     def _suspicions(self, peer_id: str) -> list[Suspicion]:
         """Return the sets in which a client on this machine is connected to the peer."""
@@ -121,6 +162,8 @@ class Watch:
         return found
 
     def _is_founded(self, suspicion: Suspicion) -> bool:
+        if self._context.view().volume(suspicion.volume.name) != suspicion.volume:
+            return False
         links = self._context.links
         since = loop_time() - SILENT_S
         steady = {p for p in links.connected() if self._heard_since.get(p, math.inf) <= since}
@@ -137,8 +180,7 @@ class Watch:
         testimonies = await self._testimonies(suspicion, clients[0])
         if not self._is_clear(suspicion, rules.witness_obstacle(suspicion, testimonies)):
             return
-        is_unchanged = self._context.view().volume(suspicion.volume.name) == suspicion.volume
-        if is_unchanged and self._is_founded(suspicion):
+        if self._is_founded(suspicion):
             await self._reset(suspicion, self._eligible(suspicion, clients))
 
     def _eligible(self, suspicion: Suspicion, clients: Sequence[Client]) -> list[Client]:
@@ -181,16 +223,16 @@ class Watch:
                 "CONFIG_INET_DIAG_DESTROY and a writable run directory",
             )
             return
-        for brick in suspicion.subvol.bricks:
-            if brick.id in suspicion.going:
-                journal.record_soon(
-                    self._context,
-                    "DEAD_PEER_ISOLATED",
-                    suspicion.volume.name,
-                    server=self._context.view().host(suspicion.silent),
-                    brick=brick.path,
-                    pids=", ".join(str(client.pid) for client in clients),
-                )
+        self._isolations.setdefault(suspicion.silent, []).append(Isolation(suspicion, clients))
+        for brick in suspicion.silent_bricks:
+            journal.record_soon(
+                self._context,
+                "DEAD_PEER_ISOLATED",
+                suspicion.volume.name,
+                server=self._context.view().host(suspicion.silent),
+                brick=brick.path,
+                pids=", ".join(str(client.pid) for client in clients),
+            )
 
     def _is_clear(self, suspicion: Suspicion, obstacle: str) -> bool:
         """Return whether there is no obstacle. Each obstacle is logged once in an outage."""
