@@ -24,7 +24,9 @@ IMAGE_BYTES = 8 << 20
 BLOCK_BYTES = 4096
 RECORD_BYTES = 1000
 """The records of two writers alternate, so that they share the stripes of a dispersed file."""
-PAUSE_S = 0.7
+IMAGE_PAUSE_S = 0.7
+"""A client records no missed write for as long as the next one follows within a second."""
+OTHER_PAUSE_S = 2.0
 PROMPT = b"qemu-io> "
 
 
@@ -163,6 +165,7 @@ KINDS: dict[str, Callable[[str], Step]] = {
 
 
 def repeat(program: str, step: Step, stop: threading.Event) -> None:
+    pause_s = IMAGE_PAUSE_S if program.startswith(("image=", "qemu=")) else OTHER_PAUSE_S
     for number in itertools.count():
         began = time.monotonic()
         effect = Effect()
@@ -173,7 +176,7 @@ def repeat(program: str, step: Step, stop: threading.Event) -> None:
             error = str(failure)
         line = [program, number, began, time.monotonic() - began, error, effect]
         os.write(sys.stdout.fileno(), f"{json.dumps(line)}\n".encode())
-        if stop.wait(PAUSE_S):
+        if stop.wait(pause_s):
             return
 
 
