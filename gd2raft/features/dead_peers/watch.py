@@ -130,7 +130,7 @@ class Watch:
         The returning peer does that too, but only if it reaches the others before the client
         reaches it. This ends after a minute of silence, when all clients have given up anyway.
         """
-        absent = {}
+        absent: dict[model.Brick, model.Volume] = {}
         for suspicion, _ in self._isolations.get(peer_id, ()):
             if suspicion.volume.kind == "replicate" and self._is_founded(suspicion):
                 absent |= dict.fromkeys(suspicion.silent_bricks, suspicion.volume)
@@ -141,7 +141,7 @@ class Watch:
     async def _welcome_back(self, isolations: Sequence[Isolation]) -> None:
         """Shorten the time in which the clients have one copy less."""
         clients = []
-        addresses = set()
+        addresses: set[str] = set()
         for suspicion, disconnected in isolations:
             for client in disconnected:
                 clients.append(client)
