@@ -6,6 +6,7 @@ Replacing the identity file is the single step that decides which pool the peer 
 from __future__ import annotations
 
 import contextlib
+import random
 import socket
 from collections.abc import Callable, Coroutine, Sequence, Sized
 from pathlib import Path
@@ -26,6 +27,8 @@ from gd2raft.peers import store_backend
 from gd2raft.peers.history.continuity import Consequences, Continuity
 from gd2raft.peers.history.divergence import DETACHED_NOTE, Divergence
 from gd2raft.peers.history.duplicate_identity import DuplicateIdentity
+from gd2raft.peers.history.elapsed import Moment
+from gd2raft.peers.history.exit_check import refuses_connections
 from gd2raft.peers.history.history_client import HistoryClient, proof_of_secret
 from gd2raft.peers.history.second_copy import SecondCopy
 from gd2raft.peers.identity import Identity
@@ -131,9 +134,17 @@ class PoolSwitch:
             self._dependencies.connections,
             lambda: proof_of_secret(self.pool.secret, self.pool.tls.key),
         )
-        member.continuity = Continuity(member, store, client, Divergence(directory), consequences)
+        member.continuity = Continuity(
+            member, store, client, Divergence(directory), consequences, random.Random()
+        )
         assert self._hint is not None
-        member.second_copy = SecondCopy(member, store, self._hint.sync)
+        member.second_copy = SecondCopy(
+            member,
+            store,
+            sync_commit_index=self._hint.sync,
+            refuses_connections=lambda address: refuses_connections(address, member.resolve),
+            now=Moment.now,
+        )
         return member
 
     def _member(self, store: PoolStore, log: RaftStore | None, transport: RaftTransport) -> Member:

@@ -15,10 +15,13 @@ from waiting import until
 
 from gd2raft.core import model
 from gd2raft.peers.history import second_copy
+from gd2raft.peers.history.elapsed import Moment
+from gd2raft.peers.history.exit_check import refuses_connections
 from gd2raft.peers.history.second_copy import SecondCopy
 from gd2raft.rpc import methods
 from gd2raft.rpc.sockets import resolve_uncached
 from gd2raft.store.raft.log import NOOP, Entry, command
+from gd2raft.store.raft.mirror import PROMISE_S
 from gd2raft.store.raft.raft_store import Links, RaftStore
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.storage import WAL, load
@@ -33,6 +36,8 @@ class Learner:
     def __init__(self, store: RaftStore, disk: MemoryDisk, voter_address: str) -> None:
         self.store = store
         self.is_complete = True
+        self.reply_s = 0.0
+        self.skipped_s = 0.0
         self.confirmations: list[tuple[int, int, int]] = []
         """The confirmed index, and the log's end and commit index that were durable at the time."""
         self._disk = disk
@@ -44,9 +49,17 @@ class Learner:
             view=lambda: model.View(store),
             follower=self.follower,
             address_of=lambda peer_id: voter_address,
-            resolve=resolve_uncached,
         )
-        self.copy = SecondCopy(member, store, self._sync_commit_index)
+        self.copy = SecondCopy(
+            member,
+            store,
+            sync_commit_index=self._sync_commit_index,
+            refuses_connections=lambda address: refuses_connections(address, resolve_uncached),
+            now=self._now,
+        )
+
+    def _now(self) -> Moment:
+        return Moment(self.skipped_s, 1 + self.skipped_s, None)
 
     async def _sync_commit_index(self) -> None:
         self._commit_index = self.store.last_applied[0]
@@ -56,6 +69,7 @@ class Learner:
         after_power_cut.files[WAL] = Inode(bytes(wal.data[: wal.synced]))
         kept = load(after_power_cut, "learner").log.last_index
         self.confirmations.append((stored.index, kept, self._commit_index))
+        self.skipped_s += self.reply_s
         return methods.StoredReply(self.is_complete)
 
     async def confirms(self, index: int) -> tuple[int, int, int]:
@@ -125,4 +139,26 @@ def test_a_learner_that_was_never_complete_claims_nothing_when_the_voter_exits()
             await learner.copy.watch_voter()
             assert not learner.copy.voter_exited and not learner.copy.complete_at
 
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("delay", ["the reply", "a pause", "a pause after the exit"])
+def test_a_learner_that_was_held_up_for_longer_than_the_promise_claims_nothing(
+    monkeypatch: pytest.MonkeyPatch, delay: str
+) -> None:
+    async def main() -> None:
+        async with learning() as (learner, _):
+            learner.reply_s = PROMISE_S if delay == "the reply" else 0
+            await learner.confirms(1)
+            await learner.copy.close()
+            if delay == "a pause after the exit":
+                await learner.copy.watch_voter()
+                assert learner.copy.voter_exited
+            if delay != "the reply":
+                learner.skipped_s += PROMISE_S
+            for _ in range(2):
+                await learner.copy.watch_voter()
+                assert not learner.copy.voter_exited
+
+    monkeypatch.setattr(second_copy, "CLOCKS_EVERY_S", 0)
     asyncio.run(main())

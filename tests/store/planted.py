@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import inspect
+import textwrap
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -25,6 +27,15 @@ def _replaced(owner: Any, name: str, value: Any) -> Iterator[None]:
         yield
     finally:
         setattr(owner, name, original)
+
+
+def edit(monkeypatch: Any, function: Any, right: str, wrong: str) -> None:
+    """Replace a piece of a function's source until the test ends."""
+    source = textwrap.dedent(inspect.getsource(function))
+    assert source.count(right) == 1, f"{function.__qualname__} no longer contains {right!r} once"
+    edited: dict[str, Any] = {}
+    exec(source.replace(right, wrong), function.__globals__, edited)
+    monkeypatch.setattr(function, "__code__", edited[function.__name__].__code__)
 
 
 def acknowledge_before_fsync() -> Any:

@@ -1,10 +1,13 @@
 """The simulator with restored peers and forced recoveries, for pools of two, three and five.
 
-Restores break Raft's assumptions, so this variant checks other promises than sim.py:
+Each peer runs the real code of peers/history (see simdaemon.py). Restores break Raft's assumptions,
+so this variant checks other promises than sim.py:
 
 * No peer gives up a change that it has applied, unless the operator chose the other side.
+* A peer that knows of a diverged one takes no part in replication.
 * All peers end with the same state, which has every change that the operator did not discard.
 * In a pool of two, a change that is acknowledged while the mirror waits is on both disks.
+* A learner that claims to have every acknowledged change has them.
 
 `python -m tests.store.simrestores SEED [PEERS]` replays a run with a trace.
 """
@@ -13,17 +16,23 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import shutil
 import sys
+import tempfile
 from collections import Counter
 from collections.abc import Sequence
+from pathlib import Path
 
 import msgspec
+import structlog
 
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
-from gd2raft.store.interface import StoreError
-from gd2raft.store.raft import history
-from gd2raft.store.raft.history import Verdict
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.peers.history.history_client import Other
+from gd2raft.rpc.errors import RpcRefusal
+from gd2raft.store.raft import history, snapshot
+from gd2raft.store.raft.adoption import ADOPTED
 from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.mirror import Partner
 from gd2raft.store.raft.raft_store import Links, RaftStore
@@ -31,156 +40,135 @@ from gd2raft.store.raft.state_machine import StateMachine
 from gd2raft.store.raft.storage import load
 from tests.store.memory_disk import Inode, MemoryDisk
 from tests.store.sim import Sim, live
-from tests.store.simworld import POOL, SETTINGS, Peer
+from tests.store.simdaemon import SimDaemon
+from tests.store.simworld import POOL, SETTINGS, Peer, World
 
 CHANGE = "change/"
-SETTLE_S = 40.0
+SETTLE_S = 60.0
 
 
 class RestoreSim(Sim):
-    """Plays the part of peers/history/continuity.py and peers/history/second_copy.py around the real store."""
+    """`directory` receives the peers' lists of diverged peers, which are real files."""
 
     starts_suspended = True
+    clock_rates = (1.0,)  # The promise of a voter relies on its clock.
 
-    def __init__(self, seed: int, *, peers: int, duration_s: float, trace: bool = False) -> None:
+    def __init__(
+        self, seed: int, directory: Path, *, peers: int, duration_s: float, trace: bool = False
+    ) -> None:
         super().__init__(seed, peers=peers, duration_s=duration_s, trace=trace)
+        self.directory = directory
+        self.daemons: dict[str, SimDaemon] = {}
         self.backups: dict[str, list[dict[str, bytes]]] = {name: [] for name in self.peers}
-        self.diverged: dict[str, set[str]] = {name: set() for name in self.peers}
-        self.adopting: set[str] = set()
         self.seen: Counter[str] = Counter()
         self.owed: set[str] = set()
         """The changes that the final state must have."""
+        self.acknowledged: set[str] = set()
+        """The keys that were acknowledged since a history was last rolled back or forked."""
         self.rollbacks = 0
+        self._disturbed_at = 0.0
+        self._discarding = ""  # The peer whose changes the operator is giving up.
 
     # Hooks of the world
 
     def links(self, me: Peer) -> Links:
         return msgspec.structs.replace(super().links(me), partner=lambda: self._partner(me))
 
+    def _partner(self, peer: Peer) -> Partner:
+        daemon = self.daemons.get(peer.name)
+        return daemon.second_copy.partner() if daemon else Partner.NONE
+
     def on_conflict(self, peer: Peer, other: str, why: str) -> None:
-        self.seen["conflict"] += 1
+        if daemon := self.daemons.get(peer.name):
+            daemon.continuity.suspect(other, why)
 
     def on_change(self, peer: Peer) -> None:
-        """A term can have two leaders after a restore."""
+        """A term can have two leaders after a restore, so nothing is checked."""
+        if daemon := self.daemons.get(peer.name):
+            daemon.on_store_change()
 
     def on_committed(self, peer: Peer, entries: Sequence[Entry]) -> None:
-        """An index can have two entries after a restore."""
+        """An index can have two entries after a restore, so nothing is checked."""
+        if daemon := self.daemons.get(peer.name):
+            daemon.second_copy.applied()
 
-    async def start(self, peer: Peer) -> None:
-        await super().start(peer)
-        if (store := peer.store) is None:
-            return
-        if store.pool and store.status().voters == (peer.name,):
-            for other in self._reachable(peer):
-                await self._compare(peer, other)
-        self._resume(peer, store)
+    def check_peers(self) -> None:
+        super().check_peers()
+        for daemon in self.daemons.values():
+            daemon.check()
+
+    # The daemons
 
     async def form(self) -> None:
         first, *others = self.peers.values()
         for peer in (first, *others):
-            await self.start(peer)
+            await World.start(self, peer)
             assert peer.store is not None
             await (peer.store.bootstrap if peer is first else peer.store.reset_to_learner)(POOL)
-        for peer in others[:2] if len(others) > 1 else ():
-            assert first.store is not None
-            await first.store.add_voter(peer.name, 10)
         for peer in self.peers.values():
-            self._back_up(peer)
+            self._run_daemon(peer)
+        assert first.store is not None
+        await self.daemons[first.name].continuity.started.wait()
+        cluster = model.dump(model.Cluster(id=POOL, feature_level=FEATURE_LEVEL))
+        await first.store.commit(Commit(put=(Put(model.CLUSTER, cluster),)), timeout_s=10)
+        for peer in others[:2] if len(others) > 1 else ():
+            await first.store.add_voter(peer.name, 10)
+        await self.back_up_all()
 
-    # What the daemons do
+    async def feed(self) -> None:
+        """Do nothing, because each daemon follows its own upstream."""
 
-    def _reachable(self, peer: Peer) -> list[Peer]:
-        return [
-            other
-            for other in self.peers.values()
-            if other is not peer
-            and other.store is not None
-            and other.store.pool
-            and not {(peer.name, other.name), (other.name, peer.name)} & self.cut
-        ]
+    async def start(self, peer: Peer) -> None:
+        await super().start(peer)
+        if peer.store is not None and peer.name not in self.daemons:
+            self._run_daemon(peer)
 
-    def _partner(self, peer: Peer) -> Partner:
-        if len(self.peers) != 2:
-            return Partner.NONE
-        if peer.store is not None and any(other.store is None for other in self.peers.values()):
-            peer.store.mirror.partner_exited()  # The port of a stopped daemon refuses connections.
-        return Partner.ONLINE if self._reachable(peer) else Partner.OFFLINE
+    def _run_daemon(self, peer: Peer) -> None:
+        directory = self.directory / peer.name
+        daemon = SimDaemon(self, peer, self.daemons, directory, lambda: self._reopen(peer))
+        self.daemons[peer.name] = daemon
+        daemon.start()
 
-    def _resume(self, peer: Peer, store: RaftStore) -> None:
-        if self.diverged[peer.name]:
-            store.suspend()
-        elif peer.store is store and peer.name not in self.adopting:
-            store.resume()
+    def crash(self, peer: Peer) -> None:
+        self._disturbed_at = self.loop.now
+        if daemon := self.daemons.pop(peer.name, None):
+            daemon.kill()
+        super().crash(peer)
 
-    async def _compare_all(self) -> None:
-        while True:
-            await asyncio.sleep(self.rng.random() * 0.5)
-            peer = self.rng.choice(list(self.peers.values()))
-            if peer.store is not None and (others := self._reachable(peer)):
-                await self._compare(peer, self.rng.choice(others))
+    def _notice(self, peer: Peer, lost: str) -> None:
+        """Let a daemon find out that another has exited, as peers/followers.py does."""
+        super()._notice(peer, lost)
+        daemon = self.daemons.get(peer.name)
+        if daemon and lost not in self.daemons and (lost, peer.name) not in self.cut:
+            daemon.store.mirror.partner_exited()
+            daemon.liveness.exited(lost)
 
-    async def _compare(self, peer: Peer, other: Peer) -> None:
-        if peer.store is None or other.store is None or peer.name in self.adopting:
-            return
-        theirs = other.store.history()
-        verdict = history.judge(peer.name, peer.store.history(), theirs)
-        self.seen[verdict.value] += 1
-        if verdict is Verdict.ADOPT:
-            lost = changes_of(peer.store) - changes_of(other.store)
-            assert not lost, f"{peer.name} gives up {sorted(lost)} for the state of {other.name}"
-            await self._adopt(peer, other)
-        elif verdict is Verdict.DIVERGED:
-            self.trace(f"{peer.name} has diverged from {other.name}")
-            self.diverged[peer.name].add(other.name)
-            peer.store.suspend()
-        elif other.name in self.diverged[peer.name]:
-            self.diverged[peer.name].remove(other.name)
-            self._resume(peer, peer.store)
+    def _reopen(self, peer: Peer) -> None:
+        """Check the state that a peer has adopted, and restart the peer with it."""
+        assert peer.store is not None
+        self.trace(f"{peer.name} adopts another state")
+        self.seen["adopt"] += 1
+        self._note_rollback()
+        _, adopted = snapshot.decode(ADOPTED, peer.disk.read(ADOPTED) or b"")
+        lost = changes_of(peer.store) - adopted.items.keys()
+        if self._discarding == peer.name:
+            self.owed -= lost
+        elif lost:
+            self.fatal.append(f"{peer.name} gives up {sorted(lost)} for another state")
+        self.loop.call_soon(self._restart, peer, peer.life)
 
-    async def _adopt(self, peer: Peer, other: Peer) -> None:
-        assert peer.store is not None and other.store is not None
-        self.trace(f"{peer.name} adopts the state of {other.name}")
-        store, data = peer.store, b"".join(other.store.export())
-        store.suspend(quorum=True)
-        self.adopting.add(peer.name)
-        self.rollbacks += 1
-        try:
-            await self.as_of(peer, store.stage_adoption(data, founder=peer.name == "a"))
-        finally:
-            self.adopting.remove(peer.name)
-        if peer.store is store:
-            self.diverged[peer.name].clear()
+    def _restart(self, peer: Peer, life: int) -> None:
+        if peer.life == life:
             self.crash(peer)
-            await self.start(peer)
+            self._start_soon(peer)
 
-    async def _feed(self, peer: Peer, store: RaftStore) -> None:
-        """Follow an upstream only if it has this peer's last entry, as peers/followers.py does."""
-        upstreams = [other.store for other in self._reachable(peer) if other.store]
-        if store.is_suspended or not upstreams:
-            return
-        upstream, position = self.rng.choice(upstreams), store.position
-        if upstream.contradicts(position) or position.index > upstream.last_applied[0]:
-            return
-        status = upstream.status()
-        store.note_leader(status.leader, status.term, status.quorum)
-        if (entries := upstream.entries_after(position.index, 4096)) is None:
-            with contextlib.suppress(ValueError):
-                await self.as_of(peer, self._feed_snapshot(upstream, store))
-        elif entries:
-            await self.as_of(peer, self._give(store, entries))
-        if len(self.peers) == 2 and peer.store is store:
-            await self.as_of(peer, self._confirm(store, upstream))
-
-    @staticmethod
-    async def _confirm(store: RaftStore, voter: RaftStore) -> None:
-        index = await store.make_durable()
-        if not store.is_suspended and not voter.contradicts(store.position):
-            voter.mirror.confirm(index, voter.last_applied[0])
+    def _note_rollback(self) -> None:
+        self.rollbacks += 1
+        self.acknowledged.clear()
 
     # Clients and faults
 
     def work(self) -> list[asyncio.Task[None]]:
-        self._comparing = self.loop.create_task(self._compare_all())
         work = (self._writer(CHANGE, 2.0), self._writer(model.EVENTS, 0.3), self.faults())
         return [self.loop.create_task(one) for one in work]
 
@@ -188,22 +176,24 @@ class RestoreSim(Sim):
         number = 0
         while self.loop.now < self.duration_s:
             await asyncio.sleep(self.rng.random() * pause_s)
-            peer, number = self._choose(), number + 1
+            peer = self._choose()
+            number += 1
             if peer.store is not None:
                 await self.as_of(peer, self._put(peer, peer.store, f"{prefix}{number}"))
 
     async def _put(self, peer: Peer, store: RaftStore, key: str) -> None:
-        began, rollbacks = self.loop.now, self.rollbacks
+        began = self.loop.now
+        rollbacks = self.rollbacks
         mirrored = store.leads() and store.mirror.is_waiting
         await store.commit(Commit(put=(Put(key, b""),)), timeout_s=2.0)
         self.trace(f"{peer.name} wrote {key}")
-        undisturbed = rollbacks == self.rollbacks and self._disturbed_at < began
-        if mirrored and undisturbed and store.mirror.is_waiting:
+        if rollbacks != self.rollbacks:
+            return
+        self.acknowledged.add(key)
+        if mirrored and self._disturbed_at < began and store.mirror.is_waiting:
             self.seen["mirrored"] += 1
             for one in self.peers.values():
                 assert key in durable_keys(one), f"{key} is not on the disk of {one.name}"
-
-    _disturbed_at = 0.0
 
     async def faults(self) -> None:
         actions = [self.restore_some] * 3 + [self.back_up_all, self.heal_net] * 2
@@ -214,16 +204,22 @@ class RestoreSim(Sim):
             await self._quietly(self.rng.choice(actions)())
             self._disturbed_at = self.loop.now
 
-    def crash(self, peer: Peer) -> None:
-        self._disturbed_at = self.loop.now
-        super().crash(peer)
+    async def watchdog(self) -> None:
+        while True:
+            await asyncio.sleep(0.05)
+            self.check_peers()
+            for name, daemon in self.daemons.items():
+                if daemon.second_copy.voter_exited:
+                    self._check_claim(self.peers[name])
 
-    def _back_up(self, peer: Peer) -> None:
-        self.backups[peer.name].append(synced_files(peer.disk))
+    def _check_claim(self, learner: Peer) -> None:
+        self.seen["claim"] += 1
+        lacking = self.acknowledged - durable_keys(learner)
+        assert not lacking, f"{learner.name} claims to have every change, but not {sorted(lacking)}"
 
     async def back_up_all(self) -> None:
         for peer in self.peers.values():
-            self._back_up(peer)
+            self.backups[peer.name].append(synced_files(peer.disk))
 
     async def restore_some(self) -> None:
         running = [peer for peer in self.peers.values() if peer.store is not None]
@@ -232,11 +228,11 @@ class RestoreSim(Sim):
         for peer in chosen:
             self.trace(f"restore {peer.name}")
             self.seen["restore"] += 1
-            self.rollbacks += 1
+            self._note_rollback()
             self.crash(peer)
             backup = self.rng.choice(self.backups[peer.name])
             peer.disk.files = {name: Inode(data) for name, data in backup.items()}
-            self.diverged[peer.name].clear()
+            shutil.rmtree(self.directory / peer.name, ignore_errors=True)
         for peer in chosen:
             await asyncio.sleep(self.rng.random() * 0.5)
             await self.start(peer)
@@ -248,6 +244,7 @@ class RestoreSim(Sim):
         if store is not None and not store.is_suspended and not store.leads():
             self.trace(f"recover {peer.name}")
             self.seen["recovery"] += 1
+            self._note_rollback()
             self.cut |= {pair for o in self.peers for pair in ((peer.name, o), (o, peer.name))}
             await self.as_of(peer, store.become_sole_voter())
 
@@ -258,39 +255,44 @@ class RestoreSim(Sim):
         until = self.loop.now + SETTLE_S
         while not self._is_settled():
             assert self.loop.now < until, f"the peers do not come together: {self.states()}"
-            if self._comparing.done():
-                self._comparing.result()
-            stores = [peer.store for peer in self.peers.values() if peer.store]
-            self.owed |= {key for store in stores for key in changes_of(store)}
-            if any(self.diverged.values()) and not self.adopting:
+            self.check_peers()
+            for daemon in self.daemons.values():
+                self.owed |= changes_of(daemon.store)
+            if self._is_diverged() and len(self.daemons) == len(self.peers):
                 await self._choose_a_side()
-            with contextlib.suppress(StoreError):
-                if (leader := self.leader()) is not None:
-                    last = self._put(self.peers[leader.peer], leader, f"{model.EVENTS}last")
-                    await self.as_of(self.peers[leader.peer], last)
+            if (leader := self.leader()) is not None:
+                peer = self.peers[leader.peer]
+                await self.as_of(peer, self._put(peer, leader, f"{model.EVENTS}last"))
             await asyncio.sleep(1.0)
-        self._comparing.cancel()
+
+    def _is_diverged(self) -> bool:
+        return any(daemon.continuity.divergence.peers for daemon in self.daemons.values())
 
     def _is_settled(self) -> bool:
         stores = [peer.store for peer in self.peers.values()]
-        positions = {store.position[:3] if store else None for store in stores}
-        working = self.leader() is not None and not any(self.diverged.values())
-        return working and len(positions) == 1 and not self.adopting
+        if not all(store and not store.is_suspended for store in stores):
+            return False
+        positions = {store.position[:3] for store in stores if store}
+        return self.leader() is not None and len(positions) == 1
 
     async def _choose_a_side(self) -> None:
-        kept = self.rng.choice([peer for peer in self.peers.values() if peer.store])
-        self.trace(f"the operator keeps {kept.name}")
+        """Tell every peer which history to keep, in the order of `gd2 cluster recover keep`."""
+        kept = self.rng.choice(sorted(self.daemons))
+        self.trace(f"the operator keeps {kept}")
         self.seen["choice"] += 1
-        for peer in self.peers.values():
-            if not (peer.store and kept.store) or peer.name in self.adopting:
-                continue
-            if history.find_fork(peer.store.history(), kept.store.history()) is not None:
-                self.owed -= changes_of(peer.store) - changes_of(kept.store)
-                await self._adopt(peer, kept)
-        for peer in self.peers.values():
-            self.diverged[peer.name].clear()
-            if peer.store is not None:
-                self._resume(peer, peer.store)
+        histories = {name: daemon.store.history() for name, daemon in self.daemons.items()}
+        for name in sorted(
+            histories, key=lambda name: history.find_fork(histories[name], histories[kept]) is None
+        ):
+            if daemon := self.daemons.get(name):
+                self._discarding = name
+                await self.as_of(self.peers[name], self._keep(daemon, kept))
+        self._discarding = ""
+
+    @staticmethod
+    async def _keep(daemon: SimDaemon, kept: str) -> None:
+        with contextlib.suppress(RpcRefusal):  # The operator repeats the command.
+            await daemon.continuity.keep(Other(kept, kept))
 
     def check_end(self) -> None:
         assert not self.fatal, self.fatal
@@ -328,8 +330,9 @@ def peers_of(seed: int) -> int:
 
 def run(seed: int, *, peers: int, duration_s: float = 20.0, trace: bool = False) -> RestoreSim:
     """Run one pool. Raises AssertionError with the seed if a promise is broken."""
-    sim = RestoreSim(seed, peers=peers, duration_s=duration_s, trace=trace)
-    live(sim)
+    with tempfile.TemporaryDirectory() as directory, structlog.testing.capture_logs():
+        sim = RestoreSim(seed, Path(directory), peers=peers, duration_s=duration_s, trace=trace)
+        live(sim)
     return sim
 
 

@@ -80,6 +80,17 @@ class SimLoop(asyncio.BaseEventLoop):
     def time(self) -> float:
         return self.now
 
+    def run_in_executor(
+        self, _executor: object, work: Callable[..., Any], *arguments: Any
+    ) -> asyncio.Future[Any]:
+        """Do a thread's work at once, because virtual time would not wait for a thread."""
+        result = self.create_future()
+        try:
+            result.set_result(work(*arguments))
+        except Exception as error:
+            result.set_exception(error)
+        return result
+
     def _process_events(self, _events: object) -> None: ...
 
     def _write_to_self(self) -> None: ...

@@ -11,6 +11,8 @@ from collections import Counter
 import pytest
 from searches import LONG, long_only
 
+from gd2raft.peers.history.continuity import Continuity
+from gd2raft.peers.history.second_copy import SecondCopy
 from gd2raft.store.raft import history, timelines
 from gd2raft.store.raft.mirror import Mirror
 from gd2raft.store.raft.raft_core import RaftCore
@@ -45,7 +47,7 @@ def test_restored_and_recovered_peers_end_with_one_history(peers: int) -> None:
     for seed in range(40 if LONG else 5):
         seen += simrestores.run(seed, peers=peers).seen
     assert seen["restore"] and seen["adopt"] + seen["choice"], seen
-    assert bool(seen["mirrored"]) == (peers == 2)
+    assert bool(seen["mirrored"]) == bool(seen["claim"]) == (peers == 2)
 
 
 @pytest.mark.parametrize(
@@ -64,6 +66,45 @@ def test_a_planted_bug_in_the_handling_of_restores_is_found(
     with pytest.raises(AssertionError):
         for seed in range(40):
             simrestores.run(seed, peers=2)
+
+
+PLANTED_LINES = {
+    "a divergence does not stop replication": (
+        Continuity._note_diverged,
+        "self._store.suspend()",
+        "pass",
+    ),
+    "a leader does not look for missing peers": (Continuity._due, "member.missing()", "{}"),
+    "the side with changes yields": (
+        Continuity._act,
+        "self._note_diverged(other, superseded=superseded)",
+        "await self._adopt(other, report.history, discard=True)",
+    ),
+    "the chosen history is not adopted": (Continuity.keep, "discard=True", "discard=False"),
+    "the learner confirms without a sync": (
+        SecondCopy._confirm,
+        "await self._store.make_durable()",
+        "self._store.last_applied[0]",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", list(PLANTED_LINES)[: None if LONG else 3])
+def test_a_bug_that_is_planted_in_the_daemons_history_code_is_found(
+    monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
+    planted.edit(monkeypatch, *PLANTED_LINES[name])
+    with pytest.raises(AssertionError, match=r"^seed "):
+        for seed in range(60):
+            simrestores.run(seed, peers=2)
+
+
+def test_a_seed_with_restores_replays_exactly(capsys: pytest.CaptureFixture[str]) -> None:
+    def life() -> str:
+        simrestores.run(1, peers=3, duration_s=2 * REPLAYED_S, trace=True)
+        return capsys.readouterr().out
+
+    assert life() == life()
 
 
 def test_a_seed_replays_exactly() -> None:

@@ -89,10 +89,12 @@ class Continuity(Worker):
         client: HistoryClient,
         divergence: Divergence,
         consequences: Consequences,
+        chance: random.Random,
     ) -> None:
         self._member = member
         self._store = store
         self._then = consequences
+        self._chance = chance
         self.client = client
         self.divergence = divergence
         self.states = SnapshotServer(self)
@@ -195,8 +197,11 @@ class Continuity(Worker):
             return [Other(id, peer.address) for id, peer in self.divergence.peers.items()]
         if member.leads():
             missing = member.missing() if self._is_small() or self._store.was_recovered else {}
-            return _sample([Other(*found) for found in missing.items()], ASKED_MAX)
-        return [] if self._is_at_rest() else _sample(self.others(), ASKED_WITHOUT_LEADER)
+            return self._sample([Other(*found) for found in missing.items()], ASKED_MAX)
+        return [] if self._is_at_rest() else self._sample(self.others(), ASKED_WITHOUT_LEADER)
+
+    def _sample(self, others: list[Other], count: int) -> list[Other]:
+        return self._chance.sample(others, min(len(others), count))
 
     def others(self) -> list[Other]:
         """Return the other peers, beginning with those that are diverged and those that vote."""
@@ -431,7 +436,3 @@ class Continuity(Worker):
     def name_of(self, other: Other) -> str:
         peer = self._member.view().peer(other.id)
         return peer.name if peer else other.address
-
-
-def _sample(others: list[Other], count: int) -> list[Other]:
-    return random.sample(others, min(len(others), count))

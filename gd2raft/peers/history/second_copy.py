@@ -17,11 +17,9 @@ from gd2raft.log_shipping.feed import Feed
 from gd2raft.log_shipping.follower import Follower
 from gd2raft.membership import Membership
 from gd2raft.peers.history.elapsed import Moment
-from gd2raft.peers.history.exit_check import refuses_connections
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
-from gd2raft.rpc.sockets import Resolve
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.mirror import PROMISE_S, Partner
@@ -39,27 +37,39 @@ SINGLE_COPY = "SINGLE_COPY"
 class Member(Membership, Protocol):
     feed: Feed
     follower: Follower
-    resolve: Resolve
 
     def members(self) -> frozenset[str]: ...
 
 
 class SecondCopy(Worker):
-    """`sync_commit_index` makes the stored commit index durable."""
+    """Confirms entries on the learner, and receives the confirmations on the voter.
+
+    `sync_commit_index` makes the stored commit index durable. `refuses_connections` tries an
+    address. `now` reads the clocks.
+    """
 
     task_name = "second copy"
 
     def __init__(
-        self, member: Member, store: RaftStore, sync_commit_index: Callable[[], Awaitable[None]]
+        self,
+        member: Member,
+        store: RaftStore,
+        *,
+        sync_commit_index: Callable[[], Awaitable[None]],
+        refuses_connections: Callable[[str], Awaitable[bool]],
+        now: Callable[[], Moment],
     ) -> None:
         self._member = member
         self._store = store
         self._sync_commit_index = sync_commit_index
+        self._refuses_connections = refuses_connections
+        self._now = now
         self._wake = asyncio.Event()
         self._synced = 0
         self._confirms = False
         self._promised_at: Moment | None = None  # The voter answers nothing alone for PROMISE_S.
-        self._clocks, self._clocks_due = Moment.now(), 0.0
+        self._clocks = now()
+        self._clocks_due = 0.0
         self.complete_at = 0.0
         """When this learner last had every answered change, in seconds since the epoch, or 0."""
         self.voter_exited = False
@@ -152,16 +162,15 @@ class SecondCopy(Worker):
         if self._promised_at is None:
             return
         tried_at = self._recent_moment()
-        refused = await refuses_connections(
-            self._member.address_of(self.other()), self._member.resolve
-        )
+        refused = await self._refuses_connections(self._member.address_of(self.other()))
         if not self._is_promised() or (self.voter_exited and not refused):
             self._end_promise()
         elif refused:
-            self.voter_exited, self._promised_at = True, tried_at
+            self.voter_exited = True
+            self._promised_at = tried_at
 
     def _is_promised(self) -> bool:
-        return self._promised_at is not None and Moment.now().since(self._promised_at) < PROMISE_S
+        return self._promised_at is not None and self._now().since(self._promised_at) < PROMISE_S
 
     def _end_promise(self) -> None:
         self.voter_exited, self._promised_at = False, None
@@ -169,5 +178,6 @@ class SecondCopy(Worker):
     def _recent_moment(self) -> Moment:
         """Return the current moment or an earlier one, which can only shorten a promise."""
         if loop_time() >= self._clocks_due:
-            self._clocks, self._clocks_due = Moment.now(), loop_time() + CLOCKS_EVERY_S
+            self._clocks = self._now()
+            self._clocks_due = loop_time() + CLOCKS_EVERY_S
         return self._clocks
