@@ -1,0 +1,13 @@
+"""The fixture of the tests that run several peers in one process."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from site_kit import Site
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Site:
+    return Site(tmp_path, monkeypatch)
