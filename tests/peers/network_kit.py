@@ -25,6 +25,9 @@ HOST: ContextVar[str] = ContextVar("HOST", default="192.0.2.200")
 """The address of the machine on which the current task runs."""
 RETRANSMIT_S = 1.0
 SOURCE_PORT = 40000
+ROUND_S = 1e-6
+"""Each round of the loop takes this long. A timer that rounding has made early needs that."""
+ROUNDS_MAX = 100_000
 
 
 class End(socket.socket):
@@ -135,11 +138,15 @@ class Network:
 
 class _JumpingSelector(selectors.DefaultSelector):
     now = 1000.0
+    rounds = 0
 
     def select(self, timeout: float | None = None) -> list[Any]:
+        self.rounds += 1
+        assert self.rounds % ROUNDS_MAX, f"the test does not end: {asyncio.all_tasks()}"
+        self.now += ROUND_S
         ready = super().select(0)
         if not ready:
-            assert timeout is not None, "the test is stuck: nothing will ever happen"
+            assert timeout is not None, f"nothing will ever happen: {asyncio.all_tasks()}"
             self.now += timeout
         return ready
 

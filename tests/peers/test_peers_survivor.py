@@ -8,6 +8,7 @@ import msgspec
 import pytest
 from site_kit import Peer, Site, agree, until, virtual
 
+from gd2raft.commands.cluster_voters import ClusterVoters
 from gd2raft.core import model
 from gd2raft.core.plan import CommandError
 from gd2raft.peers.history.divergence import HISTORY_DIVERGED
@@ -89,12 +90,13 @@ async def test_only_the_connection_that_follows_the_log_can_confirm_it(site: Sit
 @virtual
 async def test_a_larger_pool_with_one_voter_waits_for_no_learner(site: Site) -> None:
     voter, learner = await site.pool(2)
+    await voter.run("cluster-voters", ClusterVoters(voters=1))
     await voter.probe(await site.peer())
+    await until(lambda: not learner.member.second_copy.complete_at)
     learner.isolate()
     began = loop_time()
     await voter.change("unmirrored")
     assert loop_time() - began < 0.1 and SINGLE_COPY not in voter.notices()
-    assert not learner.member.second_copy.complete_at
 
 
 @virtual
