@@ -1,7 +1,7 @@
 """Carries out a feature's schedules (core/volumes/schedules.py) on the leader.
 
 A run that fails is retried until it succeeds. The reason is stored in the schedule, where the
-feature's health check finds it.
+feature's health check finds it. After a late success, the stored text only describes the past.
 """
 
 from __future__ import annotations
@@ -9,13 +9,14 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
-from typing import Generic, TypeVar
+from typing import Generic, NamedTuple, TypeVar
 
 import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core import model, plan
 from gd2raft.core.kv import Expect
+from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import Failed, Refused
 from gd2raft.core.volumes import schedules
 from gd2raft.core.volumes.schedules import Schedule
@@ -28,6 +29,7 @@ SLEEP_MAX_S = 60.0
 """The longest wait between looks at the clock, which may be set at any time."""
 LATE_S = 900.0
 """A run counts as missed if it succeeds this much later than planned."""
+POOL_WAS_DOWN = "the pool was down or had no quorum"
 SCHEDULES_AT_ONCE = 4
 CLOCK = "the clock"
 """The one subject that is not the key of a schedule. It wakes the others if the clock is set."""
@@ -76,12 +78,20 @@ def _keys(context: FeatureContext, subject: str) -> list[Key]:
     return [Key(subject)] if subject == CLOCK or context.view().reader.get(subject) else []
 
 
+class Retry(NamedTuple):
+    """When a failed run is repeated. That happens earlier if its `circumstances` change."""
+
+    at: float = 0.0
+    delay_s: float = RETRY_S / 2
+    circumstances: object = None
+
+
 class Scheduler(Generic[S]):
     def __init__(self, context: FeatureContext, work: ScheduledWork[S]) -> None:
         self._context = context
         self._work = work
         self._slots = asyncio.Semaphore(SCHEDULES_AT_ONCE)
-        self._retries: dict[str, tuple[float, float]] = {}  # By key: when, and the last delay.
+        self._retries: dict[str, Retry] = {}
         self._waited: dict[str, str] = {}  # By key: the latest obstacle of the run that is due.
         self._clock_offset_s = time.time() - time.monotonic()
 
@@ -104,20 +114,32 @@ class Scheduler(Generic[S]):
 
     async def _tend(self, key: str) -> float:
         """Do the work that is due for a schedule, and return the seconds until there is more."""
-        retry_at, delay_s = self._retries.get(key, (0.0, RETRY_S / 2))
-        if time.monotonic() < retry_at:
-            return retry_at - time.monotonic()
+        retry = self._retries.get(key, Retry())
+        circumstances = self._circumstances(key)
+        if circumstances != retry.circumstances:
+            retry = Retry()
+        if time.monotonic() < retry.at:
+            return min(retry.at - time.monotonic(), RETRY_S)
         if self._must_wait(key):
             return SLEEP_MAX_S
         async with self._slots:
             await self._tidy(key)  # This may make room for the run.
             done = await self._run(key) and await self._tidy(key)
         if not done:
-            delay_s = min(2 * delay_s, RETRY_MAX_S)
-            self._retries[key] = time.monotonic() + delay_s, delay_s
-            return delay_s
+            delay_s = min(2 * retry.delay_s, RETRY_MAX_S)
+            self._retries[key] = Retry(time.monotonic() + delay_s, delay_s, circumstances)
+            return RETRY_S
         self.forget(key)
         return self._rest(key)
+
+    def _circumstances(self, key: str) -> object:
+        """Return the usual reasons why a run fails, which are the states of a volume's bricks."""
+        view = self._context.view()
+        schedule = self._read(key)
+        volume = view.volume(schedule.volume) if schedule else None
+        if volume is None:
+            return None
+        return volume.state, lost_bricks(view, volume.bricks())
 
     def _must_wait(self, key: str) -> bool:
         schedule, obstacle = self._read(key), self._work.obstacle
@@ -144,20 +166,27 @@ class Scheduler(Generic[S]):
     async def _run(self, key: str) -> bool:
         """Do the run that is due, if any. Return False if that must be retried."""
         schedule, now = self._read(key), time.time()
-        if schedule is None or not (due := schedules.due(schedule, now)):
+        if schedule is None:
+            return True
+        is_failing = schedules.is_failing(schedule)
+        if not (due := schedules.due(schedule, now)):
+            if is_failing:  # The schedule was changed, and no longer has that run.
+                await self._note(key, 0.0, "", {})
             return True
         planned_at = schedules.next_run(schedule, now)
+        missed_at = schedule.missed_at if is_failing else planned_at
         try:
             await self._work.run(self._context, schedule, due)
         except (Refused, Failed) as error:
             if error.code != "already-so":
-                await self._note(key, schedule.missed_at or planned_at, error.message, {})
+                await self._note(key, missed_at, error.message, {})
             return False
         if now - planned_at <= LATE_S:
             await self._note(key, 0.0, "", due)
         else:
-            why = schedule.missed or self._waited.get(key, "the pool was down or had no quorum")
-            await self._note(key, schedule.missed_at or planned_at, why, due)
+            obstacle = schedule.missed if is_failing else self._waited.get(key, "")
+            why = f"it ran late (earlier obstacle: {obstacle})" if obstacle else POOL_WAS_DOWN
+            await self._note(key, min(missed_at, planned_at), why, due)
         return True
 
     async def _note(self, key: str, missed_at: float, why: str, done: dict[str, float]) -> None:
@@ -167,6 +196,8 @@ class Scheduler(Generic[S]):
         old = model.load(key, item.value, self._work.type)
         unrecorded = [period for period, at in done.items() if old.taken.get(period, 0.0) == at]
         taken = old.taken | {p: time.time() for p in unrecorded if p in old.periods()}
+        if why and not done:  # A time from a wrong clock would pass for a later success.
+            taken = {p: at for p, at in taken.items() if at <= time.time() + schedules.HOUR_S}
         if (new := replace(old, missed_at=missed_at, missed=why[:1000], taken=taken)) != old:
             change = plan.put(view, key, new)
             commit = plan.make_commit(view.reader, (Expect(key, item.modified),), (change,))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import itertools
 from typing import Any
 
@@ -11,6 +12,7 @@ from scheduler_kit import SimulatedLeader, at
 from snapshot_kit import do, names, refusal, started, take
 
 from gd2raft.core.volumes import schedules
+from gd2raft.extension.scheduler import RETRY_S, Scheduler
 from gd2raft.features.snapshot import admission, health, records
 from gd2raft.features.snapshot.commands.create import SnapshotSurvey
 from gd2raft.features.snapshot.records import Schedule
@@ -33,9 +35,9 @@ class Leader(SimulatedLeader):
     def times(self) -> list[str]:
         return [name.partition("_GMT-2026.")[2][:11] for name in names(self.pool) if "_GMT" in name]
 
-    def missed(self) -> list[str]:
+    def missed(self, code: str = "SNAPSHOT_MISSED") -> list[str]:
         found = (each for check in health.CHECKS for each in check.find(self.view()))
-        return [finding.what for finding in found if finding.code == "SNAPSHOT_MISSED"]
+        return [finding.what for finding in found if finding.code == code]
 
 
 def test_each_period_keeps_its_newest_snapshots_whoever_leads(monkeypatch: Any) -> None:
@@ -61,9 +63,10 @@ def test_a_failed_run_is_reported_and_deletes_nothing(monkeypatch: Any) -> None:
     ]
     do(pool, "volume-start", volume="v")
     leader.lead_until("2026-03-01 06:50")
-    assert leader.times()[-1] == "03.01-06.30" and leader.missed()
+    assert leader.times()[-1] == "03.01-06.30"
+    assert leader.missed() == [] and leader.missed("SNAPSHOT_LATE")
     leader.lead_until("2026-03-01 07:01")
-    assert leader.missed() == []
+    assert leader.missed() == leader.missed("SNAPSHOT_LATE") == []
 
 
 def test_runs_that_were_missed_without_a_leader_are_reported(monkeypatch: Any) -> None:
@@ -73,7 +76,61 @@ def test_runs_that_were_missed_without_a_leader_are_reported(monkeypatch: Any) -
     leader.now = at("2026-03-04 09:00")
     leader.lead_until("2026-03-04 10:00")
     assert leader.times() == ["03.01-00.00", "03.04-09.00"]
-    assert "had no quorum" in leader.missed()[0]
+    assert leader.missed() == [] and leader.missed("SNAPSHOT_LATE")
+
+
+def test_an_error_at_boot_is_not_reported_once_the_late_snapshot_exists(monkeypatch: Any) -> None:
+    leader = Leader(pool := started(1), monkeypatch, "2026-03-01 00:00")
+    do(pool, "snapshot-schedule", volume="v", daily=7)
+    leader.lead_until("2026-03-01 01:00")
+    for day in ("04", "05"):  # The servers are never on at midnight.
+        leader.now = at(f"2026-03-{day} 09:00")
+        do(pool, "volume-stop", volume="v")
+        leader.lead_until(f"2026-03-{day} 09:00:03")
+        assert "not started" in leader.missed()[0] and not leader.missed("SNAPSHOT_LATE")
+        do(pool, "volume-start", volume="v")
+        leader.lead_until(f"2026-03-{day} 09:01")
+        assert leader.missed() == []
+        assert leader.missed("SNAPSHOT_LATE") == [
+            "the latest scheduled snapshot of volume v was taken late"
+        ]
+
+
+def test_a_failed_run_is_repeated_as_soon_as_its_volume_is_back(monkeypatch: Any) -> None:
+    leader = Leader(pool := started(1), monkeypatch, "2026-03-01 00:00")
+    do(pool, "snapshot-schedule", volume="v", daily=7)
+    do(pool, "volume-stop", volume="v")
+    same_leader = Scheduler(leader, SNAPSHOTS)  # type: ignore[arg-type]
+    key = records.SCHEDULES + "v"
+    while leader.now < at("2026-03-01 00:31"):
+        wait_s = asyncio.run(same_leader.reconcile(key))
+        leader.now += wait_s
+    assert leader.missed() and wait_s <= RETRY_S
+    do(pool, "volume-start", volume="v")
+    asyncio.run(same_leader.reconcile(key))
+    assert leader.times() == ["03.01-00.31"] and leader.missed() == []
+
+
+def test_a_failure_is_not_reported_after_its_period_was_dropped(monkeypatch: Any) -> None:
+    leader = Leader(pool := started(1), monkeypatch, "2026-03-01 00:00")
+    do(pool, "snapshot-schedule", volume="v", hourly=2, daily=1)
+    leader.lead_until("2026-03-01 00:30")
+    do(pool, "volume-stop", volume="v")
+    leader.lead_until("2026-03-01 02:00")
+    assert leader.missed()
+    do(pool, "snapshot-schedule", volume="v", hourly=0)
+    leader.lead_until("2026-03-01 02:01")
+    assert leader.missed() == leader.missed("SNAPSHOT_LATE") == []
+
+
+def test_a_run_from_a_wrong_clock_does_not_hide_a_failure(monkeypatch: Any) -> None:
+    leader = Leader(pool := started(1), monkeypatch, "2027-03-01 00:00")
+    do(pool, "snapshot-schedule", volume="v", daily=2)
+    leader.lead_until("2027-03-01 00:01")
+    do(pool, "volume-stop", volume="v")
+    leader.now = at("2026-03-01 12:00")
+    leader.lead_until("2026-03-01 12:01")
+    assert "not started" in leader.missed()[0]
 
 
 def test_changing_a_schedule_misses_no_run_and_keeps_dropped_periods(monkeypatch: Any) -> None:

@@ -30,7 +30,8 @@ class Schedule(Record, frozen=True, kw_only=True, omit_defaults=True):
         days in it move the beginning of weeks and months.
     changed: When the schedule was last set. No run was due before then.
     taken: The time of the latest run, by period.
-    missed_at, missed: When a run was first missed, and why. The next punctual run clears both.
+    missed_at, missed: When the latest run was due, if it is failing or was late, and why. The next
+        punctual run clears both.
     """
 
     volume: str
@@ -87,6 +88,11 @@ def due(schedule: Schedule, now: float) -> dict[str, float]:
 def next_run(schedule: Schedule, now: float) -> float:
     """Return the time of the next run. It is in the past if a run is overdue."""
     return min(_run_times(schedule, now).values(), default=now + DAY_S)
+
+
+def is_failing(schedule: Schedule) -> bool:
+    """Return whether a run was missed and has not succeeded since."""
+    return bool(schedule.missed) and all(at < schedule.missed_at for at in schedule.taken.values())
 
 
 def offset_of(at: str) -> int:

@@ -30,7 +30,7 @@ DAMAGED = Code(
 MISSED = Code(
     "CHECK_MISSED",
     Severity.WARNING,
-    "A scheduled check did not start on time, or a scheduled or automatic one could not compare "
+    "A scheduled check cannot start, or a scheduled or automatic one could not compare "
     "everything. The finding's time is that of the last complete check, if there was one.",
     "Fix the cause that the finding names, and check the volume again.",
     "gd2 volume check {volume} --wait",
@@ -111,7 +111,7 @@ def _missed_schedules(view: model.View) -> Iterator[Finding]:
         gaps = run.progress.incomplete if run and not run.is_running and not run.paths else ()
         if schedule.default and (not _has_been_due(schedule) or (run and run.is_running)):
             continue  # Nobody has asked for these times, so a late check is as good.
-        if schedule.missed and checked < schedule.missed_at:
+        if schedules.is_failing(schedule) and checked < schedule.missed_at:
             what = f"a scheduled check of volume {name} was missed: {schedule.missed}"
         elif gaps and STOPPED not in gaps and not (run and run.cause):
             what = f"the last check of volume {name} was incomplete: {gaps[0]}"

@@ -8,15 +8,25 @@ from collections.abc import Iterator
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.volumes import schedules
 from gd2raft.core.wording import counted, some
 from gd2raft.features.snapshot import records, remains
 
 MISSED = Code(
     "SNAPSHOT_MISSED",
     Severity.WARNING,
-    "A scheduled snapshot failed, or was taken more than 15 minutes late. The finding ends with "
-    "the next snapshot that is taken on time. See [schedules](../operate/snapshots.md#schedules).",
+    "A scheduled snapshot cannot be taken. The finding ends when a retry succeeds. See "
+    "[schedules](../operate/snapshots.md#schedules).",
     "Fix the cause that the finding names. The leader retries a failed run automatically.",
+    "gd2 snapshot schedule {volume}",
+)
+LATE = Code(
+    "SNAPSHOT_LATE",
+    Severity.INFO,
+    "The latest scheduled snapshot was taken more than 15 minutes late, for example because the "
+    "pool was down. The notice ends with the next snapshot that is taken on time.",
+    "No action is needed. If the servers are always off at that time, choose another one with "
+    "`gd2 snapshot schedule VOLUME --at HH:MM`.",
     "gd2 snapshot schedule {volume}",
 )
 LIMIT = Code(
@@ -48,10 +58,18 @@ UNSAFE = Code(
 
 def _missed(view: model.View) -> Iterator[Finding]:
     for schedule in records.all_schedules(view):
-        if schedule.missed:
+        if schedules.is_failing(schedule):
             name = schedule.volume
             what = f"a scheduled snapshot of volume {name} was missed: {schedule.missed}"
             yield Finding(MISSED.name, what, About.VOLUME, name, "", name, schedule.missed_at)
+
+
+def _late(view: model.View) -> Iterator[Finding]:
+    for schedule in records.all_schedules(view):
+        if schedule.missed and not schedules.is_failing(schedule):
+            name = schedule.volume
+            what = f"the latest scheduled snapshot of volume {name} was taken late"
+            yield Finding(LATE.name, what, About.VOLUME, name, "", name, schedule.missed_at)
 
 
 def _near_limit(view: model.View) -> Iterator[Finding]:
@@ -85,6 +103,7 @@ def _unsafe(view: model.View) -> Iterator[Finding]:
 
 CHECKS = (
     HealthCheck(MISSED, _missed),
+    HealthCheck(LATE, _late),
     HealthCheck(LIMIT, _near_limit),
     HealthCheck(LOST, _lost),
     HealthCheck(UNSAFE, _unsafe),
