@@ -9,11 +9,11 @@ from collections.abc import Iterable, Mapping
 
 from gd2raft.commands.step_kinds import CHECK_BRICK, CheckBrick
 from gd2raft.core.volumes import options
+from gd2raft.core.volumes.brick_layout import INDICES
 from gd2raft.gluster import tls_files, user_xlators
 from gd2raft.process import disk_errors
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps import brick_identity, brick_paths
-from gd2raft.steps.brick_prepare import INDICES
 from gd2raft.steps.step import (
     Facts,
     StepCode,

@@ -17,6 +17,7 @@ from gd2raft.brick import pending_marks
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import model
 from gd2raft.core.storage import devices
+from gd2raft.core.volumes.brick_layout import INDICES
 from gd2raft.core.volumes.peer_bricks import BrickIndex
 from gd2raft.devices.snapshots import btrfs
 from gd2raft.steps import brick_contents, brick_identity, brick_paths, brick_use, notes
@@ -24,7 +25,6 @@ from gd2raft.steps.brick_paths import VOLUME_ID, explained
 from gd2raft.steps.step import Facts, StepCode, StepContext
 from gd2raft.steps.threads import in_thread
 
-INDICES = ".glusterfs/indices"
 GROUP_MODE = 0o2775
 """The mode of a brick directory that belongs to a group, as in heketi.
 

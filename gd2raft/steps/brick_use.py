@@ -21,11 +21,14 @@ import threading
 import time
 import uuid
 from collections.abc import Iterable, Iterator
+from pathlib import Path
 
 import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.paths import overlap
+from gd2raft.core.volumes.brick_layout import INDICES, STAMP
+from gd2raft.gluster.generations import stamp_file
 from gd2raft.steps import brick_paths
 from gd2raft.steps.step import RunningBrick, StepFailed, StepRefused
 
@@ -43,7 +46,8 @@ FEW_BRICKS = 16
 class Elsewhere(msgspec.Struct, frozen=True):
     """A brick of another peer whose path equals, contains or lies below the path being checked.
 
-    `fsid` and `inode` identify its directory as that peer saw it.
+    `fsid` and `inode` identify its directory as that peer saw it. `brick_ids` are the ids of that
+    peer's bricks in the volume, which may have exchanged their directories.
     """
 
     host: str
@@ -52,6 +56,7 @@ class Elsewhere(msgspec.Struct, frozen=True):
     volume_id: bytes
     fsid: int
     inode: int
+    brick_ids: frozenset[str]
 
 
 def elsewhere(view: model.View, me: str, path: str) -> list[Elsewhere]:
@@ -64,6 +69,7 @@ def elsewhere(view: model.View, me: str, path: str) -> list[Elsewhere]:
         for other, claim in view.bricks_near(peer_id, path):
             volume = view.volume(claim.volume)
             if claim.inode and volume is not None:
+                siblings = (brick.id for brick in volume.bricks() if brick.peer_id == peer_id)
                 found.append(
                     Elsewhere(
                         view.host(peer_id),
@@ -72,6 +78,7 @@ def elsewhere(view: model.View, me: str, path: str) -> list[Elsewhere]:
                         uuid.UUID(volume.id).bytes,
                         claim.fsid,
                         claim.inode,
+                        frozenset((claim.brick, *siblings)),
                     )
                 )
     return found
@@ -100,24 +107,35 @@ def check_unserved(path: str, running: Iterable[RunningBrick]) -> None:
 
 
 def check_not_elsewhere(path: str, others: Iterable[Elsewhere]) -> None:
-    """Raise StepFailed if another peer's brick is this directory, or one above or below it.
-
-    Such a brick is visible here with the same inode and with its volume's mark.
-    """
+    """Raise StepFailed if another peer's brick is this directory, or one above or below it."""
     for other in others:
-        if brick_paths.volume_id_of(other.path) != other.volume_id:
-            continue
-        with contextlib.suppress(OSError):
-            if (os.statvfs(other.path).f_fsid, os.stat(other.path).st_ino) == (
-                other.fsid,
-                other.inode,
-            ):
-                raise StepRefused(
-                    f"brick path {path} is in use: {other.path} is a brick of volume "
-                    f"{other.volume} on peer {other.host}, "
-                    "which sees the same file system",
-                    hint="use another directory; peers cannot share a brick directory",
-                )
+        if _is_seen_here(other):
+            raise StepRefused(
+                f"brick path {path} is in use: {other.path} is a brick of volume "
+                f"{other.volume} on peer {other.host}, which sees the same file system",
+                hint="use another directory, because peers cannot share a brick directory. If "
+                "this disk is only a clone of that peer's disk, move the directory away",
+            )
+
+
+def _is_seen_here(other: Elsewhere) -> bool:
+    """Return whether the directory at another peer's path is that peer's brick.
+
+    Cloned disks, and XFS on equal machines, have the same file system id and inode numbers. The
+    directory must therefore also have that brick's stamp, or its index if it has never run.
+    """
+    if brick_paths.volume_id_of(other.path) != other.volume_id:
+        return False
+    try:
+        identity = os.statvfs(other.path).f_fsid, os.stat(other.path).st_ino
+        stamp = stamp_file.latest(Path(other.path, STAMP))[1]
+    except OSError:
+        return False
+    if identity != (other.fsid, other.inode):
+        return False
+    if stamp is not None:
+        return stamp.brick in other.brick_ids
+    return os.path.isdir(os.path.join(other.path, INDICES))
 
 
 def same_directory(path: str) -> StepFailed:

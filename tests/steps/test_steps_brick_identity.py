@@ -17,7 +17,8 @@ from gd2raft import mount_table
 from gd2raft.commands.step_kinds import AdoptBrick, HoldBrick, InheritBrick, MarkLeft
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import STAMP
-from gd2raft.gluster.generations import search
+from gd2raft.gluster import crash_note
+from gd2raft.gluster.generations import search, stamp_file
 from gd2raft.steps import brick_identity
 from gd2raft.steps.step import RunningBrick, StepFailed
 
@@ -166,6 +167,25 @@ def test_the_search_passes_over_clones_and_a_brick_that_is_seen_in_its_place(mac
     same = replace(wanted.claim, fsid=os.statvfs(path).f_fsid, inode=os.stat(path).st_ino)
     assert found(same) == []
     assert search.disks(machine.disk.parent) == (), "the daemon's own mounts are not searched"
+
+
+def test_a_disk_that_was_moved_to_the_same_path_of_another_server_is_found(machine):
+    path = machine.put("b1", "b1")
+    machine.change("b1", path=path)
+    volume = machine.view().volume("v")
+    wanted = search.missing(machine.view(), volume, next(volume.bricks()))
+    same = replace(wanted.claim, fsid=os.statvfs(path).f_fsid, inode=os.stat(path).st_ino)
+    wanted = wanted._replace(claim=same)
+
+    def found(missing: search.Missing) -> list[str]:
+        return [each.path for each in asyncio.run(search.find(machine.mounts, [missing]))]
+
+    stamp = search.marked(path).stamp
+    stamp_file.write(path, replace(stamp, boot=crash_note.boot_id()))
+    assert found(wanted) == []
+    assert found(wanted._replace(is_vacated=True)) == [path]
+    stamp_file.write(path, replace(stamp, boot="the boot of another server"))
+    assert found(wanted) == [path]
 
 
 def test_a_directory_is_not_in_place_at_another_path_or_with_another_inode(machine):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+import shutil
 import subprocess
 import time
 import uuid
@@ -14,6 +15,9 @@ import pytest
 from brick_kit import OTHER, OURS, Place, mark, picture
 
 from gd2raft.core import model
+from gd2raft.core.volumes.brick_layout import INDICES
+from gd2raft.core.volumes.generations import Stamp
+from gd2raft.gluster.generations import stamp_file
 from gd2raft.process import procfs
 from gd2raft.steps import brick_paths, brick_use
 from gd2raft.steps.step import RunningBrick, StepFailed
@@ -103,6 +107,7 @@ def also_at_another_peer(place: Place, path: Path, **more: int) -> None:
     seen = {"fsid": os.statvfs(path).f_fsid, "inode": path.stat().st_ino} | more
     place.context.known.others.append((str(path), model.BrickClaim(volume="w", brick="9", **seen)))
     place.context.known.volume_ids["w"] = str(OTHER)
+    (path / INDICES).mkdir(parents=True)
 
 
 @pytest.mark.parametrize(("used", "asked"), [("b1", "b1"), ("b1", "b1/sub"), ("b1/sub", "b1")])
@@ -126,6 +131,25 @@ def test_a_removed_brick_whose_path_another_peer_has_on_its_own_disk_is_taken_wi
     place.brick.mkdir()
     mark(place.brick)
     also_at_another_peer(place, place.brick, **difference)
+    place.do(**FORCE)
+
+
+def test_an_emptied_directory_on_a_clone_of_another_peers_disk_is_taken(place: Place) -> None:
+    place.brick.mkdir()
+    mark(place.brick)
+    also_at_another_peer(place, place.brick)
+    shutil.rmtree(place.brick / ".glusterfs")
+    place.do(**FORCE)
+    assert brick_paths.volume_id_of(str(place.brick)) == uuid.UUID(OURS).bytes
+
+
+def test_the_stamp_decides_whether_a_directory_with_the_same_inode_is_shared(place: Place) -> None:
+    place.brick.mkdir()
+    mark(place.brick)
+    also_at_another_peer(place, place.brick)
+    stamp_file.write(str(place.brick), Stamp(brick="9"))
+    assert "sees the same file system" in str(place.refused(**FORCE))
+    stamp_file.write(str(place.brick), Stamp(brick="a removed brick of this peer"))
     place.do(**FORCE)
 
 

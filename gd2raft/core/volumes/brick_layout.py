@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+INDICES = ".glusterfs/indices"
 INDEX = ".glusterfs/indices/xattrop"
 """Contains a link, named by gfid, for each file whose other copies may be missing changes."""
 DIRTY_INDEX = ".glusterfs/indices/dirty"

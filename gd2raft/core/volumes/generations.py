@@ -56,10 +56,11 @@ class Stamp(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     runs: The id and the first number of each recent run, oldest first.
     seen: The latest generation of each witness while both bricks were running, by brick id.
+    boot: The id of the machine's boot in which the brick last started.
 
     Only the bricks of dispersed volumes have the other fields (gluster/fragments/examination.py).
 
-    boot, booted_at: The id of the machine's boot, and the time of the brick's first start in it.
+    booted_at: The time of the brick's first start in that boot.
     ended: The last run that served clients, until the brick has been examined.
     unverified: The latest generation at which the brick started after a crash without that.
     """

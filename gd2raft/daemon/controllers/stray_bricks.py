@@ -15,7 +15,6 @@ from dataclasses import dataclass
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.monitoring.conditions import Reason
 from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device
@@ -32,7 +31,6 @@ from gd2raft.process.disk_calls import DISKS
 COMMIT_S, LOOK_S = 5.0, 3.0
 BRICKS_MAX = 100
 """Only this many missing bricks are searched for. `adopt-brick` also accepts the others."""
-WITHOUT_DIRECTORY = (Reason.NO_DISK, Reason.UNKNOWN_VOLUME)
 
 
 @dataclass
@@ -85,7 +83,7 @@ def _missing_places(view: model.View) -> Iterator[tuple[str, str]]:
         for condition in stored.found:
             if whose == conditions.POOL:
                 yield from ((condition.name, path) for path in view.brick_claims(condition.name))
-            elif condition.code == "BRICK_OFFLINE" and condition.reason in WITHOUT_DIRECTORY:
+            elif condition.code == "BRICK_OFFLINE" and condition.reason in search.WITHOUT_DIRECTORY:
                 yield whose, condition.name
 
 
@@ -105,7 +103,9 @@ async def _search(context: FeatureContext, places: list[tuple[str, str]]) -> Str
     fruitless.subject = None if directories or found_devices else subject
     found = {}
     for directory in directories:
-        volume, brick, _ = wanted[directory.stamp.brick]
+        volume, brick, *_ = wanted[directory.stamp.brick]
+        if (brick.peer_id, brick.path) == (context.peer_id, directory.path):
+            continue  # Its disk has just been mounted again.
         # A backup of the brick, or the disk that it had before a refill, is not its directory.
         if not await context.instance(Gate).is_outdated(volume, brick, directory):
             found[brick.id] = Stray(volume=volume.name, path=directory.path)

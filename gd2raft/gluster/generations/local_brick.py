@@ -207,6 +207,8 @@ class LocalBrick:
             stamp = replace(stamp, boot=crash_note.boot_id(), ended=None)
         elif self.volume.kind == "disperse":
             stamp = stamp.returning(crash_note.boot_id(), time.time())
+        else:
+            stamp = replace(stamp, boot=crash_note.boot_id())
         self.stamp, self.seen, self.reported, self._has_run = stamp, {}, {}, False
         self._listed_places = None
 

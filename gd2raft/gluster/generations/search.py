@@ -16,15 +16,18 @@ from typing import NamedTuple
 
 from gd2raft import mount_table
 from gd2raft.core import model
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.paths import within
 from gd2raft.core.volumes import generations
 from gd2raft.core.volumes.brick_layout import STAMP
 from gd2raft.core.volumes.generations import Stamp
+from gd2raft.gluster import crash_note
 from gd2raft.gluster.generations import brick_list_file, stamp_file
 from gd2raft.process.disk_calls import DISKS
 
 FILE_SYSTEMS = ("xfs", "ext4", "btrfs", "zfs")
 DISK_S = 5.0
+WITHOUT_DIRECTORY = (conditions.Reason.NO_DISK, conditions.Reason.UNKNOWN_VOLUME)
 
 
 class Marked(NamedTuple):
@@ -40,9 +43,12 @@ class Marked(NamedTuple):
 
 
 class Missing(NamedTuple):
+    """`is_vacated` means that the brick's own peer has reported that it lacks the directory."""
+
     volume: model.Volume
     brick: model.Brick
     claim: model.BrickClaim
+    is_vacated: bool = False
 
 
 def marked(path: str) -> Marked | None:
@@ -73,7 +79,9 @@ async def is_exchanged(volume: model.Volume, brick: model.Brick, stamp_id: str) 
 
 def missing(view: model.View, volume: model.Volume, brick: model.Brick) -> Missing:
     claim = view.brick_claims(brick.peer_id).get(brick.path)
-    return Missing(volume, brick, claim or model.BrickClaim(volume=volume.name, brick=brick.id))
+    claim = claim or model.BrickClaim(volume=volume.name, brick=brick.id)
+    is_vacated = any(c.reason in WITHOUT_DIRECTORY for c in conditions.of_brick(view, brick))
+    return Missing(volume, brick, claim, is_vacated)
 
 
 def disks(state: Path) -> tuple[mount_table.Mount, ...]:
@@ -106,7 +114,7 @@ def _find_below(point: str, wanted: Sequence[Missing]) -> list[Marked]:
         owner = by_id.get(directory.stamp.brick)
         if owner is None or owner.volume.id != directory.volume_id:
             continue
-        if not _is_in_place(directory.path, owner):
+        if not _is_in_place(directory, owner):
             found.append(directory)
     return found
 
@@ -122,9 +130,16 @@ def candidates(point: str, brick_path: str) -> Iterator[str]:
         yield "/".join((point, *names[first:]))
 
 
-def _is_in_place(path: str, owner: Missing) -> bool:
-    """Return whether the brick's own peer sees this very directory, on a shared file system."""
-    return path == owner.brick.path and is_claimed(path, owner.claim)
+def _is_in_place(directory: Marked, owner: Missing) -> bool:
+    """Return whether the brick's own peer sees this very directory, on a shared file system.
+
+    A disk keeps its id and its inode numbers when it is moved to another server. Only peers under
+    one kernel can share these file systems, so the brick must also have run in this boot.
+    """
+    ran_here = directory.stamp.boot in ("", crash_note.boot_id())
+    if directory.path != owner.brick.path or not ran_here:
+        return False
+    return not owner.is_vacated and is_claimed(directory.path, owner.claim)
 
 
 def is_claimed(path: str, claim: model.BrickClaim) -> bool:
