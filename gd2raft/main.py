@@ -43,7 +43,7 @@ def main(arguments: list[str] | None = None) -> int:
 
         return remove_glusterd_files(arguments[1:])
     if arguments[:1] == ["prepare-removal"]:
-        from gd2raft.recovery.removal import main as prepare_removal
+        from gd2raft.takeover.removal import main as prepare_removal
 
         return prepare_removal(arguments[1:])
     if arguments[:1] == ["upgrade-guard"]:
@@ -97,12 +97,13 @@ def serve(
     until_exit = contextlib.ExitStack()
 
     def ready() -> None:
-        in_place.take(config, pid_file, until_exit)
+        in_place.take(config, pid_file, until_exit, daemon.pool)
         on_ready()
 
     try:
         with until_exit:
-            event_loop.run(Daemon(config, ready).run())
+            daemon = Daemon(config, ready)
+            event_loop.run(daemon.run())
     except CantStart as error:
         log.error(
             "the daemon is exiting with an error; fix the cause in the `why` field, and start it "

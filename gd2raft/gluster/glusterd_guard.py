@@ -16,8 +16,9 @@ belong to no package, so they outlast the removal of gd2raft and the reinstallat
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from gd2raft.config import Config
@@ -40,12 +41,15 @@ MARKER_TEXT = """\
 gd2raft manages the bricks on this server, and this file keeps glusterd from starting.
 glusterd does not know the pool's current volumes, and could start a second process on each brick.
 
-To serve the volumes, run `systemctl start gd2raft`. If gd2raft was removed, install it again.
-To hand the volumes back to glusterd, run `gd2 takeover undo`.
-To give the volumes up, stop gd2raft and all bricks, and run:
+{ways}
+To give the volumes up, make sure that neither gd2raft nor a brick is running, and run:
 
     {command}
 """
+START_SERVICE = "To serve the volumes, run `systemctl start gd2raft`."
+START_DAEMON = "To serve the volumes, start gd2raft."
+UNDO = "To hand the volumes back to glusterd, run `gd2 takeover undo`."
+REINSTALL = "gd2raft was removed. To serve the volumes, install it again."
 UNIT_TEXT = f"""\
 # gd2raft wrote this file, which replaces GlusterFS's unit. See {DROP_IN}.
 [Unit]
@@ -56,7 +60,7 @@ After=gd2raft.service
 [Install]
 WantedBy=multi-user.target
 """
-DROP_IN_TEXT = f"""\
+DROP_IN_TEXT = """\
 # gd2raft wrote this file, and restores it at each start. Use `systemctl edit gd2raft` for settings.
 # This unit is active while gd2raft.service is. It is not an alias of that service, because every
 # restart of the daemon would then unmount the volumes that require glusterd.service.
@@ -73,10 +77,14 @@ ExecCondition=
 ExecStartPre=
 ExecStartPost=
 ExecStart=
-ExecStart=/bin/sh -c 'systemctl --quiet is-active gd2raft.service || {{ echo "$$0"; exit 1; }}' \\
+ExecStart=/bin/sh -c 'systemctl --quiet is-active gd2raft.service && exit; \\
+    if systemctl cat gd2raft.service > /dev/null 2>&1; then echo "$$0 $$2"; else echo "$$1 $$2"; fi; \\
+    exit 1' \\
     "glusterd must not start, because gd2raft manages the bricks on this server, and gd2raft is \\
-not running. Run: systemctl enable --now gd2raft. If gd2raft was removed, install it again first. \\
-For other choices, read {WORKDIR}/{MARKER}"
+not running. Run: systemctl enable --now gd2raft." \\
+    "glusterd must not start, because gd2raft has managed this server, and glusterd does not know \\
+its volumes. To serve them, install gd2raft again." \\
+    "To give the volumes up and allow glusterd, stop all bricks and run: {command}"
 # Starting glusterd starts the bricks that were stopped by hand, so this unit tells the daemon to.
 ExecStart=-/bin/systemctl kill --kill-who=main --signal=USR2 gd2raft.service
 # This unit stops with the daemon, and must stop no bricks. Those that glusterd started before a
@@ -103,10 +111,16 @@ def is_marked(workdir: Path) -> bool:
     return os.path.exists(workdir / MARKER)
 
 
-def mark(directories: Iterable[Path]) -> None:
-    """Keep the program glusterd from starting. Raises OSError."""
+def ways_to_serve(*, can_undo: bool) -> tuple[str, ...]:
+    """Return the marker's advice while gd2raft is installed."""
+    start = START_SERVICE if SYSTEMD.is_dir() else START_DAEMON
+    return (start, UNDO) if can_undo else (start,)
+
+
+def mark(directories: Iterable[Path], ways: Sequence[str]) -> None:
+    """Keep the program glusterd from starting, and name these ways out. Raises OSError."""
     directories = list(directories)
-    text = MARKER_TEXT.format(command=removal_command(directories))
+    text = MARKER_TEXT.format(ways="\n".join(ways), command=removal_command(directories))
     for workdir in directories:
         _write(workdir / MARKER, text)
     # The volfile may return only now that the marker has taken over its job.
@@ -114,10 +128,10 @@ def mark(directories: Iterable[Path]) -> None:
         _restore_volfile()
 
 
-def replace_unit() -> None:
+def replace_unit(directories: Iterable[Path]) -> None:
     """Make glusterd.service start gd2raft. No process is stopped. Raises OSError."""
     # The drop-in comes first, because it also works with the stock unit after a power cut.
-    changed = _write(DROP_IN, DROP_IN_TEXT)
+    changed = _write(DROP_IN, DROP_IN_TEXT.format(command=_escaped(removal_command(directories))))
     changed |= _write(UNIT, UNIT_TEXT)
     had_alias = has_old_alias()
     if had_alias:
@@ -144,8 +158,14 @@ def remove(directories: Iterable[Path]) -> None:
 
 def removal_command(directories: Iterable[Path]) -> str:
     """Return the shell command that removes the guard, for a server without gd2raft's programs."""
-    files = [*(workdir / MARKER for workdir in directories), UNIT, DROP_IN]
-    return f"rm -f {' '.join(map(str, files))} && systemctl daemon-reload"
+    markers = [str(workdir / MARKER) for workdir in directories]
+    command = shlex.join(("rm", "-f", *markers, str(UNIT), str(DROP_IN)))
+    return f"{command} && systemctl daemon-reload" if SYSTEMD.is_dir() else command
+
+
+def _escaped(text: str) -> str:
+    """Escape text for an argument in double quotes in a unit file."""
+    return text.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%").replace("$", "$$")
 
 
 def has_old_alias() -> bool:

@@ -24,7 +24,7 @@ def refusal(config: Config, volfile: Path = Path(VOLFILE), workdir: Path = Path(
     A daemon with a non-default state directory is not the machine's service. It may run alongside
     glusterd, unless it was given glusterd's working directory.
     """
-    if _belongs_to_glusterd(config.state):
+    if belongs_to_glusterd(config.state):
         return (
             "glusterd manages this peer, because its takeover was undone or did not complete, and "
             f"the configuration in {config.state} may be outdated. Start glusterd instead, or run "
@@ -49,7 +49,7 @@ def refusal(config: Config, volfile: Path = Path(VOLFILE), workdir: Path = Path(
     )
 
 
-def _belongs_to_glusterd(state: Path) -> bool:
+def belongs_to_glusterd(state: Path) -> bool:
     """Return whether a takeover was begun here and the peer is with glusterd nevertheless."""
     try:
         found = journal.load(state)

@@ -12,16 +12,18 @@ import fcntl
 import os
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import structlog
 
 from gd2raft.config import Config, ConfigError, default_of, of_daemon
+from gd2raft.core.glusterd import takeover
 from gd2raft.gluster import glusterd_guard
+from gd2raft.membership import Membership
 from gd2raft.peers import identity
 from gd2raft.process import procfs
-from gd2raft.takeover import first_start, services
+from gd2raft.takeover import first_start, journal, services
 
 PID_FILE = "/run/glusterd.pid"
 MARKER_LOOK_S = 5.0
@@ -33,7 +35,12 @@ DESCRIPTION = (
 log = structlog.get_logger("gd2raft")
 
 
-def take(config: Config, pid_file: Path | None, until_exit: contextlib.ExitStack) -> None:
+def take(
+    config: Config,
+    pid_file: Path | None,
+    until_exit: contextlib.ExitStack,
+    pool: Membership | None = None,
+) -> None:
     """Guard the server and write the pid file, if this daemon is the one in glusterd's place.
 
     `pid_file` is the one that the command line names. Raises OSError if it cannot be written.
@@ -46,11 +53,11 @@ def take(config: Config, pid_file: Path | None, until_exit: contextlib.ExitStack
         return
     try:
         workdirs = glusterd_guard.workdirs(config)
-        until_exit.enter_context(_restoring_markers(workdirs))
+        until_exit.enter_context(_keeping_markers(workdirs, lambda: _ways(config, pool)))
         if is_service:
-            glusterd_guard.replace_unit()
+            glusterd_guard.replace_unit(workdirs)
             _adopt_control_group()
-        glusterd_guard.mark(workdirs)
+        glusterd_guard.mark(workdirs, _ways(config, pool))
         if pid_file is None and (is_service or has_usual_state):
             until_exit.enter_context(_holding(Path(PID_FILE)))
     except OSError as error:
@@ -62,9 +69,19 @@ def take(config: Config, pid_file: Path | None, until_exit: contextlib.ExitStack
         )
 
 
+def _ways(config: Config, pool: Membership | None) -> tuple[str, ...]:
+    """Return the marker's advice. `takeover finish` on any peer ends the way back for all."""
+    if pool is not None and pool.current:
+        return glusterd_guard.ways_to_serve(can_undo=pool.store.get(takeover.KEY) is not None)
+    found = None
+    with contextlib.suppress(journal.JournalError):
+        found = journal.load(config.state)
+    return glusterd_guard.ways_to_serve(can_undo=found is not None and found.phase != "finished")
+
+
 @contextlib.contextmanager
-def _restoring_markers(workdirs: list[Path]) -> Iterator[None]:
-    """Write a marker again if it vanishes. Purging GlusterFS deletes its whole directory.
+def _keeping_markers(workdirs: list[Path], ways: Callable[[], tuple[str, ...]]) -> Iterator[None]:
+    """Write a marker again if it vanishes or its advice changes. Purging GlusterFS deletes it.
 
     A thread does this, because the event loop must not wait for the disk.
     """
@@ -72,9 +89,8 @@ def _restoring_markers(workdirs: list[Path]) -> Iterator[None]:
 
     def restore() -> None:
         while not ended.wait(MARKER_LOOK_S):
-            if not all(map(glusterd_guard.is_marked, workdirs)):
-                with contextlib.suppress(OSError):  # The next look tries again.
-                    glusterd_guard.mark(workdirs)
+            with contextlib.suppress(OSError):  # The next look tries again.
+                glusterd_guard.mark(workdirs, ways())
 
     threading.Thread(target=restore, name="guard against glusterd", daemon=True).start()
     try:
@@ -137,9 +153,10 @@ def upgrade_guard(arguments: list[str]) -> int:
         config = of_daemon(file)
         is_peer = (config.state / identity.FILE).exists() and not first_start.refusal(config)
         if is_peer and not services.glusterd_runs():
+            workdirs = glusterd_guard.workdirs(config)
             if glusterd_guard.has_old_alias():
-                glusterd_guard.replace_unit()
-            glusterd_guard.mark(glusterd_guard.workdirs(config))
+                glusterd_guard.replace_unit(workdirs)
+            glusterd_guard.mark(workdirs, _ways(config, None))
         elif glusterd_guard.has_old_alias():
             glusterd_guard.OLD_ALIAS.unlink()  # It was enabled, but gd2raft never ran here.
     except (ConfigError, OSError) as error:

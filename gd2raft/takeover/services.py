@@ -117,11 +117,12 @@ def give_to_gd2raft(workdir: Path) -> None:
 
     After a power cut at any step, exactly one of the two daemons starts.
     """
+    workdirs = sorted({workdir, Path(WORKDIR)})
     if has_systemd():
         _run("systemctl", "unmask", "gd2raft.service", "glusterd.service")
-        glusterd_guard.replace_unit()
+        glusterd_guard.replace_unit(workdirs)
         _run("systemctl", "enable", "gd2raft.service")
-    glusterd_guard.mark(sorted({workdir, Path(WORKDIR)}))
+    glusterd_guard.mark(workdirs, glusterd_guard.ways_to_serve(can_undo=True))
 
 
 def give_to_glusterd(workdir: Path) -> None:

@@ -13,6 +13,7 @@ import msgspec
 from gd2raft.config import Config
 from gd2raft.core.glusterd.takeover import ARCHIVE
 from gd2raft.gluster import glusterd_directory as glusterd
+from gd2raft.gluster import glusterd_guard
 from gd2raft.peers import identity
 from gd2raft.peers.joining import takeover_arrival
 from gd2raft.takeover import back, services, settings, stock
@@ -81,6 +82,9 @@ def finish(config: Config) -> Path:
         workdir = Path(journal.workdir)
         for archived in (*glusterd.volume_infos(workdir), *workdir.glob("peers/*")):
             archived.unlink()
+        if glusterd_guard.is_marked(workdir):
+            workdirs = glusterd_guard.workdirs(config)
+            glusterd_guard.mark(workdirs, glusterd_guard.ways_to_serve(can_undo=False))
     for name in (takeover_arrival.INVITATION, takeover_arrival.RECORDS):
         (state / name).unlink(missing_ok=True)
     return archive

@@ -236,7 +236,8 @@ def test_neither_a_reinstallation_nor_a_removal_brings_glusterd_back(
     assert machine.type(f"pgrep -x glusterd || {BRICKS}").out == ""
     assert_glusterd_is_refused(machine)
     refusal = machine.type("systemctl status --full glusterd").out
-    assert "If gd2raft was removed, install it again" in refusal, refusal
+    assert "install gd2raft again" in refusal and "enable --now" not in refusal, refusal
+    assert "gd2 takeover" not in machine.done(f"cat /var/lib/glusterd/{MARKER}")
     machine.done(f"{INSTALL} ./now.deb")
     assert_serves(machine, "the installation")
     assert_boots(machine, "the installation")
@@ -271,6 +272,15 @@ def test_the_guard_outlasts_a_purge_of_glusterfs_and_a_new_installation_of_gd2ra
     assert "glusterd cannot start on this machine" in machine.done("apt-get --yes remove gd2raft")
     assert machine.type("systemctl start glusterd").code != 0
     assert_glusterd_is_refused(machine)
+
+    # This purge deletes the marker, so the unit's own refusal must show the way.
+    machine.done(f"apt-get --yes purge gd2raft {GLUSTERFS} glusterfs-common")
+    machine.done(f"{INSTALL} ./glusterfs-*.deb")
+    assert machine.type("systemctl start glusterd").code != 0
+    refusal = machine.done("journalctl --unit glusterd --output cat")
+    command = re.findall(r"stop all bricks and run: (.*)", refusal)[-1]
+    machine.done(f"umount /srv/v; pkill -x glusterfsd; {command.strip()}")
+    machine.done("systemctl start glusterd && pgrep -x glusterd")
 
 
 @pytest.mark.long

@@ -22,6 +22,7 @@ from gd2raft.process import procfs
 from gd2raft.recovery import recover
 from gd2raft.store.raft import offline_log
 from gd2raft.store.raft.errors import StorageError
+from gd2raft.takeover import first_start
 
 EXPORT, VOLUMES = "removal.export", "removal.volumes"
 """Files in the state directory. VOLUMES is written last, and allows a purge to delete the state."""
@@ -74,7 +75,8 @@ def settle_guard(config: Config) -> str:
     if not any(map(glusterd_guard.is_marked, workdirs)) and not glusterd_guard.DROP_IN.exists():
         return ""
     if _may_have_bricks(config.state) or any(map(glusterd_directory.is_in_use, workdirs)):
-        glusterd_guard.mark(workdirs)  # Purging GlusterFS may have deleted the marker.
+        # Purging GlusterFS may have deleted the marker.
+        glusterd_guard.mark(workdirs, [glusterd_guard.REINSTALL])
         return (
             "gd2raft: glusterd cannot start on this machine, because it does not know the pool's "
             "current volumes. To give them up and allow it, stop all bricks and run: "
@@ -101,6 +103,8 @@ def prepare(state: Path) -> list[str]:
             (state / name).unlink(missing_ok=True)
         identity, found = recover.look(state)
         volumes = list(model.View(Items(found.frozen.items)).volumes())
+        if first_start.belongs_to_glusterd(state):
+            volumes = []  # This state is outdated, and glusterd starts the bricks.
         if volumes:
             write_durably(state / EXPORT, offline_log.export(found))
         own = [volume for volume in volumes if identity.peer_id in volume.peer_ids()]
