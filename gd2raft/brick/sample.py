@@ -29,7 +29,7 @@ class Sample(NamedTuple):
 def first_files(brick: str, files_max: int, limit_s: float = math.inf) -> Sample:
     """Return the regular files with the lowest gfids, without those that have no name."""
     files, deadline = dict[str, os.stat_result](), time.monotonic() + limit_s
-    for branch in (branch for top in _tops(brick) for branch in _listed(top, _BRANCH)):
+    for branch in (branch for top in _tops(brick) for branch in branches_in(top)):
         for gfid, status in _files_in(branch):
             if len(files) == files_max:
                 return Sample(files, 2**128 / uuid.UUID(gfid).int)
@@ -44,12 +44,21 @@ def branch_count(brick: str) -> int:
     return sum(os.stat(top).st_nlink - 1 for top in _tops(brick))
 
 
+def branches_in(directory: str) -> list[str]:
+    """Return the sorted directories for handles in .glusterfs or in one of those directories."""
+    return _listed(directory, _BRANCH)
+
+
+def handles_in(branch: str) -> list[str]:
+    return _listed(branch, _HANDLE)
+
+
 def _tops(brick: str) -> list[str]:
-    return _listed(f"{brick}/.glusterfs", _BRANCH)
+    return branches_in(f"{brick}/.glusterfs")
 
 
 def _files_in(branch: str) -> Iterator[tuple[str, os.stat_result]]:
-    for handle in _listed(branch, _HANDLE):
+    for handle in handles_in(branch):
         with contextlib.suppress(FileNotFoundError):
             status = os.lstat(handle)
             if stat.S_ISREG(status.st_mode) and status.st_nlink > 1:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import time
 from collections.abc import Container, Iterable, Iterator
 from pathlib import Path
 
@@ -121,6 +122,15 @@ def descriptors_of(pid: int, path: str, numbers: Iterable[str] | None = None) ->
     """Return the descriptors through which the process has this file open, even if deleted."""
     names = path, f"{path} (deleted)"
     return [number for number, name in open_files(pid, numbers).items() if name in names]
+
+
+def started_at(pid: int) -> float:
+    """Return when a process started, in epoch seconds. Raises OSError if it has exited."""
+    fields = _read(f"/proc/{pid}/stat", 1024).rpartition(b") ")[2].split()
+    if len(fields) < 20:
+        raise ProcessLookupError(f"process {pid} has exited")
+    age_s = time.clock_gettime(time.CLOCK_BOOTTIME) - int(fields[19]) / os.sysconf("SC_CLK_TCK")
+    return time.time() - age_s
 
 
 def is_suspended(pid: int) -> bool:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import os
+import signal
 from typing import Any
 
 import pytest
+from kit.backups import findings
 from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
-from kit.signatures import daemons, signed_file
-from kit.waiting import until
+from kit.signatures import SIGNATURE, daemons, signed_file
+from kit.waiting import pause, until
 
 from gd2raft.features.bitrot.signing_thread import THREAD
 from gd2raft.process import procfs
@@ -186,3 +189,34 @@ def test_a_brick_keeps_storing_signatures_after_its_options_have_changed(
     until(lambda: "killed the signer thread" in log.read_text(), "GlusterFS stops the thread")
     until(lambda: THREAD in procfs.thread_names(pid), "the same process has the thread again", 90)
     assert signed_file(mount.path, GOOD, {peer: peer.brick_directory("v")})
+
+
+def test_a_brick_that_signs_nothing_is_reported_until_the_advice_is_followed(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1)
+    peer = pool[0]
+    quick = "from gd2raft.features.bitrot import unsigned\nunsigned.LOOK_S, unsigned.GRACE_S = 1, 8"
+    peer.altered(quick, after_imports=True)
+    pool.start().made("v")
+    mount, brick = pool.mount("v"), peer.brick_directory("v")
+    for words in ("bitrot v enable", "bitrot v signing-time 1"):
+        peer.gd2_done("volume", *words.split())
+    signed_file(mount.path, GOOD, {peer: brick})
+    with (mount.path / "open").open("wb", buffering=0) as held:
+        held.write(GOOD)
+        os.fsync(held.fileno())
+        pause(12)
+        assert "BITROT_UNSIGNED" not in findings(peer), "an open file is not signed yet"
+
+    (signer,) = daemons(peer, "bitd")
+    peer.kill_process(signer, signal.SIGSTOP)  # It then gets no notification either.
+    (mount.path / "new").write_bytes(GOOD)
+    found = until(lambda: findings(peer).get("BITROT_UNSIGNED"), "it is reported", 60)
+    assert peer.brick("v") in found["what"]
+    peer.gd2_done(*found["command"].split()[1:])
+    until(lambda: daemons(peer, "bitd") - {signer}, "another signer runs", 60)
+    (mount.path / "later").mkdir()
+    signed_file(mount.path / "later", GOOD, {peer: brick / "later"})
+    until(lambda: SIGNATURE in os.listxattr(brick / "new"), "the file is signed after all", 60)
+    assert "BITROT_UNSIGNED" not in findings(peer)

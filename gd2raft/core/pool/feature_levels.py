@@ -116,6 +116,7 @@ Feature = Literal[
     "compared-bricks",
     "heard-clients",
     "spread-tops",
+    "unsigned-bricks",
     "upgrade-checks",
     "adopted-bricks",
     "listed-addresses",
@@ -255,6 +256,8 @@ FEATURES: Mapping[Feature, int] = {
     "heard-clients": 11,
     # An older daemon would not create the top directories on the new sets of a grown volume.
     "spread-tops": 11,
+    # An older leader would keep the record of a brick that signs nothing when it deletes the volume.
+    "unsigned-bricks": 11,
     # An older daemon cannot read the cause of the check after an upgrade.
     "upgrade-checks": 11,
     # An older daemon would start a brick from the directory of another one, and lacks the steps.

@@ -26,6 +26,7 @@ HOUSEKEEPING = (
     jobs.RESULTS,
     refills.PROGRESS,
     f"{model.FEATURES}alerts/status/",
+    f"{model.FEATURES}bitrot/unsigned/",
     f"{model.FEATURES}check/due/",
     f"{model.FEATURES}check/filling/",
     f"{model.FEATURES}diagnose/",

@@ -13,7 +13,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Plan, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.features.bitrot.commands.common import ON
-from gd2raft.features.bitrot.records import SIGNING, Signing
+from gd2raft.features.bitrot.records import SIGNING, UNSIGNED, Signing
 
 
 def with_enabling(view: View, volume: model.Volume, planned: Plan) -> Plan:
@@ -26,6 +26,8 @@ def with_enabling(view: View, volume: model.Volume, planned: Plan) -> Plan:
 
 
 def delete_volume(view: View, request: VolumeDelete, planned: Plan) -> Plan:
-    if view.reader.get(key := SIGNING + planned.result["volume"]) is None:
-        return planned
-    return replace(planned, changes=(*planned.changes, plan.delete(key)))
+    name = planned.result["volume"]
+    keys = [key for key, _ in view.reader.list(f"{UNSIGNED}{name}/")]
+    if view.reader.get(SIGNING + name) is not None:
+        keys.append(SIGNING + name)
+    return replace(planned, changes=(*planned.changes, *map(plan.delete, keys)))

@@ -1,4 +1,9 @@
-"""The stored history of bitrot detection, below features/bitrot/signing/VOLUME."""
+"""The records of bitrot detection.
+
+Keys:
+    features/bitrot/signing/VOLUME              Signing
+    features/bitrot/unsigned/VOLUME/BRICK-ID    Unsigned, written by the brick's peer
+"""
 
 from __future__ import annotations
 
@@ -6,6 +11,7 @@ from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 
 SIGNING = f"{model.FEATURES}bitrot/signing/"
+UNSIGNED = f"{model.FEATURES}bitrot/unsigned/"
 
 
 class Signing(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -15,4 +21,15 @@ class Signing(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     interrupted: bool = False
 
 
-KEY_SPACE = KeySpace(SIGNING, Signing)
+class Unsigned(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A brick's new files get no signature. It applies while the volume has this many `starts`."""
+
+    since: float
+    starts: int
+
+
+def unsigned_key(volume: model.Volume, brick: model.Brick) -> str:
+    return f"{UNSIGNED}{volume.name}/{brick.id}"
+
+
+KEY_SPACES = (KeySpace(SIGNING, Signing), KeySpace(UNSIGNED, Unsigned))
