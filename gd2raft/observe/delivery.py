@@ -136,6 +136,7 @@ class _Receiver(Worker):
         self.reached = hook.reached
         self._pause_s = RETRY_S
         self._saved_at = 0.0
+        self._rejected_at = time.monotonic()
         self._failed_at = 0.0  # The first failure since the last successful delivery.
         self.start()
 
@@ -150,7 +151,11 @@ class _Receiver(Worker):
                 self.wake.clear()
                 try:
                     await self._catch_up(sender)
-                    async with asyncio.timeout(None if self.reached == self._stored() else SAVE_S):
+                    await self._offer_count(sender)
+                    rest_s = RETRY_S_MAX if self.reached.error else None
+                    async with asyncio.timeout(
+                        rest_s if self.reached == self._stored() else SAVE_S
+                    ):
                         await self.wake.wait()
                 except TimeoutError:
                     await self._save()
@@ -174,6 +179,14 @@ class _Receiver(Worker):
                 except Rejected as error:
                     self._skip(listed, error)
 
+    async def _offer_count(self, sender: Sender) -> None:
+        """Report rejected events to a failing receiver, because a quiet pool has no next event."""
+        is_due = time.monotonic() - self._rejected_at >= RETRY_S_MAX
+        if self.reached.error and self.reached.missed and is_due:
+            self._rejected_at = time.monotonic()
+            with contextlib.suppress(Rejected):
+                await self._send(sender, missed_event(self.reached, time.time()))
+
     def _skip(self, listed: Listed, error: Rejected) -> None:
         url = webhooks.without_secrets(self._webhook.url)
         log.warning(
@@ -184,6 +197,7 @@ class _Receiver(Worker):
             why=str(error),
         )
         self.reached = webhooks.without(self.reached, [listed])
+        self._rejected_at = time.monotonic()
         self._note_failure(error)
 
     def _note_failure(self, error: NotTaken) -> None:

@@ -25,7 +25,7 @@ KEPT = 10
 
 
 class Scene:
-    """A leader, and a receiver that `refuses`, or `hangs` until it is `back`."""
+    """A leader, and a receiver that `refuses`, `rejects` or `hangs` until it is `back`."""
 
     def __init__(self, absence: str) -> None:
         self.absence = absence
@@ -40,6 +40,8 @@ class Scene:
         self.asked += 1
         if self.absence == "refuses" and not self.back.is_set():
             return web.Response(status=503)
+        if self.absence == "rejects" and not self.back.is_set():
+            return web.Response(status=404)
         await self.back.wait()
         self.taken.append(body)
         return web.Response()
@@ -102,3 +104,26 @@ def test_every_event_is_delivered_or_counted_once(
     delivered = [f"{b['message']['count']} gone" if b["message"] else b["event"] for b in taken]
     assert delivered == [*first, *map(str, range(53, 63))]
     assert [body["id"] for body in taken] == sorted({body["id"] for body in taken})
+
+
+def test_a_repaired_receiver_stops_failing_without_another_event(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    for name in ("RETRY_S_MAX", "SAVE_S"):
+        monkeypatch.setattr(delivery, name, 0.01)
+    monkeypatch.setattr(delivery, "FAILING_S", 0.0)
+
+    async def play() -> list[dict[str, Any]]:
+        scene = Scene("rejects")
+        async with RawTestServer(scene.receive) as server:
+            url = str(server.make_url("/"))
+            await scene.put(webhooks.WEBHOOKS + url, webhooks.Webhook(url=url))
+            scene.leader.start()
+            await scene.happen(2)
+            await until(lambda: "HTTP 404" in scene.health() and scene.asked > 4)
+            scene.back.set()
+            await until(lambda: not scene.health())
+            await scene.leader.close()
+        return scene.taken
+
+    assert [body["message"] for body in asyncio.run(play())] == [{"count": "2"}]

@@ -44,7 +44,10 @@ class Mounted(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 def _find(view: model.View) -> Iterator[Finding]:
     for key, item in view.reader.list(SHARDED):
         name, mounted = key.removeprefix(SHARDED), model.load(key, item.value, Mounted)
-        if (volume := view.volume(name)) and format_of(volume).sharded:
+        volume = view.volume(name)
+        if volume is None or not format_of(volume).sharded:
+            continue
+        if mounted.has_shards or volume.state is model.VolumeState.STARTED:
             state = "has created a second .shard in" if mounted.has_shards else "has mounted"
             what = (
                 f"large files of the sharded volume {name} can return wrong bytes, because a "
