@@ -35,7 +35,8 @@ def plan_mute(view: View, request: HealthMute, ids: Ids) -> Plan:
             hint="use one of these codes: " + ", ".join(catalog()),
             code="no-such-code",
         )
-    if request.notices and catalog()[request.code].severity is not Severity.INFO:
+    code = catalog()[request.code]
+    if request.notices and code.severity is not Severity.INFO and not code.is_past:
         raise Refused(
             f"{request.code} is a problem, and only notices can be acknowledged",
             hint=f"fix it, or run `gd2 health mute {request.code} for 2h`",

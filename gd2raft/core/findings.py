@@ -19,7 +19,7 @@ ASKED_MAX = 50
 """If more peers than this are online, only the voters are queried for their notices."""
 _MODULES = (
     *("checks.pool", "reachability", "checks.machine", "checks.disk_places", "checks.bricks"),
-    "redundancy",
+    *("checks.crashes", "redundancy"),
     *("checks.volumes", "checks.storage", "checks.operations", "clock_skew", "checks.security"),
     "two_servers",
 )
@@ -79,6 +79,8 @@ class Code(NamedTuple):
     always_counts: The pool is unhealthy even if the code is muted, as a volume may be unusable.
     events: The events for the start and the end of a stored condition with this code.
     followed: The explanation of a stored condition is kept up to date while it lasts.
+    is_past: The finding reports events that the daemon has already dealt with, and its time is that
+        of the latest one. It can be acknowledged at any severity, and does not stop the heartbeat.
     """
 
     name: str
@@ -94,6 +96,7 @@ class Code(NamedTuple):
     expected: Expected = Expected.NEVER
     events: Events | None = None
     followed: bool = False
+    is_past: bool = False
 
 
 @functools.cache
@@ -148,7 +151,7 @@ class Finding(NamedTuple):
     and `run` replace the code's advice and command. `volumes` names the volumes that are affected
     by a finding about a peer or a service. `caused_by` adds to the causes of the code, and `names`
     holds further placeholders of the code's advice with their values. `peers` holds the ids of the
-    peers of a zone. `raised_to` makes this one finding more severe than its code. `gives_up`
+    peers of a zone. `raised_to` gives this one finding another severity than its code. `gives_up`
     is the id of a peer that the advice treats as lost. Such advice is withheld while the peer runs.
     """
 

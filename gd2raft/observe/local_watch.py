@@ -1,5 +1,5 @@
-"""Records this peer's problems: offline bricks and services, full disks, pending heals and
-split-brain.
+"""Records this peer's problems: offline or crashed bricks and services, full disks, pending heals
+and split-brain.
 
 Processes are checked whenever one changes, and disk_watch.py checks the files. The task sleeps
 while there are no bricks.
@@ -31,6 +31,7 @@ from gd2raft.core.volumes.heal_blockers import STALLED
 from gd2raft.core.volumes.stored_format import MISFIT, format_of
 from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
+from gd2raft.observe import crash_watch
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.hang_watch import RECORDED, HangWatch
@@ -43,6 +44,7 @@ from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_event
 SHARE_MAX = 0.05
 """Maximum share of the daemon's time. Every change triggers a check of all local volumes."""
 LOOK_S = 2.0
+CRASHES_LOOK_S = 60.0
 START_S, SERVICE_START_S = 5.0, 60.0
 """Time that a brick and a service may take to come online, unless they have failed.
 
@@ -79,6 +81,7 @@ class LocalWatch:
         # Split-brain gfids, kept after their events are deleted.
         self._reported: dict[str, frozenset[str]] = {}
         self._first_look_at = 0.0
+        self._has_crashes = False
         self._unchecked: dict[str, Condition] = {}  # Recorded before this daemon started.
         self._wake = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
@@ -127,7 +130,8 @@ class LocalWatch:
             self._wake.clear()
             await asyncio.sleep(min(LOOK_S, (time.thread_time() - began) / SHARE_MAX))
             waits = self._missed or self._unchecked or not self._membership.current
-            await wait_event(self._wake, LOOK_S if waits else None)
+            rest_s = CRASHES_LOOK_S if self._has_crashes else None
+            await wait_event(self._wake, LOOK_S if waits else rest_s)
 
     def _look(self) -> None:
         found, well = [], set()
@@ -157,8 +161,19 @@ class LocalWatch:
             else:
                 well.add(condition.key)
         found += self._unchecked.values()
+        found += self._crashes(bricks)
         self._notebook.conditions(self._membership.peer_id, found, well)
         self.on_look()
+
+    def _crashes(self, bricks: list[tuple[model.Volume, model.Brick]]) -> list[Condition]:
+        stored = self._notebook.found(self._membership.peer_id).found
+        volumes = dict.fromkeys(self._processes.keys(), "")
+        volumes |= {brick.path: volume.name for volume, brick in bricks}
+        is_complete = time.monotonic() - self._first_look_at >= SERVICE_START_S
+        new = self._processes.take_crashes()
+        found = crash_watch.updated(stored, new, volumes, time.time(), is_complete=is_complete)
+        self._has_crashes = bool(found)
+        return found
 
     def _pending(self) -> list[Pending]:
         return [(v, brick) for v, brick, disk in self.unhealed() if disk.heals]
@@ -182,7 +197,7 @@ class LocalWatch:
         disks = self._files.disks
         for known in self._notebook.found(self._membership.peer_id).found:
             disk = disks.get(known.name, Disk())
-            if not known.brick:
+            if not known.brick and known.crashes is None:
                 self._unchecked[known.key] = known
             elif known.name in paths and known.code == "HEAL_PENDING":
                 disks[known.name] = disk._replace(heals=True)

@@ -11,6 +11,7 @@ import contextlib
 import os
 import signal
 from collections.abc import Callable
+from signal import Signals
 
 from gd2raft.process import procfs
 from gd2raft.process.command_line import CommandLine
@@ -31,6 +32,9 @@ class Handle:
         self.ended = False
         self.exit_code: int | None = None
         """Negative for a signal, as in subprocess. None while running, or if not our child."""
+        self.was_killed_by_us = False
+        self.hang = ""
+        """Why the process is being killed, if that is because it has stopped working."""
         self._pidfd = pidfd
         self._on_end = on_end
         self._exited = asyncio.Event()
@@ -41,6 +45,10 @@ class Handle:
         """Signal the process, or the whole group of a foreign program, unless it has exited."""
         if self.ended:
             return
+        self.was_killed_by_us |= number == signal.SIGKILL
+        self._send(number)
+
+    def _send(self, number: Signals) -> None:
         with contextlib.suppress(ProcessLookupError):
             if self.line.foreign:
                 os.killpg(self.pid, number)
@@ -60,7 +68,7 @@ class Handle:
 
     def _readable(self) -> None:
         if self.line.foreign:  # Its children would otherwise compete with its successor's.
-            self.signal(signal.SIGKILL)
+            self._send(signal.SIGKILL)
         with contextlib.suppress(ChildProcessError):
             if result := os.waitid(P_PIDFD, self._pidfd, os.WEXITED | os.WNOHANG):
                 self.exit_code = (

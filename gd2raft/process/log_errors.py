@@ -72,11 +72,15 @@ def tail_since(path: str, offset: int) -> str:
     return _text_since(path, max(offset if offset <= size else 0, size - _BYTES_MAX))
 
 
-def _text_since(path: str, offset: int) -> str:
+def text_before(path: str, end: int, bytes_max: int) -> str:
+    return _text_since(path, max(0, end - bytes_max), min(end, bytes_max))
+
+
+def _text_since(path: str, offset: int, bytes_max: int = _BYTES_MAX) -> str:
     try:
         with Path(path).open("rb") as file:
             file.seek(offset)
-            return file.read(_BYTES_MAX).decode(errors="replace")
+            return file.read(bytes_max).decode(errors="replace")
     except OSError:
         return ""
 

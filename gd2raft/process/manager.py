@@ -27,6 +27,7 @@ from gd2raft.process.shared_process import Attacher, Member
 from gd2raft.process.shared_processes import SharedProcesses
 from gd2raft.process.specs import (
     BrickSpec,
+    Crash,
     Problem,
     ProcessStatus,
     ProgramSpec,
@@ -322,6 +323,12 @@ class ProcessManager:
         """Return the status of a brick by its path, or of a service by its name."""
         supervisor = self._supervisors.get(key)
         return supervisor.status() if supervisor else ProcessStatus(key=key)
+
+    def take_crashes(self) -> list[Crash]:
+        """Return the crashes since the last call, oldest first."""
+        found = list(self._resources.crashes)
+        self._resources.crashes.clear()
+        return found
 
     def keys_of_process(self, key: str) -> set[str]:
         """Return the keys of all that runs in the same process, or none if there is no process."""

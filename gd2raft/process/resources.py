@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
+from collections import deque
 from collections.abc import Awaitable, Callable, Collection
 from concurrent.futures import Executor
 from dataclasses import dataclass, field
@@ -18,10 +19,11 @@ from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
 from gd2raft.process.recent_exits import RecentExits
 from gd2raft.process.spawn import Spawned, spawn
-from gd2raft.process.specs import Timing
+from gd2raft.process.specs import Crash, Timing
 
 Terminate = Callable[[str, str, float], Awaitable[object]]
 T = TypeVar("T")
+CRASHES_MAX = 1000
 
 
 @dataclass(kw_only=True)
@@ -41,6 +43,7 @@ class Resources:
     others: Callable[[str], dict[int, int]]
     changed: Callable[[str, bool], None]
     done: Callable[[str], None]
+    crashes: deque[Crash] = field(default_factory=lambda: deque(maxlen=CRASHES_MAX))
     executor: Executor | None = None
     admit: Callable[[str], Awaitable[int]] | None = None
     exits: RecentExits = field(default_factory=RecentExits)

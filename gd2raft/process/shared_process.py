@@ -360,6 +360,7 @@ class SharedProcess:
             pid=self.pid,
             cause=why,
         )
+        self.handle.hang = why
         self._close()
         self.handle.signal(signal.SIGKILL)
         await self.handle.wait(self._resources.timing.kill_s)

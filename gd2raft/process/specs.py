@@ -135,6 +135,20 @@ class ProcessStatus(msgspec.Struct, frozen=True, kw_only=True):
     """The xlator that kept the graph from starting in the last run. It is empty while online."""
 
 
+class Crash(msgspec.Struct, frozen=True):
+    """An unexpected exit. `at` is in epoch seconds, and `pid` is 0 if no daemon was running then.
+
+    `is_proven` is False if somebody may have killed the process on purpose.
+    """
+
+    key: str
+    at: float
+    pid: int
+    cause: str
+    log_file: str
+    is_proven: bool
+
+
 class Problem(msgspec.Struct, frozen=True):
     """Why a process is not in its desired state. `cause` includes errors from its log."""
 

@@ -24,7 +24,7 @@ import time
 from collections.abc import Callable
 
 from gd2raft.core.monitoring.conditions import Reason
-from gd2raft.process import log_errors, members, procfs, stop_cause
+from gd2raft.process import crashes, log_errors, members, procfs, stop_cause
 from gd2raft.process.backoff import Backoff
 from gd2raft.process.command_line import CommandLine, Launch
 from gd2raft.process.handle import Handle, describe_exit, open_verified
@@ -32,7 +32,7 @@ from gd2raft.process.resources import Resources
 from gd2raft.process.shared_process import Member
 from gd2raft.process.shared_processes import SharedProcesses
 from gd2raft.process.spawn import Spawned, adopted, forget_files
-from gd2raft.process.specs import Problem, ProcessStatus, Refusal, State
+from gd2raft.process.specs import Crash, Problem, ProcessStatus, Refusal, State
 from gd2raft.tasks import cancel_tasks, loop_time, wait_until
 
 Running = Handle | Member
@@ -58,6 +58,9 @@ class Supervisor:
         self._restart_anyway = False  # The current process is exiting, and must be replaced.
         self._unexplained: Running | None = None  # An adopted brick whose SIGNOUT may still arrive.
         self._isolated = False  # The current or the last process was killed by `isolate`.
+        self._has_run = False
+        self._memory_kills = 0
+        self._unproven: Crash | None = None  # It counts once this daemon has restarted the process.
         self._resources = resources
         self._sharing = sharing
         self._backoff = Backoff(resources.timing)
@@ -140,6 +143,9 @@ class Supervisor:
         self._fit = self._is_as_wanted(handle)
         self._port = line.port
         self._log_offset = log_offset
+        if not (self._has_run or was_running or self._once or line.foreign):
+            self._note_unseen_crash(line.log_file, log_offset)
+        self._has_run = True
         self._signed_out = self._restart_anyway = self._isolated = False
         if self._last_error == _ISOLATED:
             self._last_error = ""
@@ -428,6 +434,8 @@ class Supervisor:
         if (handle := self.handle) is None:
             return
         self._stopping = self._restart_anyway = True
+        if self.online:
+            self._last_error = ""  # An earlier failure does not explain this stop.
         self._touch()
         self._resources.log.info(
             "stopping a brick or service process",
@@ -507,6 +515,7 @@ class Supervisor:
 
     def _stay_down(self, handle: Running) -> None:
         self.stopped = True
+        self._unproven = None
         self._last_error = stop_cause.STOPPED
         self._resources.log.warning(
             "a process was stopped by hand and is not restarted; to start it, run `gd2 volume "
@@ -525,6 +534,8 @@ class Supervisor:
         """Record an unexpected exit. The log is not read if a working process got SIGKILL."""
         if self._online_at is None:
             self._port = 0  # The port may be the cause.
+        elif not self._once:  # Its job reports on such a service.
+            self._note_crash(handle, loop_time() - self._online_at)
         errors = ""
         if handle.exit_code != -signal.SIGKILL or self._online_at is None:
             read = log_errors.last_line_since if handle.line.foreign else log_errors.errors_since
@@ -534,6 +545,19 @@ class Supervisor:
         )
         if errors and not handle.line.foreign:
             self._note_failed_xlator(handle)
+
+    def _note_crash(self, handle: Running, ran_s: float) -> None:
+        """A shutdown of the machine also kills processes, but nothing restarts them afterwards."""
+        crash = crashes.of_exit(self.key, handle, ran_s, self._memory_kills)
+        if crash is not None and crash.is_proven:
+            self._resources.crashes.append(crash)
+        else:
+            self._unproven = crash
+
+    def _note_unseen_crash(self, log_file: str, log_offset: int) -> None:
+        """Record that the previous process has crashed while no daemon was running."""
+        if crash := crashes.in_log(self.key, log_file, log_offset):
+            self._resources.crashes.append(crash)
 
     def _note_failed_xlator(self, handle: Running) -> None:
         xlator = log_errors.failed_xlator_since(handle.line.log_file, self._log_offset)
@@ -569,6 +593,10 @@ class Supervisor:
         if not self._online_since and self.handle is not None and not self._isolated:
             self._online_since = time.time()
             self._failed_starts = 0
+            self._memory_kills = crashes.memory_kills()
+            if self._unproven is not None:
+                self._resources.crashes.append(self._unproven)
+                self._unproven = None
             self._signed_out = self._restart_anyway = False
             self._online_at = loop_time() if self._online_at is None else self._online_at
             if isinstance(self.handle, Member):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
@@ -10,10 +11,10 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.findings import About, Severity
 from gd2raft.core.pool.housekeeping import HOUSEKEEPING
-from gd2raft.features.alerts import messages, outbox, records, rules, watch
+from gd2raft.features.alerts import heartbeat, messages, outbox, records, rules, watch
 from gd2raft.features.alerts.records import Incident, Ledger, Message
 from gd2raft.features.alerts.stand_in import Standing, chosen
-from gd2raft.rest.v1.health import AboutInfo, FindingInfo
+from gd2raft.rest.v1.health import AboutInfo, FindingInfo, Health
 
 pytestmark = pytest.mark.fast
 
@@ -84,6 +85,30 @@ def test_a_brief_problem_is_reported_only_if_it_keeps_returning() -> None:
 
 def test_a_lasting_problem_is_repeated_daily(site: Site) -> None:
     assert site.run(49 * 60, BRICK) == ["BRICK (reminder)"] * 2
+
+
+def test_further_crashes_are_reported_at_most_hourly() -> None:
+    site = Site()
+
+    def crash() -> FindingInfo:
+        return replace(finding("PROCESS_CRASHED"), since=datetime.fromtimestamp(site.now, UTC))
+
+    assert site.run(300, crash()) == ["PROCESS_CRASHED"]
+    assert site.run(1, crash()) == ["PROCESS_CRASHED (once more)"]
+    assert site.run(30, crash()) == []
+    assert site.run(300, crash()) == ["PROCESS_CRASHED (once more)"]
+
+
+def test_only_a_present_problem_stops_the_heartbeat() -> None:
+    def is_well(*found: FindingInfo, muted: tuple[FindingInfo, ...] = ()) -> bool:
+        counts = {"peers": 1, "volumes": 1, "started": 1}
+        lists = {"findings": list(found), "muted": list(muted), "mutes": []}
+        return heartbeat.is_well(Health(healthy=False, upgrade={}, versions={}, **counts, **lists))
+
+    crashed = finding("PROCESS_CRASHED")
+    assert is_well(crashed, finding("PLAIN_HTTP", severity="info"))
+    assert not is_well(crashed, finding("BRICK_OFFLINE"))
+    assert not is_well(crashed, muted=(finding("VOLUME_OFFLINE"),))
 
 
 def test_a_clock_that_is_set_back_does_not_silence_reminders(site: Site) -> None:

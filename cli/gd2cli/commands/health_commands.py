@@ -163,7 +163,7 @@ COMMANDS = {
         "Use mute to exclude a code from the health status, either for a duration such as 30m, "
         "2h or 7d, or until you unmute it. A volume that clients cannot use is never excluded.\n\n"
         "Use acknowledge to accept the current notices with a code, such as a limit that has no "
-        "remedy. A new or changed notice is shown again, and unmute shows them all.",
+        "remedy, or past crashes. A new or changed notice is shown again, and unmute shows them all.",
         health,
         examples=(
             "gd2 health --check",

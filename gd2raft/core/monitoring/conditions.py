@@ -44,13 +44,28 @@ class Reason(enum.StrEnum):
     UNKNOWN_VOLUME = "unknown-volume"
 
 
+class Crashes(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A series of crashes of one brick or service. The condition's `why` has the last cause.
+
+    `last_at`, `pid` and `log_file` describe the last crash. `is_proven` means that at least one of
+    them cannot have been a deliberate kill.
+    """
+
+    count: int
+    first_at: float
+    last_at: float
+    pid: int = 0
+    log_file: str = ""
+    is_proven: bool = False
+
+
 class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """One problem that a peer has detected.
 
     `code` is the name of a health code. `name` identifies the affected object, such as a peer's
     id or a brick's path, and `brick` is the brick's id. `why` is the explanation from when the
-    condition began, or the current explanation if the code is `followed`. `reason` (a Reason, or a
-    newer daemon's word) and `percent` hold the parts of `why` that programs need.
+    condition began, or the current one for a notice or a `followed` code. `reason` (a Reason, or a
+    newer daemon's word), `percent` and `crashes` hold the details that programs need.
     """
 
     code: str
@@ -61,6 +76,7 @@ class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     why: str = ""
     reason: str = ""
     percent: int = 0
+    crashes: Crashes | None = None
 
     @property
     def key(self) -> str:
@@ -153,7 +169,8 @@ def update(
     for condition in found:
         code = catalog().get(condition.code)
         if (known := old.get(condition.key)) is not None:
-            current = condition if code and code.followed and condition.why else known
+            is_followed = condition.name == MACHINE or (code is not None and code.followed)
+            current = condition if is_followed and condition.why else known
             now[condition.key] = msgspec.structs.replace(current, since=known.since)
             continue
         now[condition.key] = begun = msgspec.structs.replace(condition, since=at)

@@ -11,6 +11,7 @@ from gd2raft.core.findings import ASKED_MAX, Finding, Severity, catalog
 from gd2raft.core.monitoring import conditions, feature_checks, link_findings, two_servers
 from gd2raft.core.monitoring.checks import (
     bricks,
+    crashes,
     disk_places,
     machine,
     operations,
@@ -27,7 +28,7 @@ from gd2raft.core.monitoring.observations import PoolObservation as PoolObservat
 from gd2raft.core.monitoring.observations import StoredConditions, facts_of
 from gd2raft.core.monitoring.reachability import PEER_UNREACHABLE
 
-_CHECKS = (pool, machine, disk_places, bricks, volumes, storage, operations, security)
+_CHECKS = (pool, machine, disk_places, bricks, crashes, volumes, storage, operations, security)
 NOTICED_S = 10.0
 """Time within which a peer stores HEAL_PENDING after a brick was marked for healing."""
 RETURNED_S = 30.0

@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Iterable
 
 from gd2raft.core import model
-from gd2raft.core.findings import Finding
+from gd2raft.core.findings import Finding, catalog
 
 MUTES = "health/mutes/"
 
@@ -40,7 +40,8 @@ def holding(view: model.View, now: float) -> list[Mute]:
 def acknowledged(view: model.View, found: Iterable[Finding], now: float) -> set[Finding]:
     """Return the notices that still read as they did when they were acknowledged."""
     known = {mute.code: set(mute.notices) for mute in _unexpired(view, now)}
-    notices = (f for f in found if f.code in known and not f.raised_to)
+    named = (f for f in found if f.code in known)
+    notices = (f for f in named if not f.raised_to or catalog()[f.code].is_past)
     return {f for f in notices if digest_of(f.what) in known[f.code]}
 
 

@@ -5,19 +5,30 @@ from __future__ import annotations
 import time
 
 from gd2raft.core import model
+from gd2raft.core.findings import Severity, catalog
 from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.alerts import delivery, records
+from gd2raft.features.alerts import delivery, records, rules
+from gd2raft.rest.v1.health import Health
 
 INTERVAL_S, RETRY_S, COMMIT_S = 300.0, 60.0, 5.0
+
+
+def is_well(health: Health) -> bool:
+    """Return whether the pool is healthy, apart from faults that it has already repaired."""
+    if health.healthy:
+        return True
+    problems = [each for each in health.findings if each.severity is not Severity.INFO]
+    problems += [each for each in health.muted if catalog()[each.code].always_counts]
+    return bool(problems) and all(map(rules.is_past, problems))
 
 
 async def beat(context: FeatureContext) -> float | None:
     key = records.HEARTBEAT
     if (item := context.store.get(key)) is None:
         return None
-    if not (await context.health()).healthy:
+    if not is_well(await context.health()):
         return RETRY_S
     error = await delivery.request(model.load(key, item.value, records.Heartbeat).url)
     if bool(error) != bool(records.missed_beat(context.view())):

@@ -15,6 +15,7 @@ LABELS = {
     Change.NEW: "",
     Change.WORSE: " (now worse)",
     Change.RETURNED: " (again)",
+    Change.REPEATED: " (once more)",
     Change.LASTING: " (reminder)",
     Change.CLEARED: " has cleared",
 }

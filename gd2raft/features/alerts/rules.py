@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from gd2raft.core.findings import catalog
 from gd2raft.features.alerts.records import RANK, Incident
 from gd2raft.rest.v1.health import FindingInfo
 
@@ -44,6 +45,7 @@ class Change(enum.Enum):
     NEW = enum.auto()
     WORSE = enum.auto()
     RETURNED = enum.auto()
+    REPEATED = enum.auto()
     LASTING = enum.auto()
     CLEARED = enum.auto()
 
@@ -140,8 +142,20 @@ def _change(old: Incident | None, cause: Cause, now: float) -> Change | None:
         return Change.RETURNED
     if _is_worse(old, [cause]):
         return Change.WORSE
+    if _has_happened_again(old, cause.finding) and now - old.reported >= FLAP_S:
+        return Change.REPEATED
     # A time in the future came from a wrong clock, and must not silence the reminders.
     return Change.LASTING if abs(now - old.reported) >= REPEAT_S else None
+
+
+def is_past(finding: FindingInfo) -> bool:
+    code = catalog().get(finding.code)
+    return code is not None and code.is_past
+
+
+def _has_happened_again(old: Incident, finding: FindingInfo) -> bool:
+    latest_at = finding.since.timestamp() if finding.since else 0.0
+    return is_past(finding) and latest_at > old.reported
 
 
 def _incident(old: Incident | None, cause: Cause, now: float) -> Incident:

@@ -176,7 +176,8 @@ class HealthRoutes:
         muted = mutes.holding(view, now)
         quiet = {mute.code for mute in muted}
         accepted = mutes.acknowledged(view, found, now)
-        silent = explained | accepted | {f for f in found if f.code in quiet}
+        excused = explained | accepted
+        silent = excused | {f for f in found if f.code in quiet}
         # A muted cause must not hide its consequences, so each list is related on its own.
         roots = causes.root_causes([f for f in found if f not in silent])
         roots |= causes.root_causes([f for f in found if f in silent])
@@ -193,7 +194,7 @@ class HealthRoutes:
         return Reply(
             headers=headers,
             body=Health(
-                healthy=not any(counts(f, quiet) for f in found if f not in explained),
+                healthy=not any(counts(f, quiet) for f in found if f not in excused),
                 peers=len(status["peers"]),
                 volumes=len(volumes),
                 started=len(started),

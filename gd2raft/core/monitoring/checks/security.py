@@ -27,6 +27,7 @@ CERTIFICATE_ENDS = Code(
     "gd2 volume get {volume} ssl.own-cert",
     events=Events("CERTIFICATE_ENDS", "CERTIFICATE_RENEWED"),
     remark="certificate expiring",
+    followed=True,
 )
 TOKEN_EXPIRES = Code(
     "TOKEN_EXPIRES",

@@ -1,0 +1,82 @@
+"""Describes the exit of a working brick or service that nobody has asked for.
+
+A fatal signal and the kernel's lack of memory prove a fault. A bare SIGKILL may be deliberate.
+An adopted process has no exit code that we can read, but a fatal signal leaves a trace in its log.
+"""
+
+from __future__ import annotations
+
+import calendar
+import contextlib
+import re
+import signal
+import time
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from gd2raft.process import log_errors
+from gd2raft.process.handle import Handle, describe_exit
+from gd2raft.process.shared_process import Member
+from gd2raft.process.specs import Crash
+
+FATAL_SIGNALS = (signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)
+STARTING_S = 10.0
+"""A process that exits by itself within this time has failed to start, which is no crash."""
+VMSTAT = Path("/proc/vmstat")
+_TRACE_BYTES = 16 * 1024
+_TRACE = re.compile(r"signal received: (\d+)\ntime of crash: \n([-\d]{10} [:\d]{8})")
+_STARTED = "Started running"
+_SHUTTING_DOWN = "received signum (15), shutting down"
+"""GlusterFS sometimes crashes while it exits, which harms nobody."""
+
+
+def memory_kills() -> int:
+    """Return how many processes the kernel has killed for lack of memory since the boot."""
+    with contextlib.suppress(OSError):
+        if found := re.search(r"^oom_kill (\d+)$", VMSTAT.read_text(), re.MULTILINE):
+            return int(found[1])
+    return 0
+
+
+def of_exit(key: str, handle: Handle | Member, ran_s: float, kills_before: int) -> Crash | None:
+    """Return the crash that has just ended a process, or None if that was no crash.
+
+    `kills_before` is the result of `memory_kills` from when the process came online.
+    """
+    process = handle.process.handle if isinstance(handle, Member) else handle
+    code = handle.exit_code
+    log_file = handle.line.log_file
+    crash = Crash(key, time.time(), handle.pid, describe_exit(code), log_file, is_proven=False)
+    if process.hang:
+        return replace(crash, cause=f"killed by the daemon, because {process.hang}")
+    if process.was_killed_by_us:
+        return None
+    if code is not None and -code in FATAL_SIGNALS:
+        was_stopping = _SHUTTING_DOWN in _last_run(log_file, log_errors.size_of(log_file))
+        return None if was_stopping else replace(crash, is_proven=True)
+    if code is None and (logged := in_log(key, log_file, log_errors.size_of(log_file))):
+        return replace(crash, cause=logged.cause, is_proven=True)
+    if code not in (None, -signal.SIGKILL):
+        return None if ran_s < STARTING_S or handle.line.foreign else crash
+    if process.ended and memory_kills() > kills_before:
+        cause = f"{crash.cause}, probably because the machine ran out of memory"
+        return replace(crash, cause=cause, is_proven=True)
+    return crash
+
+
+def in_log(key: str, log_file: str, end: int) -> Crash | None:
+    """Return the crash with which the log ends at the offset `end`, unless it was shutting down."""
+    last_run = _last_run(log_file, end)
+    trace = _TRACE.search(last_run)
+    if trace is None or _SHUTTING_DOWN in last_run:
+        return None
+    try:
+        at = calendar.timegm(time.strptime(trace[2], "%Y-%m-%d %H:%M:%S"))
+    except ValueError:
+        return None
+    return Crash(key, at, 0, describe_exit(-int(trace[1])), log_file, is_proven=True)
+
+
+def _last_run(log_file: str, end: int) -> str:
+    return log_errors.text_before(log_file, end, _TRACE_BYTES).rpartition(_STARTED)[2]

@@ -1,0 +1,113 @@
+"""Health and alerts report the crashes that the daemon has repaired, and no deliberate stop."""
+
+from __future__ import annotations
+
+import signal
+from pathlib import Path
+from typing import Any
+
+import pytest
+from kit.network import healthy
+from kit.peer import Peer
+from kit.pool import MakePool, Pool
+from kit.receivers import mail_server
+from kit.repair import kill_machine
+from kit.waiting import until
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
+
+CODE = "PROCESS_CRASHED"
+QUICK = """
+from gd2raft.features.alerts import rules, watch
+watch.LOOK_S = rules.SETTLE_S = 1.0
+"""
+
+
+def crashes(peer: Peer) -> list[dict[str, Any]]:
+    return [each for each in peer.get("/v1/health")["findings"] if each["code"] == CODE]
+
+
+def reported(peer: Peer, words: str) -> dict[str, Any]:
+    (found,) = until(
+        lambda: [each for each in crashes(peer) if words in each["what"]], f"health has {words}"
+    )
+    return found
+
+
+def brick_pid(pool: Pool) -> int:
+    return pool.online("v")[pool[0].brick("v")]
+
+
+def end_brick(pool: Pool, number: signal.Signals) -> None:
+    pid = brick_pid(pool)
+    pool[0].kill_process(pid, number)
+    until(lambda: pid not in pool[0].brick_pids(), "the brick has exited")
+
+
+def test_crashes_are_counted_across_restarts_of_the_daemon_until_they_are_acknowledged(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1)
+    peer = pool[0]
+    peer.altered(QUICK, after_imports=True)
+    pool.start().made("v")
+    with mail_server() as box:
+        peer.gd2_done("alert", "add", box.url)
+        end_brick(pool, signal.SIGSEGV)
+        found = reported(peer, f"brick {peer.brick('v')} has crashed once")
+        assert "SIGSEGV" in found["what"] and not peer.get("/v1/health")["healthy"]
+        assert "signal received: 11" in Path(found["what"].rpartition(" ")[2]).read_text()
+        until(lambda: any(CODE in subject for subject in box.subjects()), "the alert arrives")
+
+    brick_pid(pool)
+    peer.restart().ready()
+    end_brick(pool, signal.SIGABRT)  # The daemon is not the parent of this process.
+    assert "SIGABRT" in reported(peer, "2 times")["what"]
+
+    pid = brick_pid(pool)
+    peer.kill()
+    peer.kill_process(pid, signal.SIGSEGV)
+    until(lambda: not peer.brick_pids(), "the brick has crashed without a daemon")
+    peer.start().ready()
+    found = reported(peer, "3 times")
+    peer.gd2_done(*found["command"].split()[1:])
+    healthy(peer)
+    assert crashes(peer) == []
+
+    end_brick(pool, signal.SIGSEGV)
+    reported(peer, "4 times")
+    pool.remove("v")
+    until(lambda: not crashes(peer), "the finding has gone with its brick")
+
+
+def test_stops_and_reboots_are_no_crashes_but_a_service_can_crash_too(make_pool: MakePool) -> None:
+    pool = make_pool(1).start()
+    peer = pool[0]
+    bricks = [f"{peer.brick('v')}{number}" for number in range(3)]
+    peer.gd2_done("volume", "create", "v", "replica", "3", *bricks, "force")
+    peer.gd2_done("volume", "start", "v")
+    pid = pool.online("v")[bricks[0]]
+    peer.kill_process(pid, signal.SIGTERM)
+    until(lambda: pid not in peer.brick_pids(), "the brick has stopped")
+    peer.gd2_done("volume", "start", "v", "force")
+    pool.online("v")
+    peer.gd2_done("volume", "stop", "v")
+    peer.gd2_done("volume", "start", "v")
+    kill_machine(peer)
+    peer.start().ready()
+    pool.online("v")
+    healthy(peer)
+
+    def self_heal_daemons() -> list[int]:
+        processes = peer.machine.gluster_processes().items()
+        return [pid for pid, argv in processes if "glustershd" in argv]
+
+    log = peer.directory / "log/glustershd.log"
+    until(lambda: "Final graph" in log.read_text().rpartition("Started running")[2], "it runs")
+    (pid,) = self_heal_daemons()
+    peer.kill_process(pid, signal.SIGSEGV)
+    found = reported(peer, "shd/v on peer")
+    assert crashes(peer) == [found] and found["severity"] == "warning"
+
+    peer.kill_process(pool.online("v")[bricks[1]])
+    assert reported(peer, "SIGKILL")["severity"] == "info"
