@@ -319,9 +319,6 @@ def test_a_mount_at_boot_waits_until_enough_machines_are_up(make_pool: MakePool)
     pool.made("local", peers=[0])
     pool.online("v")
     first, *others = pool.peers
-    # A peer that starts alone knows its log up to this hint, which lags behind a burst of commands.
-    (hint,), applied = first.state.rglob("committed"), first.status["applied"]
-    until(lambda: int.from_bytes(hint.read_bytes()[:8], "little") >= applied, "the hint is saved")
     for peer in pool.peers:  # a power cut
         peer.kill()
         for pid in peer.machine.gluster_processes():

@@ -204,8 +204,11 @@ def test_the_commit_hint_is_synced_for_new_peers_and_valid_only_in_its_pool(disk
         for index, peers_revision in ((5, 1), (6, 1), (7, 2)):
             hint.write("pool", index, 3, peers_revision)
             hint.sync_new_peers()
+            await hint._writer.drain()
         for index in range(8, 100):
             hint.write("pool", index, 3, 2)
+        await hint._writer.drain()
+        assert hint.read("pool") == (99, 3), "the last hint of a burst waits for no timer"
         await disk.drain()
         hint.write("pool", 100, 3)
 

@@ -12,22 +12,15 @@ to another pool. This module does not interpret entries.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import struct
 import zlib
-from collections import deque
-from functools import partial
 from pathlib import Path
 
 from gd2raft.store.raft.writer import Writer
 
 HINT = "committed"
-
-BUSY_WRITES, BUSY_S = 8, 0.4
-DELAY_S = 0.05
-"""After BUSY_WRITES hints within BUSY_S, only the latest one is written, at this interval."""
 
 _HINT = struct.Struct("<QQI")
 _ENTRY = struct.Struct("<QQ")
@@ -43,9 +36,8 @@ class CommitHint:
         self._path = path
         self._writer = writer
         self._descriptor = -1  # Only the writer's thread uses it.
-        self._latest: tuple[str, int, int] | None = None  # The hint that is not queued yet.
-        self._queued_at: deque[float] = deque(maxlen=BUSY_WRITES)
-        self._timer: asyncio.TimerHandle | None = None
+        self._latest = ("", 0, 0)
+        self._is_queued = False  # The writer's thread has yet to take `_latest`.
         self._peers_written = 0
         self._peers_synced = 0
         self.closed = False
@@ -70,47 +62,33 @@ class CommitHint:
             return
         self._latest = (pool, index, term)
         self._peers_written = peers_revision
-        if self._timer is not None:
-            return
-        loop = asyncio.get_running_loop()
-        self._queued_at.append(loop.time())
-        is_busy = len(self._queued_at) == BUSY_WRITES and loop.time() - self._queued_at[0] < BUSY_S
-        if is_busy:
-            self._timer = loop.call_later(DELAY_S, self._queue_latest)
-        else:
-            self._queue_latest()
+        # No timer delays this, because a daemon that is killed now must start with this entry.
+        if not self._is_queued:
+            self._is_queued = True
+            self._writer.queue(self._write)
 
     def sync_new_peers(self) -> None:
         """Make the hint durable before the next append, if a peer's record has changed."""
         if self._peers_synced != self._peers_written and not self.closed:
             self._peers_synced = self._peers_written
-            self._queue_latest()
             self._writer.queue(self._sync)
 
     async def sync(self) -> None:
         """Make the hint durable, as far as the disk allows."""
         if not self.closed:
-            self._queue_latest()
             self._writer.queue(self._sync)
             await self._writer.drain()
 
     def close(self) -> None:
         if not self.closed:
             self.closed = True
-            self._queue_latest()
             self._writer.queue(self._close)
-
-    def _queue_latest(self) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
-            self._timer = None
-        if self._latest is not None:
-            self._writer.queue(partial(self._write, *self._latest))
-            self._latest = None
 
     # In the writer's thread
 
-    def _write(self, pool: str, index: int, term: int) -> None:
+    def _write(self) -> None:
+        self._is_queued = False  # This comes first, so that a later hint is never left unwritten.
+        pool, index, term = self._latest
         data = _HINT.pack(index, term, _crc(_ENTRY.pack(index, term), pool))
         with contextlib.suppress(OSError):
             if self._descriptor < 0:
