@@ -285,6 +285,11 @@ class Storage:
                     device=part.device_path,
                 )
 
+    async def await_mount(self, path: str, timeout_s: float) -> None:
+        """Wait for the first attempt to mount a brick whose device has only just come here."""
+        self._mounter.follow(self._in_use())
+        await self._mounter.first_attempt(path, timeout_s)
+
     async def release(self, path: str) -> None:
         """Unmount the brick at `path`. It is mounted again when its device has another place."""
         for brick in self._in_use():

@@ -81,6 +81,14 @@ class Mounter:
             lambda: all(each.error for each in self._pending.values()), self._progress, timeout_s
         )
 
+    async def first_attempt(self, path: str, timeout_s: float) -> None:
+        """Wait likewise for one brick."""
+
+        def is_over() -> bool:
+            return path not in self._pending or bool(self._pending[path].error)
+
+        await wait_until(is_over, self._progress, timeout_s)
+
     async def close(self) -> None:
         await cancel_tasks(*self._tasks.values())
 

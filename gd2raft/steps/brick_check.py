@@ -25,6 +25,7 @@ from gd2raft.steps.step import (
 from gd2raft.steps.threads import in_thread
 
 FORCED_S = 2.0
+MOUNT_S = 15.0
 MOUNTED = "check that its disk is mounted."
 ON_DEVICE = (
     "The brick is on a device. If the device's disk is present, restarting that peer's daemon "
@@ -56,6 +57,7 @@ async def do(context: StepContext, arguments: CheckBrick) -> Facts:
             b.device for b in volume.bricks() if b.path == arguments.path
         ):
             advice = f"{ON_DEVICE} {advice}"
+            await context.storage.await_mount(arguments.path, MOUNT_S)
         if volume is not None and not replacing:
             await brick_identity.check_may_start(context, volume, arguments.path)
         await in_thread(_check, arguments, advice)

@@ -162,6 +162,21 @@ async def test_startup_mounts_only_this_peers_bricks_before_it_returns(
 
 
 @with_world
+async def test_a_start_directly_after_an_adoption_waits_for_the_mount(world: World) -> None:
+    await world.storage.start()
+    await world.device("d1", OTHER)
+    await world.brick("d1", "a")
+    await world.brick("d1", "b")
+    world.disk.broken = {"b"}
+    await world.device("d1")
+    assert not world.disk.mounted
+    await asyncio.gather(
+        world.storage.await_mount("/m/a/brick", 1e9), world.storage.await_mount("/m/b/brick", 1e9)
+    )
+    assert world.disk.mounted == {"a"}
+
+
+@with_world
 async def test_a_brick_that_cannot_be_mounted_blocks_nothing_and_is_retried(
     world: World,
 ) -> None:
