@@ -1,4 +1,4 @@
-"""What a geo-replication worker records and reports when rsync fails."""
+"""What a geo-replication worker records and reports when rsync fails or the worker crashes."""
 
 import logging
 import subprocess
@@ -7,8 +7,10 @@ import sys
 import msgspec
 import pytest
 
+from gd2raft.features.georep.programs import names
 from gd2raft.features.georep.programs.brick_files import Brick
-from gd2raft.features.georep.programs.session_files import Notes, WorkerNotes
+from gd2raft.features.georep.programs.delivery import Found
+from gd2raft.features.georep.programs.session_files import Notes, WorkerNotes, reset_notes
 from gd2raft.features.georep.programs.transfers import Transfers
 
 pytestmark = pytest.mark.fast
@@ -45,11 +47,46 @@ def test_the_cause_of_an_earlier_exit_does_not_hide_a_later_error(notes):
 def test_a_file_is_sent_whole_after_a_write_to_it_had_no_quorum(notes, failure, is_write):
     transfers = Transfers(notes, lambda: False)
 
-    def rsync(remote, names, log_err):
+    def rsync(remote, files, log_err):
         transfers._rsync.errors = f"rsync: {failure} {NOT_CONNECTED}\n"
-        return subprocess.CompletedProcess(names, 11)
+        return subprocess.CompletedProcess(files, 11)
 
     transfers.transfer(rsync, None, [f".gfid/{GFID}"])
     read = exit_with(notes, "rsync has failed")
     assert (GFID in read.rewrite) is is_write
     assert ("offline or have no room" in read.why_exited()) is is_write
+
+
+class Secondary:
+    """Two directories, whose connection breaks after a number of renames."""
+
+    def __init__(self, renames_left):
+        self.owners = {"parent/x": "one", "parent/y": "two"}
+        self.renames_left = renames_left
+
+    def look_up(self, wanted):
+        return [Found(name, self.owners[name], True) for name in wanted if name in self.owners]
+
+    def change_names(self, renames):
+        for each in renames:
+            self.flush()
+            assert each["entry1"] not in self.owners
+            self.owners[each["entry1"]] = self.owners.pop(each["entry"])
+
+    def flush(self):
+        self.renames_left -= 1
+        if self.renames_left < 0:
+            raise ConnectionError
+
+
+@pytest.mark.parametrize("renames", range(4))
+def test_the_next_worker_finishes_an_interrupted_swap_of_directories(notes, monkeypatch, renames):
+    primary = {"parent/x": "two", "parent/y": "one"}
+    monkeypatch.setattr(names, "owner_of", primary.get)
+    secondary = Secondary(renames)
+    with pytest.raises(ConnectionError):
+        names.swap_directories(secondary, notes, "one", "parent/x", "parent/y")
+    reset_notes(notes.brick.path)
+    secondary.renames_left = 9
+    names.finish_swap(secondary, successor := Notes(notes.brick))
+    assert (secondary.owners, successor.state.swap) == (primary, ())

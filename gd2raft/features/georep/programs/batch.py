@@ -73,6 +73,7 @@ class Batch:
 
     def _crawl(self, crawl: Callable[[Any], None], crawler: Any) -> None:
         """Carry out repairs between two looks for new changelogs."""
+        names.finish_swap(self.delivery, self._notes)
         self._resend.run(partial(self._send, crawler))
         send_unfinished(self._notes, partial(self._send, crawler))
         self._unhealed.run(partial(self._send, crawler))
@@ -82,6 +83,7 @@ class Batch:
 
     def _process(self, _: object, crawler: Any, files: list[str], moves_mark: int = 1) -> None:
         """Send a batch of changelogs, or of the lists of a full crawl."""
+        names.finish_swap(self.delivery, self._notes)
         self._unhealed.run(partial(self._send, crawler))  # These changes are older.
         self._expunged.note(files)
         self._send(crawler, [f"D {gfid}" for gfid in self._contested.replaced(files)])
@@ -130,7 +132,8 @@ class Batch:
         self._give_up(crawler, [each for each in failures if names.has_lost_source(each[0])])
         for operation, _number, facts in failures:
             if old := facts.get("secondary_entry"):
-                names.swap_directories(self.delivery, operation["gfid"], old, operation["entry"])
+                gfid, new = operation["gfid"], operation["entry"]
+                names.swap_directories(self.delivery, self._notes, gfid, old, new)
         time.sleep(CACHE_S if failures else 0)
         failed = [names.failed(self._brick, each[0]) for each in failures]
         self._attempt += 1

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator
 from .brick_files import BY_GFID, NO_PARENT, Brick
 from .corrections import Suspect, owner_of
 from .delivery import Delivery, Entry, Found
+from .session_files import Notes
 
 REMOVING = ("UNLINK", "RMDIR")
 
@@ -32,7 +33,7 @@ def failed(brick: Brick, operation: Entry) -> Suspect:
     return Suspect(gfid, [*named, *brick.names(gfid)], named if kind == "RENAME" else ())
 
 
-def swap_directories(delivery: Delivery, gfid: str, old: str, new: str) -> None:
+def swap_directories(delivery: Delivery, notes: Notes, gfid: str, old: str, new: str) -> None:
     """Exchange two directories on the secondary if each has the other's name on the primary.
 
     Self-heal's records give only their final names, so each rename would wait for the other.
@@ -42,12 +43,27 @@ def swap_directories(delivery: Delivery, gfid: str, old: str, new: str) -> None:
         return
     if list(delivery.look_up([old, new])) != [Found(old, gfid, True), Found(new, other, True)]:
         return
+    # gsyncd never repeats these records, so a worker that follows a crash needs this note.
+    notes.update(swap=(gfid, other, old, new))
+    finish_swap(delivery, notes)
+
+
+def finish_swap(delivery: Delivery, notes: Notes) -> None:
+    """Make those of the three renames of the noted swap that the secondary still lacks."""
+    if not notes.state.swap:
+        return
+    gfid, other, old, new = notes.state.swap
     temporary = f"{os.path.dirname(old)}/.gd2-georep-moving-{gfid}"
-    moves = [(gfid, old, temporary), (other, new, old), (gfid, temporary, new)]
-    rename: Entry = {"op": "RENAME", "stat": {}, "skip_entry": False}
-    delivery.change_names(
-        [rename | {"gfid": moved, "entry": name, "entry1": target} for moved, name, target in moves]
-    )
+    owners = {found.name: found.gfid for found in delivery.look_up([old, new, temporary])}
+    renames: list[Entry] = []
+    for moved, name, target in ((gfid, old, temporary), (other, new, old), (gfid, temporary, new)):
+        if owners.get(name) == moved and target not in owners:
+            owners[target] = owners.pop(name)
+            rename: Entry = {"op": "RENAME", "stat": {}, "skip_entry": False}
+            renames.append(rename | {"gfid": moved, "entry": name, "entry1": target})
+    delivery.change_names(renames)
+    delivery.flush()
+    notes.update(swap=())
 
 
 def outdated(brick: Brick, applied: Iterable[Entry]) -> Iterator[Suspect]:

@@ -26,7 +26,7 @@ from .changelog_files import read_mark
 
 UNSUPPORTED_FILE = "unsupported"
 UNFINISHED_NOTES = ("removed", "rewrite")
-LASTING_NOTES = ("added", "failed_ns", "failed_mark", "finished", *UNFINISHED_NOTES)
+LASTING_NOTES = ("added", "swap", "failed_ns", "failed_mark", "finished", *UNFINISHED_NOTES)
 """The notes about unfinished work, which outlast a pause and a reboot."""
 CLEAN_UP = """
 read -r _
@@ -83,6 +83,7 @@ class WorkerNotes:
     from a restart until the worker makes progress. `cause` is more exact than `error`, if it is known.
     `unlogged` is the end of the last period with changes that no changelog has recorded. The
     worker has yet to search for such changes from `unsearched` on, unless that is 0.
+    `swap` has the gfids and the names of two directories that are being exchanged (names.py).
     The notes from `failed_ns` on are those of status.Unfinished.
     """
 
@@ -97,6 +98,7 @@ class WorkerNotes:
     unsearched: int = 0
     added: bool = False
     covered_job: str = ""
+    swap: tuple[str, ...] = ()
     failed_ns: int = 0
     failed_mark: int = 0
     rewrite: tuple[str, ...] = ()
