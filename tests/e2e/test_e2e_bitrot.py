@@ -214,9 +214,12 @@ def test_a_brick_that_signs_nothing_is_reported_until_the_advice_is_followed(
     (mount.path / "new").write_bytes(GOOD)
     found = until(lambda: findings(peer).get("BITROT_UNSIGNED"), "it is reported", 60)
     assert peer.brick("v") in found["what"]
+    peer.restart().ready()
+    pause(3)
+    assert "BITROT_UNSIGNED" in findings(peer), "nothing has been signed"
     peer.gd2_done(*found["command"].split()[1:])
     until(lambda: daemons(peer, "bitd") - {signer}, "another signer runs", 60)
     (mount.path / "later").mkdir()
     signed_file(mount.path / "later", GOOD, {peer: brick / "later"})
     until(lambda: SIGNATURE in os.listxattr(brick / "new"), "the file is signed after all", 60)
-    assert "BITROT_UNSIGNED" not in findings(peer)
+    until(lambda: "BITROT_UNSIGNED" not in findings(peer), "the finding has ended")

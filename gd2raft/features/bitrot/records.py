@@ -22,10 +22,14 @@ class Signing(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Unsigned(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """A brick's new files get no signature. It applies while the volume has this many `starts`."""
+    """A brick's new files get no signature. `handles` are the links of some of them in .glusterfs.
+
+    The signer is restarted when the volume's `starts` differ from those in this record.
+    """
 
     since: float
     starts: int
+    handles: tuple[str, ...] = ()
 
 
 def unsigned_key(volume: model.Volume, brick: model.Brick) -> str:

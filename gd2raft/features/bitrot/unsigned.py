@@ -7,10 +7,13 @@ because a new one opens every file of the peer's bricks, which can take days.
 
 from __future__ import annotations
 
+import math
 import signal
 import time
 from collections.abc import Iterator, Mapping, Set
 from dataclasses import dataclass, field
+
+from msgspec.structs import replace
 
 from gd2raft.core import model, plan
 from gd2raft.core.findings import About, Code, Finding, Severity, brick_name
@@ -26,6 +29,7 @@ from gd2raft.features.bitrot.services import SIGNER
 from gd2raft.process import procfs
 
 LOOK_S, COMMIT_S, DISK_S = 15.0, 10.0, 30.0
+RESTART_S = 2.0
 GRACE_S = 40.0
 """The time that an idle signer gets beyond `signing-time`."""
 BUSY_GRACE_S = 3600.0
@@ -39,8 +43,9 @@ CODE = Code(
     "Bitrot detection is on, but the new files of a brick get no signature, so the scrubber cannot "
     "verify them. GlusterFS sometimes loses the connection between a brick and its signer "
     "([bitrot detection](../operate/bitrot.md#limits)).",
-    "Restart the signer with the command below, which interrupts no client. The new signer also "
-    "signs the files that were left out. If the finding keeps returning, restart the brick.",
+    "Restart the signer with the command below, which interrupts no client. The finding ends "
+    "when a file is signed, so write a new one. The new signer can fail in the same way. Repeat the "
+    "command if the finding remains a minute after `signing-time`.",
     "gd2 volume start {volume} force",
     caused_by=("BRICK_OFFLINE", "BRICK_HANGS", "BRICK_FULL", "FOLDER_UNWRITABLE"),
 )
@@ -55,12 +60,16 @@ class Progress:
     signed file, in epoch seconds. The other times are monotonic.
     """
 
-    signer_pid: int = 0
     signer_bytes: int = 0
     busy_at: float = 0.0
     signed_at: float = 0.0
     searched_to: str = ""
     waiting: dict[str, tuple[NewFile, float]] = field(default_factory=dict)
+
+    def note_signer(self, bytes_read: int, now: float) -> None:
+        if abs(bytes_read - self.signer_bytes) > BUSY_BYTES:
+            self.busy_at = now
+        self.signer_bytes = bytes_read
 
     def note(self, files: Mapping[str, NewFile], in_use: Set[int], now: float) -> bool:
         """Add a look at the waiting and the new files. Return whether one has been signed."""
@@ -100,6 +109,7 @@ class Watch:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
         self._bricks: dict[Key, Progress] = {}
+        self._killed_at = 0.0
 
     async def reconcile(self, key: Key) -> float | None:
         context = self._context
@@ -113,61 +123,55 @@ class Watch:
             await self._store(volume, brick, None)
             return None
         if stored is not None and stored.starts != volume.starts:
-            self._restart_signer(key)
-            await self._store(volume, brick, None)
+            self._restart_signer()
+            await self._store(volume, brick, replace(stored, starts=volume.starts))
             return LOOK_S
         try:
-            is_stalled = await self._is_stalled(key, volume, brick, was=stored is not None)
+            found = await self._examine(key, volume, brick, stored)
         except OSError:  # Health reports a disk that fails or hangs.
             return LOOK_S
-        if is_stalled != (stored is not None):
-            found = Unsigned(since=time.time(), starts=volume.starts) if is_stalled else None
+        if found != stored:
             await self._store(volume, brick, found)
         return LOOK_S
 
     def forget(self, key: Key) -> None:
         self._bricks.pop(key, None)
 
-    def _restart_signer(self, key: Key) -> None:
-        """Kill the signer that has failed, unless it has been replaced since."""
-        processes = self._context.processes
-        progress = self._bricks.get(key)
-        if progress is None or progress.signer_pid == processes.status(SIGNER.key).pid:
-            processes.signal(SIGNER.key, signal.SIGKILL)
+    def _restart_signer(self) -> None:
+        """Kill the signer, but only once for all of its bricks."""
+        if time.monotonic() - self._killed_at >= RESTART_S:
+            self._killed_at = time.monotonic()
+            self._context.processes.signal(SIGNER.key, signal.SIGKILL)
 
-    async def _is_stalled(
-        self, key: Key, volume: model.Volume, brick: model.Brick, *, was: bool
-    ) -> bool:
+    async def _examine(
+        self, key: Key, volume: model.Volume, brick: model.Brick, stored: Unsigned | None
+    ) -> Unsigned | None:
+        """Return the brick's record. Only a signature ends it, because a new signer can fail too."""
         context = self._context
         server = context.processes.status(brick.path)
         signer = context.processes.status(SIGNER.key)
         if not (server.online and signer.online):
             self.forget(key)
-            return False
-        progress = self._bricks.setdefault(key, Progress(signer.pid))
+            return stored
+        progress = self._bricks.setdefault(key, Progress(signed_at=stored.since if stored else 0.0))
         # Older files wait for the slow crawl with which every signer begins.
-        since = procfs.started_at(signer.pid), procfs.started_at(server.pid)
+        since = max(procfs.started_at(signer.pid), procfs.started_at(server.pid))
+        arguments = brick.path, server.pid, list(progress.waiting), progress.searched_to, since
         files, in_use, progress.searched_to = await context.disks.run(
-            brick.path,
-            _look,
-            brick.path,
-            server.pid,
-            list(progress.waiting),
-            progress.searched_to,
-            max(since),
-            timeout_s=DISK_S,
+            brick.path, _look, *arguments, timeout_s=DISK_S
         )
         now = time.monotonic()
-        signer_bytes = procfs.bytes_read(signer.pid) or 0
-        if progress.signer_pid != signer.pid or signer_bytes - progress.signer_bytes > BUSY_BYTES:
-            progress.busy_at = now
-        was = was and progress.signer_pid == signer.pid
-        progress.signer_pid, progress.signer_bytes = signer.pid, signer_bytes
+        progress.note_signer(procfs.bytes_read(signer.pid) or 0, now)
         if progress.note(files, in_use, now):
-            return False
-        if was:
-            return bool(progress.waiting)
-        return progress.is_stalled(float(option(volume, EXPIRY)), now)
+            return None
+        if stored is not None:
+            left = await context.disks.run(
+                brick.path, new_files.examine, stored.handles, timeout_s=DISK_S
+            )
+            return stored if left and not any(each.is_signed for each in left.values()) else None
+        if not progress.is_stalled(_signing_time_s(volume), now):
+            return None
+        return Unsigned(since=time.time(), starts=volume.starts, handles=tuple(progress.waiting))
 
     async def _store(self, volume: model.Volume, brick: model.Brick, new: Unsigned | None) -> None:
         view = self._context.view()
@@ -176,6 +180,12 @@ class Watch:
             change = plan.put(view, key, new) if new else plan.delete(key)
             commit = plan.make_commit(view.reader, (), (change,))
             await self._context.store.commit(commit, timeout_s=COMMIT_S)
+
+
+def _signing_time_s(volume: model.Volume) -> float:
+    """The option may hold any text. VOLUME_NOT_SERVED reports one that the signer cannot use."""
+    text = option(volume, EXPIRY)
+    return int(text) if text.isdecimal() else math.inf
 
 
 def _signs(volume: model.Volume) -> bool:
@@ -199,7 +209,7 @@ def _find(view: model.View) -> Iterator[Finding]:
         name, _, brick_id = key.removeprefix(UNSIGNED).partition("/")
         stored = model.load(key, item.value, Unsigned)
         volume = view.volume(name)
-        if volume is None or not _signs(volume) or stored.starts != volume.starts:
+        if volume is None or not _signs(volume):
             continue
         for brick in volume.bricks():
             if brick.id == brick_id:
