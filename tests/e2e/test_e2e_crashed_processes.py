@@ -38,9 +38,15 @@ def brick_pid(pool: Pool) -> int:
     return pool.online("v")[pool[0].brick("v")]
 
 
+def kill(peer: Peer, pid: int, number: signal.Signals) -> None:
+    """GlusterFS raises its own limit, and would leave a core file in the working directory."""
+    peer.machine.run(["prlimit", "--core=0", "--pid", str(pid)])
+    peer.kill_process(pid, number)
+
+
 def end_brick(pool: Pool, number: signal.Signals) -> None:
     pid = brick_pid(pool)
-    pool[0].kill_process(pid, number)
+    kill(pool[0], pid, number)
     until(lambda: pid not in pool[0].brick_pids(), "the brick has exited")
 
 
@@ -66,7 +72,7 @@ def test_crashes_are_counted_across_restarts_of_the_daemon_until_they_are_acknow
 
     pid = brick_pid(pool)
     peer.kill()
-    peer.kill_process(pid, signal.SIGSEGV)
+    kill(peer, pid, signal.SIGSEGV)
     until(lambda: not peer.brick_pids(), "the brick has crashed without a daemon")
     peer.start().ready()
     found = reported(peer, "3 times")
@@ -105,7 +111,7 @@ def test_stops_and_reboots_are_no_crashes_but_a_service_can_crash_too(make_pool:
     log = peer.directory / "log/glustershd.log"
     until(lambda: "Final graph" in log.read_text().rpartition("Started running")[2], "it runs")
     (pid,) = self_heal_daemons()
-    peer.kill_process(pid, signal.SIGSEGV)
+    kill(peer, pid, signal.SIGSEGV)
     found = reported(peer, "shd/v on peer")
     assert crashes(peer) == [found] and found["severity"] == "warning"
 
