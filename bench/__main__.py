@@ -124,6 +124,10 @@ CHECKS = {
         "bench.advice.run",
         "Check that the printed advice leads out of each permanent loss of a server or disk.",
     ),
+    "admin": (
+        "bench.admin.run",
+        "Check that random commands, overlaps and faults lose no data and leave nothing behind.",
+    ),
     "moves": (
         "bench.moves.run",
         "Grow and shrink volumes under running programs, and compare the harm with glusterd.",

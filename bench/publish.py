@@ -19,6 +19,7 @@ BY_CELL = {
     "repair": "bench.repair.results",
     "advice": "bench.advice.run",
     "moves": "bench.moves.results",
+    "admin": "bench.admin.run",
 }
 """By section, the module that has its `Attempt` and `section(attempts)`."""
 FROM_RAW_RESULTS = {"peers": "bench.peers.peers_report"}

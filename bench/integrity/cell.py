@@ -8,7 +8,7 @@ import re
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 
 from bench.integrity import bricks, disks, limits
@@ -323,11 +323,14 @@ class Cell:
         with self._fresh_mount("", None) as path:
             self.pool.client.run(["sh", "-c", script, path], timeout_s=SETTLE_S)
 
+    def in_volume_order(self, xlators: Iterable[str]) -> list[str]:
+        return sorted(xlators, key=lambda name: int(name.rpartition("-")[2]))
+
     def _spare_bricks(self, servers: dict[str, str]) -> dict[str, list[str]]:
         """Return, for each peer, the client xlators of the bricks that their sets can spare."""
         kind = self.kind
         spare = kind.width - kind.data_bricks if kind.data_bricks else min(1, kind.width - 1)
-        xlators = sorted(servers, key=lambda name: int(name.rpartition("-")[2]))
+        xlators = self.in_volume_order(servers)
         found: dict[str, list[str]] = {}
         for first in range(0, len(xlators), kind.width):
             members = xlators[first : first + kind.width]

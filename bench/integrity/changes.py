@@ -68,10 +68,12 @@ class Changes:
         """Paths that are not changed again, because they are fixtures or a change of them failed."""
         self.linked: set[int] = set()
         """The inodes that have ever had several names."""
+        self.has_large_files = True
         self.hot_writes = 4
         """The number of writes between two fsync calls."""
+        self.numbers = itertools.count(1)
+        """They make new names and inodes unique."""
         self._random = random.Random(seed)
-        self._numbers = itertools.count(1)
         self._deck: list[Callable[[str], Steps]] = []
         self._hot: int | None = None
 
@@ -90,9 +92,12 @@ class Changes:
             yield self._link(f"{top}/symlink", f"{top}/a/symlink")
         yield self._create(f"{top}/untouched", 20_000)
         self.frozen |= {f"{top}/setuid", f"{top}/a/setuid", f"{top}/untouched"}
-        yield self._create(f"{top}/large", SHARD + 150_001)
-        yield self._create(f"{top}/sparse", 1000)
-        yield self._truncate(f"{top}/sparse", 2 * SHARD + 70_001)
+        if self.has_large_files:
+            yield self._create(f"{top}/large", SHARD + 150_001)
+            yield self._create(f"{top}/sparse", 1000)
+            yield self._truncate(f"{top}/sparse", 2 * SHARD + 70_001)
+        else:
+            self.frozen |= {f"{top}/large", f"{top}/sparse"}
         for _ in range(12):
             yield from self.create("")
 
@@ -272,7 +277,7 @@ class Changes:
         """Overwrite unaligned ranges. After an error, continue in a new file."""
         if not (files := self._small_files()):
             self.close()
-            yield self._create(f"{self.top}/image{next(self._numbers)}", HOT_BYTES)
+            yield self._create(f"{self.top}/image{next(self.numbers)}", HOT_BYTES)
             return
         path, part = files[0], HOT_BYTES // self.hot_writes
         ranges = [
@@ -298,12 +303,12 @@ class Changes:
     # Steps
 
     def _mkdir(self, path: str) -> Step:
-        after = self.tree | {path: Entry(next(self._numbers), DIRECTORY)}
+        after = self.tree | {path: Entry(next(self.numbers), DIRECTORY)}
         return self._on_names("mkdir", after, lambda name: os.mkdir(name, 0o755), path)
 
     def _create(self, path: str, size: int) -> Step:
         content = self._random.randbytes(size)
-        after = self.tree | {path: Entry(next(self._numbers), FILE, content=content)}
+        after = self.tree | {path: Entry(next(self.numbers), FILE, content=content)}
 
         def create(name: str) -> None:
             _synced(name, os.O_RDWR | os.O_CREAT | os.O_EXCL, lambda fd: _write(fd, content))
@@ -311,7 +316,7 @@ class Changes:
         return self._on_names(f"create {size} bytes as", after, create, path).as_write()
 
     def _symlink(self, path: str, target: str) -> Step:
-        after = self.tree | {path: Entry(next(self._numbers), SYMLINK, content=target.encode())}
+        after = self.tree | {path: Entry(next(self.numbers), SYMLINK, content=target.encode())}
         return self._on_names("symlink", after, lambda name: os.symlink(target, name), path)
 
     def _link(self, path: str, new: str) -> Step:
@@ -394,7 +399,7 @@ class Changes:
 
     def _new_name(self) -> str:
         directory, name = self._random.choice(DIRECTORIES), self._random.choice(NAMES)
-        return f"{self.top}/{directory}/{name}{next(self._numbers)}"
+        return f"{self.top}/{directory}/{name}{next(self.numbers)}"
 
 
 def _synced(path: str, flags: int, action: Callable[[int], object]) -> None:

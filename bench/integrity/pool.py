@@ -117,10 +117,13 @@ class Mounter:
 class Client(Mounter):
     """The machine that mounts the volumes and runs the workloads."""
 
+    module = "bench.integrity.workload"
+    """Its function `serve` runs in the client's process."""
+
     def __init__(self, host: Host) -> None:
         super().__init__(host)
         self._socket = "/run/workloads.socket"
-        serve = "from bench.integrity.workload import serve; serve()"
+        serve = f"from {self.module} import serve; serve()"
         host.popen([sys.executable, "-c", serve, self._socket], log="workloads.log", cwd=ROOT)
 
     def workload(

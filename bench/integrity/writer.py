@@ -42,6 +42,17 @@ class Writer(Paced):
         with self._state:
             self.recording = [self.changes.tree, *([self._pending] if self._pending else [])]
 
+    def synced_position(self) -> int:
+        """Return the position in the recording of the latest state that is synced."""
+        with self._state:
+            assert self.recording
+            return len(self.recording) - (2 if self._pending else 1)
+
+    def recorded_since(self, position: int) -> list[Tree]:
+        with self._state:
+            assert self.recording
+            return self.recording[position:]
+
     def stop_recording(self) -> list[Tree]:
         with self._state:
             history, self.recording = self.recording, None

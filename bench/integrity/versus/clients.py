@@ -61,7 +61,7 @@ class SmallChanges(Changes):
     def change_names(self) -> Steps:
         """Change every directory. No file is synced, so a brick's journal stays in memory."""
         for directory in DIRECTORIES:
-            yield self._symlink(f"{self.top}/{directory}/new{next(self._numbers)}", "target")
+            yield self._symlink(f"{self.top}/{directory}/new{next(self.numbers)}", "target")
         for path in self._small_files()[:NEW_FILES]:
             yield from self.rename(path)
 

@@ -1,0 +1,263 @@
+"""Carries events out, with the precautions that they need, and judges each command's outcome."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections import Counter
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
+
+from bench.admin import faults, outcomes, precautions
+from bench.admin.contents import Model
+from bench.admin.events import SECOND_SITE, Event, Kind, gd2, server_index
+from bench.admin.failures import Check, Failure
+from bench.admin.kept_files import KeptFiles
+from bench.admin.outcomes import Outcome
+from bench.admin.placeholders import Missing, Placeholders
+from bench.admin.servers import Servers, Sites
+from bench.admin.state import State, is_started
+from bench.admin.writers import Mode
+from bench.rig.pool import Done
+from gd2cli.problems import OUTCOME_UNKNOWN
+
+RESTORED = "/restored"
+"""Kept copies are restored to this path, and then deleted."""
+_BRICK = re.compile(r"peer\d+:/.*")
+_WORD = re.compile(r"[\w.=+/-]+")
+_ON_SPARE = ("peer join",)
+
+
+class Declined(Exception):
+    """The administrator does not carry an event out."""
+
+
+class Planned(NamedTuple):
+    """An event without placeholders. A fault has no dry run."""
+
+    event: Event
+    dry_run: Done | None
+
+
+class Administrator:
+    def __init__(
+        self, sites: Sites, seed: int, report: Callable[[Failure], None], say: Callable[[str], None]
+    ) -> None:
+        self.sites = sites
+        self.servers = sites.first
+        self.model = Model(sites, seed)
+        self.kept_files = KeptFiles(sites.first)
+        self.report = report
+        self.say = say
+        self.accepted = Counter[str]()
+        self.refused = Counter[str]()
+        self.faults = Counter[str]()
+        self.is_disturbed = False
+        """A server has failed in this burst."""
+        self.is_judging = False
+        self._placeholders = Placeholders(sites)
+
+    @property
+    def state(self) -> State:
+        return self.servers.state
+
+    def observe(self, effects: Sequence[str] = ()) -> State:
+        state = self.model.observe()
+        self.kept_files.observe(state, effects)
+        return state
+
+    def begin_burst(self) -> None:
+        self.is_judging = False
+        self.is_disturbed = False
+        self.adjust_writers()
+
+    def type(self, *words: object, at: int = 0) -> Done | None:
+        """Run one command, and return None if the administrator declines it."""
+        found = self.perform([gd2(*words, at=at)])
+        return found[0].done if found else None
+
+    def perform(self, group: Sequence[Event]) -> list[Outcome]:
+        """Carry out events that overlap each other, or a single one."""
+        self.observe()
+        plans = []
+        for event in group:
+            try:
+                plans.append(self._plan(event, is_alone=len(group) == 1))
+            except Declined as reason:
+                self.say(f"{event}: declined, because {reason}")
+        if not plans:
+            return []
+        self.adjust_writers(plans)
+        before = self.observe()
+        with ThreadPoolExecutor(len(plans)) as threads:
+            running = []
+            for plan in plans:
+                running.append(threads.submit(self._carry_out, plan))
+                time.sleep(plan.event.overlap_s or 0)
+            results = [outcome for each in running if (outcome := each.result())]
+        previews = filter(None, (outcome.preview for outcome in results))
+        after = self.observe([effect for preview in previews for effect in preview["effects"]])
+        for outcome in results:
+            self._follow_up(outcome, before)
+            self._judge(outcome, before, after, is_alone=len(plans) == 1)
+        if any(precautions.OPEN_FILES.search(outcome.done.stderr) for outcome in results):
+            self.adjust_writers(limit=Mode.NO_OPEN_FILES)
+        self.adjust_writers()
+        return results
+
+    # Before an event
+
+    def _plan(self, event: Event, *, is_alone: bool) -> Planned:
+        if event.kind in (Kind.KILL_DAEMON, Kind.POWER_LOSS):
+            if not faults.can_lose(self.servers, event):
+                raise Declined("the pool cannot spare that server")
+            return Planned(event, None)
+        if event.kind is not Kind.COMMAND:
+            if not is_alone:
+                raise Declined("it must not overlap a command")
+            return Planned(event, None)
+        try:
+            event = self._placeholders.filled(event)
+        except Missing:
+            raise Declined("an argument does not exist") from None
+        self._check_care(event, is_alone=is_alone)
+        if self.servers.without_daemon or any(p.in_maintenance for p in self.state.peers()):
+            is_exit = event.is_one_of("peer maintenance", having="exit")
+            if self.servers.without_daemon or not is_exit:  # The wait could not end.
+                event = event._replace(words=tuple(w for w in event.words if w != "--wait"))
+        for brick in filter(_BRICK.fullmatch, event.words):
+            self._prepare(brick)
+        dry_run = self._gd2(event, "--dry-run", "--json")
+        if dry_run.returncode and precautions.OPEN_FILES.search(dry_run.stderr):
+            self.adjust_writers([Planned(event, dry_run)])
+            dry_run = self._gd2(event, "--dry-run", "--json")
+        if precautions.OUTAGE in dry_run.stderr:
+            raise Declined("it warns of an outage")
+        return Planned(event, dry_run)
+
+    def _check_care(self, event: Event, *, is_alone: bool) -> None:
+        if precautions.gives_up_data(event, self.state):
+            raise Declined("it gives up data")
+        if event.is_one_of("snapshot restore") and (not is_alone or self.servers.without_daemon):
+            raise Declined("the model must know its outcome")
+        if event.is_one_of("georep create"):
+            contents = self.model.named(event.words[2])
+            if contents and (contents.damaged or contents.is_wrong):
+                raise Declined("the second site could receive the damage")
+
+    def _prepare(self, brick: str) -> None:
+        if server_index(brick.partition(":")[0]) not in self.servers.without_power:
+            self.servers.prepare_brick(brick)
+
+    def adjust_writers(self, plans: Sequence[Planned] = (), limit: Mode = Mode.WRITING) -> None:
+        """Let each volume's writers do what the state and the coming events allow."""
+        state = self.state
+        for contents in self.model.volumes.values():
+            record = contents.record
+            mode = min(limit, precautions.mode_in(state, record, self.servers.without_power))
+            mounted = is_started(record)
+            busy = False
+            are_moving = bool(state.running_job(record))
+            lacks_brick = precautions.lacks_a_brick(state, record, self.servers.without_power)
+            for event, dry_run in plans:
+                mode = min(mode, precautions.mode_during(event, record, state))
+                is_named = precautions.concerns(event, record)
+                is_affected = is_named or not event.names()
+                if is_affected and dry_run and precautions.OPEN_FILES.search(dry_run.stderr):
+                    mode = min(mode, Mode.NO_OPEN_FILES)
+                mounted &= not precautions.needs_unmount(event, record)
+                busy |= is_named or event.kind is Kind.POWER_LOSS
+                are_moving |= is_named and event.is_one_of(*precautions.MIGRATIONS, having="start")
+                lacks_brick |= is_named and event.is_one_of("volume isolate-brick", "volume tls")
+            if self.is_judging or not mounted:
+                mode = Mode.PAUSED
+            contents.set_mode(mode, mounted=mounted, busy=busy)
+            contents.expect_moves(are_moving)
+            if lacks_brick:
+                contents.expect_offline_brick()
+
+    # The event itself
+
+    def _carry_out(self, plan: Planned) -> Outcome | None:
+        event = plan.event
+        began = time.monotonic()
+        if plan.dry_run is None:
+            self.say(f"{event}{'' if self._cause(event) else ': not possible now'}")
+            return None
+        self._note_origin(event)
+        outcome = Outcome(event, plan.dry_run, self._gd2(event, *event.options))
+        code = outcome.done.returncode
+        (self.refused if code else self.accepted)[event.command] += 1
+        result = f"exit {code}: {outcome.message[:200]}" if code else "done"
+        self.say(f"{str(event)[:170]} ({time.monotonic() - began:.1f} s): {result}")
+        return outcome
+
+    def _cause(self, event: Event) -> bool:
+        if event.kind is Kind.REVIVE:
+            self.servers.revive()
+            return True
+        if event.kind is Kind.DAMAGE:
+            contents = self.model.named(event.words[0])
+            if not contents or not faults.damage(self.servers, contents, int(event.words[1])):
+                return False
+            # Nothing can guard against damage that is unknown.
+            self.servers.gd2("volume", "check", contents.volume, "--deep", "--wait", check=False)
+        else:
+            self.is_disturbed = True
+            faults.fail_server(self.servers, event)
+        self.faults[event.kind.value] += 1
+        return True
+
+    def _gd2(self, event: Event, *options: str) -> Done:
+        servers: Servers = self.servers
+        at = event.at
+        if at == SECOND_SITE:
+            servers = self.sites.second
+            at = 0
+        elif at not in servers.reachable() and not event.is_one_of(*_ON_SPARE):
+            at = servers.reachable()[0]
+        return servers.gd2(*options, *event.words, at=at, check=False)
+
+    def _note_origin(self, event: Event) -> None:
+        if event.is_one_of("volume clone"):
+            source, name = event.words[2:4]
+            ids = [volume.id for volume in self.state.volumes() if volume.name == source]
+        elif event.is_one_of("snapshot clone"):
+            name, source = event.words[2:4]
+            ids = [each.id for each in self.state.snapshots() if each.name == source]
+        else:
+            return
+        if ids and not self.state.view.volume(name):
+            self.model.origins[name] = ids[0]
+
+    # After an event
+
+    def _follow_up(self, outcome: Outcome, before: State) -> None:
+        event = outcome.event
+        if event.is_one_of("snapshot restore") and outcome.done.returncode == OUTCOME_UNKNOWN:
+            self.report(Failure(Check.RIG, f"nobody knows the outcome of `{event}`"))
+        if outcome.done.returncode:
+            return
+        if event.is_one_of("snapshot restore"):
+            snapshot = next(each for each in before.snapshots() if each.name == event.words[2])
+            self.model.restore(snapshot.volume, snapshot.id)
+        elif event.is_one_of("georep invite", "peer invite"):
+            self._placeholders.token = max(_WORD.findall(outcome.done.stdout), key=len)
+        elif event.is_one_of("client certificate"):
+            self.servers.clients.install_certificates(Path(event.words[-1]))
+        elif event.is_one_of("volume kept", having="restore"):
+            mount = self.servers.fresh_mount(event.words[2])
+            self.servers.client.run(["rm", "-r", f"{mount}{RESTORED}"])
+            self.servers.clients.unmount(mount)
+
+    def _judge(self, outcome: Outcome, before: State, after: State, *, is_alone: bool) -> None:
+        event = outcome.event
+        found = list(outcomes.faults_of_any(outcome))
+        is_undisturbed = is_alone and not self.is_disturbed and event.at != SECOND_SITE
+        if is_undisturbed and not found:
+            found += outcomes.faults_of_undisturbed(outcome, before, after)
+        subject = min(event.names(), default="")
+        for text in found:
+            self.report(Failure(Check.COMMAND, f"gd2 {event.command}: {text}", subject))

@@ -1,0 +1,264 @@
+"""The model: what each volume and each snapshot must hold, and the writers that change it."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple, cast
+
+from bench.admin import failures
+from bench.admin.servers import Servers, Sites
+from bench.admin.state import State, is_started, type_of
+from bench.admin.writers import Mark, Mode, Writers
+from bench.integrity import limits
+from bench.integrity.cell import Cell, Rendezvous, WrongBytes
+from bench.integrity.pool import Finding, Pool
+from bench.integrity.tree import Tree
+from gd2raft.core import model
+
+_DAMAGED_FILE = re.compile(r"'top-\d+/file' (has other contents|gave other bytes before it .*)$")
+_MOVE_CALL = re.compile(r"(rename|link) ")
+SNAPSHOT_DAMAGE = limits.Limit(failures.DAMAGED_SNAPSHOT, _DAMAGED_FILE.match)
+
+
+class Promise(NamedTuple):
+    """The states that a copy of a volume may hold, and the rules that applied when it was made."""
+
+    writers: Writers
+    recording: int
+    limits: tuple[limits.Limit, ...]
+    damaged: bool
+
+
+class Contents(Cell):
+    """One volume. Its files are unwritten, inherited from a copy, or those of its own writers.
+
+    Inherited files are first judged, which also settles the change that the copy has interrupted.
+    Only then do writers start. Each burst has new writers, so that no excuse outlasts it.
+    """
+
+    workload: Writers
+    pool: Servers
+
+    def __init__(
+        self, sites: Sites, record: model.Volume, seed: str, inherited: Promise | None = None
+    ) -> None:
+        super().__init__(type_of(record), (sites.first, sites.second), Rendezvous(1), 0)
+        self.record = record
+        self.mount = ""
+        self.inherited = inherited
+        self.has_writers = False
+        self.was_judged = False
+        self.is_wrong = False
+        """A judgement has failed, so the model no longer knows the files."""
+        self.damaged = False
+        self.had_moves = False
+        self._seed = seed
+        self._generations = 0
+        self._mark: Mark = []
+        if inherited:
+            self.workload = inherited.writers
+            self.limits = list(inherited.limits)
+            self.damaged = inherited.damaged
+
+    def follow(self, record: model.Volume) -> None:
+        self.record = record
+        self.kind = type_of(record)
+
+    # Writing
+
+    def set_mode(self, mode: Mode, *, mounted: bool, busy: bool) -> None:
+        if self.inherited or self.is_wrong:
+            return
+        if not self.has_writers and mode is Mode.PAUSED:
+            return
+        if mounted and not self.mount:
+            self.mount = self.pool.fresh_mount(self.volume)
+            if self.has_writers:
+                self.workload.move_to(self.mount)
+        if not self.has_writers:
+            self._start_generation(None)
+        self.workload.set_mode(mode, busy)
+        if not mounted:
+            self.unmount()
+
+    def unmount(self) -> None:
+        if self.has_writers:
+            self.workload.pause()
+        if self.mount:
+            self.pool.clients.unmount(self.mount)
+            self.mount = ""
+
+    def _start_generation(self, found: Tree | None) -> None:
+        if self.has_writers:
+            self.workload.retire()
+        self._generations += 1
+        seed = f"{self._seed}/{self.volume}/{self._generations}"
+        self.workload = cast(Writers, self.pool.clients.workload(self.mount, seed, self.kind, ()))
+        self.has_writers = True
+        if found is None:
+            self.workload.populate()
+        else:
+            self.workload.adopt(found)
+        self._mark = self.workload.mark()
+        self.inherited = None
+        self.limits = []
+        self.had_moves = False
+
+    def expect_moves(self, are_moving: bool) -> None:
+        if not self.has_writers:
+            return
+        self.workload.set_moving(are_moving)
+        if are_moving and not self.had_moves:
+            self.had_moves = True
+            self.limits.append(limits.rebalance(self.workload.renamed_while_moving))
+
+    def expect_offline_brick(self) -> None:
+        if not self.has_writers:
+            return
+        if self.kind.data_bricks:
+            self.limits.append(limits.DISPERSED_TIME)
+        elif self.kind.redundant:
+            self.limits.append(limits.surplus_link(self.workload.linked_paths))
+
+    # Copies
+
+    def next_mark(self) -> Mark:
+        return self.workload.mark() if self.has_writers else []
+
+    def advance(self, mark: Mark) -> None:
+        """Note that no copy can still appear that was made before this moment."""
+        self._mark = mark or self._mark
+
+    def promise(self) -> Promise | None:
+        """Return what a copy may hold that has been made since the mark, or None if nothing."""
+        if self.is_wrong:
+            return None
+        if self.inherited or not self.has_writers:
+            return self.inherited
+        recording = self.workload.record_since(self._mark)
+        return Promise(self.workload, recording, tuple(self.limits), self.damaged)
+
+    # Judging
+
+    def settle(self, volume: str = "", pool: Pool | None = None, until: str = "") -> list[Finding]:
+        """The administrator has already waited for the health of the whole pool."""
+        return []
+
+    def in_volume_order(self, xlators: Iterable[str]) -> list[str]:
+        """A brick that was added to an existing set has a higher number than the next set's."""
+        by_index = {int(name.rpartition("-")[2]): name for name in xlators}
+        return [by_index[brick.index] for brick in self.record.bricks()]
+
+    def judge_writers(self) -> None:
+        """Raise WrongBytes if a writer has got an error or wrong data."""
+        totals = self.workload.totals()
+        faults = list(totals.wrong_reads)
+        for error in totals.errors:
+            if self.had_moves and _MOVE_CALL.match(error):
+                self.limits_met[failures.FAILED_MOVE_CALL] = error
+            else:
+                faults.append(error)
+        if faults:
+            raise WrongBytes(f"the writers of {self.volume} got errors", faults)
+
+    def judge_files(self) -> Tree:
+        recording = self.inherited.recording if self.inherited else None
+        return self.judge(self.volume, recording=recording)
+
+    def continue_from(self, found: Tree) -> None:
+        self._start_generation(found)
+        self.damaged = False
+        self.was_judged = True
+
+
+class Model:
+    """The contents of all volumes by id, and the promises of all snapshots by id."""
+
+    def __init__(self, sites: Sites, seed: int) -> None:
+        self._sites = sites
+        self._seed = str(seed)
+        self.volumes: dict[str, Contents] = {}
+        self.snapshots: dict[str, Promise | None] = {}
+        self.origins: dict[str, str] = {}
+        """The id of the volume or snapshot of which a clone was ordered, by the clone's name."""
+        self._deleted: dict[str, Promise | None] = {}
+        """The files of deleted volumes by their first brick, which a new volume can reuse."""
+        self._excused: dict[str, str] = {}
+
+    def observe(self) -> State:
+        """Read the pool's state, and give each new volume and snapshot its promise."""
+        marks = {key: contents.next_mark() for key, contents in self.volumes.items()}
+        before = self._sites.first.state
+        state = self._sites.first.read_state()
+        for snapshot in state.snapshots():
+            if snapshot.id not in self.snapshots:
+                self.snapshots[snapshot.id] = self._promise_of(snapshot.source.id)
+        records = {record.id: record for record in state.volumes()}
+        for key in self.volumes.keys() - records.keys():
+            contents = self.volumes[key]
+            contents.unmount()
+            self._deleted[before.bricks_of(contents.record)[0]] = contents.promise()
+            self._drop(key)
+        for key, record in records.items():
+            if key in self.volumes:
+                self.volumes[key].follow(record)
+            else:
+                self._add(record, state)
+        # A command that is still running may have made its copy already.
+        if not state.unfinished():
+            for key in marks.keys() & self.volumes.keys():
+                self.volumes[key].advance(marks[key])
+        return state
+
+    def _promise_of(self, key: str) -> Promise | None:
+        return self.volumes[key].promise() if key in self.volumes else self.snapshots.get(key)
+
+    def _add(self, record: model.Volume, state: State) -> None:
+        if record.origin:
+            self._inherit(record, self._promise_of(self.origins[record.name]))
+        elif (first := state.bricks_of(record)[0]) in self._deleted:
+            self._inherit(record, self._deleted.pop(first))
+        else:
+            self.volumes[record.id] = Contents(self._sites, record, self._seed)
+
+    def _inherit(self, record: model.Volume, promise: Promise | None) -> None:
+        contents = Contents(self._sites, record, self._seed, promise)
+        contents.is_wrong = promise is None  # Nobody knows what the origin held.
+        self.volumes[record.id] = contents
+
+    def _drop(self, key: str) -> None:
+        self._excused |= self.volumes.pop(key).limits_met
+
+    def restore(self, volume: str, snapshot_id: str) -> None:
+        contents = self.named(volume)
+        assert contents
+        self._drop(contents.record.id)
+        self._inherit(contents.record, self.snapshots[snapshot_id])
+
+    def named(self, name: str) -> Contents | None:
+        return next((each for each in self.volumes.values() if each.volume == name), None)
+
+    def to_judge(self) -> list[Contents]:
+        started = (each for each in self.volumes.values() if is_started(each.record))
+        return [c for c in started if not c.is_wrong and (c.has_writers or c.inherited)]
+
+    @contextlib.contextmanager
+    def reader(self, record: model.Volume, promise: Promise) -> Iterator[Contents]:
+        """Yield a judge for a snapshot, whose volume may have changed since."""
+        contents = Contents(self._sites, record, self._seed, promise)
+        if promise.damaged:
+            contents.limits.append(SNAPSHOT_DAMAGE)
+        yield contents
+        self._excused |= contents.limits_met
+
+    def excuse(self, reason: str, example: str) -> None:
+        self._excused.setdefault(reason, example)
+
+    def excused(self) -> dict[str, str]:
+        """Return an example for each known fault that was met."""
+        found = dict(self._excused)
+        for contents in self.volumes.values():
+            found |= contents.limits_met
+        return found

@@ -1,0 +1,54 @@
+"""What a run has found, and the known faults that it has excused."""
+
+from __future__ import annotations
+
+import enum
+import re
+from typing import NamedTuple
+
+from bench.integrity import limits
+
+SIGNATURE_CHARS = 90
+_VARYING = re.compile(r"'[^']*'|\"[^\"]*\"|\S*[/\d]\S*")
+
+
+class Check(enum.Enum):
+    DATA = "data"
+    HEALTH = "health"
+    COMMAND = "command"
+    LOGS = "logs and spec"
+    LEFTOVERS = "leftovers"
+    RIG = "not judged"
+
+
+class Failure(NamedTuple):
+    """`subject` is the name of a volume or a snapshot, if the failure concerns only that."""
+
+    check: Check
+    text: str
+    subject: str = ""
+
+    @property
+    def signature(self) -> str:
+        """The text without names and numbers, by which a replay recognizes the same failure.
+
+        >>> Failure(Check.DATA, "v1 on peer2: 6 differences, such as 'top-1' is missing").signature
+        'data: on differences, such as is missing'
+        """
+        words = _VARYING.sub("", self.text).split()
+        return f"{self.check.value}: {' '.join(words)}"[:SIGNATURE_CHARS]
+
+
+DAMAGED_SNAPSHOT = "a snapshot keeps the damage that its volume had"
+FAILED_MOVE_CALL = "a rename or a link can fail once while its file moves"
+IDLE_MOUNT = "health reports open files for ten minutes after their bricks have gone"
+
+EXCUSES = {
+    DAMAGED_SNAPSHOT: "operate/snapshots.md#restore-a-volume",
+    FAILED_MOVE_CALL: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
+    IDLE_MOUNT: "reference/details/graph-changes.md#finding-open-files",
+    limits.REBALANCE: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
+    limits.DISPERSED_TIME.reason: "reference/details/rare-faults.md#dispersed-volumes",
+    limits.SURPLUS_LINK: "reference/details/rare-faults.md#an-offline-replica",
+}
+"""The place in the manual for each fault that may be excused. A rule applies for one burst."""

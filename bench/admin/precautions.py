@@ -1,0 +1,87 @@
+"""What a careful administrator declines to do, and which programs he or she stops first.
+
+These rules come from the manual. They are applied when an event is carried out, and not when it is
+drawn, so that they also hold for health's advice and for a trace that has been cut down.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+
+from bench.admin.events import SECOND_SITE, Event, Kind
+from bench.admin.state import State, is_started, type_of
+from bench.admin.writers import Mode
+from gd2raft.core import model
+from gd2raft.core.volumes.stored_format import is_on
+
+OPEN_FILES = re.compile(r"a new graph|user\.protect-open-files")
+OUTAGE = "clients may lose access"
+MIGRATIONS = ("volume rebalance", "volume remove-brick")
+CHANGES_OF_ROLE = ("georep failover", "georep failback")
+_LOSS = frozenset({"accept-loss", "trust"})
+
+
+def gives_up_data(event: Event, state: State) -> bool:
+    if _LOSS.intersection(event.words):
+        return True
+    if event.is_one_of(
+        *CHANGES_OF_ROLE, "peer maintenance", "volume isolate-brick", having="force"
+    ):
+        return True
+    if not event.is_one_of("volume remove-brick", having="force") or "start" in event.words:
+        return False
+    volume = state.view.volume(event.words[2])
+    replicas = int(event.words[4]) if event.words[3] == "replica" else 0
+    return volume is not None and not 2 <= replicas < volume.replicas
+
+
+def concerns(event: Event, volume: model.Volume) -> bool:
+    return volume.name in event.words and event.at != SECOND_SITE
+
+
+def needs_unmount(event: Event, volume: model.Volume) -> bool:
+    if event.is_one_of("peer detach"):
+        return True  # The peer may be the mount's volfile server.
+    return event.is_one_of("volume stop") and concerns(event, volume)
+
+
+def mode_during(event: Event, volume: model.Volume, state: State) -> Mode:
+    """Return how much a volume's writers may do while the event happens."""
+    kind = type_of(volume)
+    loses_a_server = event.kind is Kind.POWER_LOSS or event.is_one_of("peer maintenance")
+    if loses_a_server and not kind.redundant:
+        return Mode.PAUSED
+    if not concerns(event, volume):
+        return Mode.WRITING
+    if event.is_one_of(*CHANGES_OF_ROLE):
+        return Mode.PAUSED
+    is_careful = kind.redundant and volume.options.get("user.careful-migration") != "off"
+    if event.is_one_of(*MIGRATIONS, having="start") and not is_careful:
+        return Mode.PAUSED
+    # See "Dispersed volumes" among the rarer faults.
+    switches_marker = event.is_one_of("volume quota", "georep create", "georep delete")
+    if switches_marker and kind.data_bricks and kind.width - kind.data_bricks > 1:
+        return Mode.PAUSED
+    return Mode.WRITING
+
+
+def mode_in(state: State, volume: model.Volume, without_power: Collection[int]) -> Mode:
+    """Return how much a volume's writers may do in this state of the pool."""
+    if not is_started(volume) or is_on(volume.options, "features.read-only"):
+        return Mode.PAUSED
+    if any(session.switch for session in state.sessions(volume.name)):
+        return Mode.PAUSED
+    job = state.running_job(volume)
+    if job and (not job.careful or job.handed_over):
+        return Mode.PAUSED
+    if lacks_a_brick(state, volume, without_power) and not type_of(volume).redundant:
+        return Mode.PAUSED
+    return Mode.NO_OPEN_FILES if state.is_being_moved(volume) else Mode.WRITING
+
+
+def lacks_a_brick(state: State, volume: model.Volume, without_power: Collection[int]) -> bool:
+    suspended = {peer.id for peer in state.peers() if peer.bricks_suspended}
+    if any(brick.reset or brick.peer_id in suspended for brick in volume.bricks()):
+        return True
+    return not state.servers_of(volume).isdisjoint(without_power)

@@ -1,0 +1,137 @@
+"""Ends a burst: the servers return, work in progress ends, and health's advice is typed."""
+
+from __future__ import annotations
+
+import contextlib
+import subprocess
+import time
+
+from bench.admin import failures
+from bench.admin.administrator import Administrator
+from bench.admin.events import Event, Kind
+from bench.admin.failures import Check, Failure
+from bench.advice.follower import DeadEnd, Follower
+from bench.integrity.cell import OPEN_FILES
+from bench.rig.ours import Json
+from bench.rig.pool import Done
+from bench.rig.sides import NotDone, wait_for
+from gd2raft.features.georep import records as georep
+
+JOB_S, DRAIN_S, OPEN_FILES_S = 240.0, 240.0, 20.0
+HEAL_OPTIONS = ("cluster.self-heal-daemon", "cluster.disperse-self-heal-daemon")
+
+
+class Recovery:
+    """It is also the follower's console."""
+
+    def __init__(self, administrator: Administrator) -> None:
+        self._administrator = administrator
+        self._servers = administrator.servers
+        self._reported: set[tuple[str, str]] = set()
+        """The code and the subject of each finding that has already failed the run."""
+        self._open_since: float | None = None
+
+    def run(self) -> None:
+        administrator = self._administrator
+        self._servers.revive()
+        administrator.observe()
+        self._end_own_work()
+        administrator.is_judging = True
+        administrator.adjust_writers()
+        self._open_since = None
+        try:
+            Follower(self, lambda _: None).follow()
+        except DeadEnd:
+            self._report_dead_end()
+        # The advice can have started a job.
+        self._await_jobs()
+
+    def _end_own_work(self) -> None:
+        """Finish what health cannot know to be temporary."""
+        administrator = self._administrator
+        for volume in administrator.state.started():
+            if volume.options.get("features.barrier") == "enable":
+                administrator.type("volume barrier", volume.name, "disable")
+            if any(volume.options.get(name) in ("off", "disable") for name in HEAL_OPTIONS):
+                administrator.type("volume heal", volume.name, "enable")
+            if georep.secondary(administrator.state.view, volume.name):
+                administrator.type("georep failback", volume.name)
+        for peer in administrator.state.peers():
+            if peer.in_maintenance:
+                administrator.type("peer maintenance", peer.name, "exit")
+        self._await_jobs()
+        if drained := [peer.name for peer in administrator.state.peers() if peer.drain]:
+            self._await_drain()
+            administrator.type("peer drain", *drained, "cancel")
+
+    def _await_jobs(self) -> None:
+        administrator = self._administrator
+
+        def have_ended() -> bool:
+            state = administrator.observe()
+            administrator.adjust_writers()
+            started = state.started()
+            # A job waits for a brick that is being reset, and health says how to end that.
+            is_held = any(brick.reset for volume in started for brick in volume.bricks())
+            return is_held or not any(map(state.running_job, started))
+
+        with contextlib.suppress(NotDone):  # The inspection reports the job.
+            wait_for("the jobs have ended", have_ended, JOB_S, every=1.0)
+
+    def _await_drain(self) -> None:
+        def has_stopped_moving() -> bool:
+            self._administrator.observe()
+            status = self._servers.rest("GET", "/v1/drain")
+            return bool(status) and status["state"] != "moving"
+
+        try:
+            wait_for("the drain has stopped moving bricks", has_stopped_moving, DRAIN_S, every=2.0)
+        except NotDone as error:
+            self._administrator.report(Failure(Check.HEALTH, str(error)))
+
+    def _report_dead_end(self) -> None:
+        health = self.health()
+        self._servers.gd2("health", check=False)
+        problems = [] if health is None else health["findings"] + health["muted"]
+        problems = [each for each in problems if each["severity"] != "info"]
+        causes = [each for each in problems if not each["cause"]] or problems
+        for each in causes:
+            text = f"{each['code']} stays after the advice: {each['what']}"
+            self._administrator.report(Failure(Check.HEALTH, text, each["about"]["volume"]))
+        if not causes:
+            text = f"health does not become clean: {health and health['volume-states']}"
+            self._administrator.report(Failure(Check.HEALTH, text))
+        self._reported.update((each["code"], each["about"]["name"]) for each in problems)
+
+    # The follower's console
+
+    def health(self) -> Json:
+        """Return health without the findings that have been reported or are excused."""
+        if (health := self._servers.rest("GET", "/v1/health")) is None:
+            return None
+        findings = [each for each in health["findings"] if not self._is_settled(each)]
+        if len(findings) < len(health["findings"]):
+            health["healthy"] = all(each["severity"] == "info" for each in findings)
+            health["volume-states"] = {} if health["healthy"] else health["volume-states"]
+        return health | {"findings": findings}
+
+    def _is_settled(self, finding: Json) -> bool:
+        if finding["code"] != OPEN_FILES:
+            return (finding["code"], finding["about"]["name"]) in self._reported
+        self._open_since = self._open_since or time.monotonic()
+        if time.monotonic() < self._open_since + OPEN_FILES_S:
+            return False
+        # All files are closed. The manual's remedy is to mount the volume again.
+        if contents := self._administrator.model.named(finding["about"]["volume"]):
+            contents.unmount()
+        self._administrator.model.excuse(failures.IDLE_MOUNT, finding["what"])
+        return True
+
+    def type(self, arguments: list[str]) -> Done:
+        self._administrator.say("health advises:")
+        found = self._administrator.perform([Event(Kind.COMMAND, tuple(arguments))])
+        return found[0].done if found else subprocess.CompletedProcess(arguments, 1, "", "")
+
+    def filled(self, command: str) -> str:
+        """No hardware is lost for good, so advice that needs new hardware is a dead end."""
+        return command
