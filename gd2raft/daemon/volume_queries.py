@@ -65,6 +65,7 @@ class VolumeQueries:
                 previews.QUERY,
                 undurable_bricks.QUERY,
                 brick_disks.USAGE,
+                brick_disks.OWN_USAGE,
                 brick_disks.TRACES,
             )
         }

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import os
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -23,6 +25,7 @@ from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.daemon.admission import free_space
 from gd2raft.daemon.admission.guards import Guards
 from gd2raft.extension.rule import Caller
+from gd2raft.gluster.evidence import brick_disks
 from gd2raft.gluster_cli.call import USER as GLUSTER_USER
 
 pytestmark = pytest.mark.fast
@@ -101,6 +104,35 @@ def test_a_copy_that_may_fit_only_warns():
         request("volume-replace-brick", **MOVE), shaped(), replaced(shaped())
     )
     assert len(found) == 1 and "may not fit" in found[0]
+
+
+@pytest.mark.parametrize(("own_size", "warns"), [(50, False), (500, True), (None, True)])
+def test_a_brick_on_a_shared_disk_needs_only_the_space_of_its_own_files(own_size, warns):
+    """None stands for a peer that is too old for the query, or whose disk does not answer."""
+    shared = replace(FILLED, size=Bounds(0, 800))
+
+    class Measuring(Examiner):
+        async def query_peers(self, sender, query, arguments, **more):
+            if query == brick_disks.OWN_USAGE.name:
+                self.disks = {3: replace(shared, size=Bounds(0, own_size))} if own_size else {}
+            return await super().query_peers(sender, query, arguments, **more)
+
+    found = Measuring((), {3: shared, 7: SMALL}).warnings(
+        request("volume-replace-brick", **MOVE), shaped(), replaced(shaped())
+    )
+    assert ["may not fit" in text for text in found] == [True] * warns
+
+
+def test_a_brick_is_measured_without_its_neighbours_unless_that_takes_too_long(
+    tmp_path: Path, monkeypatch
+):
+    for name, size in (("brick/a/b/file", 1), ("brick/.glusterfs/stale/file", 8), ("other", 8)):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(os.urandom(size << 20))
+    wanted = brick_disks.BrickDiskQuery(str(tmp_path / "brick"))
+    assert 1 << 20 < brick_disks.own_usage_of(wanted).size.most < 2 << 20
+    monkeypatch.setattr(brick_disks, "WALK_S", -1.0)
+    assert brick_disks.own_usage_of(wanted).size.most >= 17 << 20
 
 
 def test_a_copy_that_fits_does_not_hide_the_next_one():

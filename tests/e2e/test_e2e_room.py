@@ -79,6 +79,9 @@ def test_a_good_copy_is_not_given_up_for_a_small_disk_but_a_dead_one_is(
     for peer in pool.peers:
         shell(peer, f"touch {peer.bricks}/old/neighbour")
     assert "may not fit" in done(pool, replace(small) + " --dry-run")
+    for peer in pool.peers:
+        shell(peer, f"fallocate --length 150M {peer.bricks}/old/neighbour")
+    assert " fit " not in done(pool, replace(disk(pool[1], "enough", 200)) + " --dry-run")
     shell(pool[0], f"rm {pool[0].bricks}/old/neighbour")
 
     shell(pool[1], f"xfs_io -x -c shutdown {pool[1].bricks}/old")

@@ -34,6 +34,9 @@ class Bounds(NamedTuple):
     least: int = 0
     most: int = 0
 
+    def at_most(self, limit: int) -> Bounds:
+        return Bounds(min(self.least, limit), min(self.most, limit))
+
 
 class Usage(msgspec.Struct, frozen=True, kw_only=True):
     """The figures of the file system that holds a directory, or that would hold it.
@@ -160,6 +163,18 @@ def shortage(
     figures = _Figures(sources, targets, usages, transfer.migrates, where)
     found = filter(None, (figures.check_bytes(volume), figures.check_inodes()))
     return max(found, key=lambda each: each.is_certain, default=None)
+
+
+def doubtful_sources(
+    view: model.View, volume: model.Volume, found: Iterable[Transfer], usages: Usages
+) -> list[model.Brick]:
+    """Return the bricks whose own size would decide whether a transfer fits."""
+    sources = list[model.Brick]()
+    for transfer in found:
+        lack = shortage(view, volume, transfer, usages)
+        if lack and not lack.is_certain:
+            sources += _answering(tuple(itertools.chain(*transfer.sources)), usages)
+    return sources
 
 
 def _answering(bricks: Bricks, usages: Usages) -> Bricks:

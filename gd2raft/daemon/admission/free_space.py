@@ -18,7 +18,7 @@ from gd2raft.core.wording import some
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.rule import Caller, Rule, is_forced
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.evidence.brick_disks import USAGE, of_bricks
+from gd2raft.gluster.evidence.brick_disks import OWN_USAGE, QUERY_S, USAGE, WALK_S, of_bricks
 from gd2raft.gluster_cli.call import USER as GLUSTER_USER
 
 LARGER = "use a larger disk or delete files"
@@ -45,8 +45,12 @@ async def _shortages(
     if keeps:
         targets = {transfer.targets[0][0].id for transfer in transfers} & usages.keys()
         usages |= {key: _count_own_files_as_free(usages[key]) for key in targets}
+    transfers = free_space.merge_by_file_system(transfers, usages)
+    # A disk's used space includes the other bricks on it, even those that have already been copied.
+    doubtful = free_space.doubtful_sources(view, after, transfers, usages)
+    usages |= await of_bricks(context, OWN_USAGE, doubtful, before, QUERY_S + WALK_S)
     harms = []
-    for transfer in free_space.merge_by_file_system(transfers, usages):
+    for transfer in transfers:
         if (found := free_space.shortage(view, after, transfer, usages)) is None:
             continue
         text = f"volume {after.name}: {found.text}"

@@ -11,7 +11,7 @@ from typing import TypeVar
 import msgspec
 
 from gd2raft import mount_table
-from gd2raft.brick import format_traces, sample
+from gd2raft.brick import format_traces, own_space, sample
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import HELD, KEPT, SET_ASIDE_DIRECTORY
 from gd2raft.core.volumes.free_space import Bounds, Usage
@@ -22,6 +22,8 @@ from gd2raft.queries.kind import Sender
 
 DISK_S, QUERY_S, QUERIES_AT_ONCE = 3.0, 4.0, 32
 FRAGMENTS_MAX, SAMPLE_S = 1000, 1.0
+WALK_S = 5.0
+"""A later walk gets further in this time, because the kernel has cached what the last one read."""
 OVERHEAD = {"xfs": (0.025, 33 << 20), "ext4": (0.001, 4 << 20), "tmpfs": (0.0, 0)}
 """The file systems whose used space is that of their files, apart from at most this share of their
 capacity and these bytes. Others may compress files or keep snapshots."""
@@ -44,6 +46,7 @@ async def of_bricks(
     query: DiskQuery[BrickDiskQuery, T],
     bricks: Iterable[model.Brick],
     volume: model.Volume | None = None,
+    timeout_s: float = QUERY_S,
 ) -> dict[str, T]:
     """Return the answers by brick id. `volume` has the bricks that must already exist."""
     found, few = dict[str, T](), asyncio.Semaphore(QUERIES_AT_ONCE)
@@ -53,7 +56,7 @@ async def of_bricks(
     async def ask(brick: model.Brick) -> None:
         wanted, peers = BrickDiskQuery(brick.path, brick in existing, dispersed), [brick.peer_id]
         async with few:
-            replies = await query.send(context, None, wanted, peers=peers, timeout_s=QUERY_S)
+            replies = await query.send(context, None, wanted, peers=peers, timeout_s=timeout_s)
         if replies.values:
             found[brick.id] = replies.values[brick.peer_id]
 
@@ -90,6 +93,17 @@ def usage_of(wanted: BrickDiskQuery) -> Usage:
     )
 
 
+def own_usage_of(wanted: BrickDiskQuery) -> Usage:
+    """Like `usage_of`, but lower the upper bounds to the brick's own files, if it is small enough."""
+    found = own_space.measure(wanted.path, WALK_S)
+    usage = usage_of(wanted)
+    if found is None:
+        return usage
+    return msgspec.structs.replace(
+        usage, size=usage.size.at_most(found.size), inodes=usage.inodes.at_most(found.inodes)
+    )
+
+
 def _is_alone(brick: Path, mount: mount_table.Mount) -> bool:
     """Return whether the file system holds nothing but the files that a copy of the brick gets."""
     below = (each for each in (brick, *brick.parents) if Path(mount.point) in each.parents)
@@ -115,14 +129,14 @@ def _lengths(brick: str) -> Bounds:
     return Bounds(total, round(total * found.scale))
 
 
-async def _read(wanted: BrickDiskQuery, read: Callable[[], T]) -> T:
+async def _read(wanted: BrickDiskQuery, read: Callable[[], T], walk_s: float = 0.0) -> T:
     def if_mounted() -> T:
         if wanted.existing:
             os.stat(f"{wanted.path}/.glusterfs")
         return read()
 
     try:
-        return await DISKS.run(wanted.path, if_mounted, timeout_s=DISK_S)
+        return await DISKS.run(wanted.path, if_mounted, timeout_s=DISK_S + walk_s)
     except OSError as error:
         raise QueryFailed(f"cannot read {wanted.path}; check its disk") from error
 
@@ -131,9 +145,14 @@ async def _usage(wanted: BrickDiskQuery) -> Usage:
     return await _read(wanted, lambda: usage_of(wanted))
 
 
+async def _own_usage(wanted: BrickDiskQuery) -> Usage:
+    return await _read(wanted, lambda: own_usage_of(wanted), WALK_S)
+
+
 async def _traces(wanted: BrickDiskQuery) -> Traces:
     return await _read(wanted, lambda: format_traces.read(wanted.path))
 
 
 USAGE = DiskQuery("brick-usage", _usage, BrickDiskQuery)
+OWN_USAGE = DiskQuery("brick-own-usage", _own_usage, BrickDiskQuery)
 TRACES = DiskQuery("brick-traces", _traces, BrickDiskQuery)
