@@ -17,7 +17,7 @@ from bench.admin.failures import Check, Failure
 from bench.admin.kept_files import KeptFiles
 from bench.admin.outcomes import Outcome
 from bench.admin.placeholders import Missing, Placeholders
-from bench.admin.servers import Servers, Sites
+from bench.admin.servers import BTRFS_BRICKS, Servers, Sites
 from bench.admin.state import State, is_started
 from bench.admin.writers import Mode
 from bench.rig.pool import Done
@@ -25,7 +25,7 @@ from gd2cli.problems import OUTCOME_UNKNOWN
 
 RESTORED = "/restored"
 """Kept copies are restored to this path, and then deleted."""
-_BRICK = re.compile(r"peer\d+:/.*")
+_BRICK_ON_BTRFS = re.compile(rf"peer\d+:{BTRFS_BRICKS}/.*")
 _WORD = re.compile(r"[\w.=+/-]+")
 _ON_SPARE = ("peer join",)
 
@@ -127,7 +127,7 @@ class Administrator:
             is_exit = event.is_one_of("peer maintenance", having="exit")
             if self.servers.without_daemon or not is_exit:  # The wait could not end.
                 event = event._replace(words=tuple(w for w in event.words if w != "--wait"))
-        for brick in filter(_BRICK.fullmatch, event.words):
+        for brick in filter(_BRICK_ON_BTRFS.fullmatch, event.words):
             self._prepare(brick)
         dry_run = self._gd2(event, "--dry-run", "--json")
         if dry_run.returncode and precautions.OPEN_FILES.search(dry_run.stderr):

@@ -30,6 +30,7 @@ KEPT = {
     r"key (volumes|devices|quota|(bricks|leftovers|space|copies|features)/[^/]+)$": "guard keys",
     r"key features/(snapshot/settings|smart/)": "settings, and the peers' disks",
     rf"file {STATE}/(raft|wal|store)": "the store",
+    rf"file {STATE}/tls/volumes/": "the pool keeps its authority, so the peers keep their files",
     rf"file {STATE}/check-after-crash": "it tells the peer whether it has crashed",
     r"file /var/lib/glusterd/ss_brick": "shared storage keeps the files on its bricks",
 }

@@ -162,7 +162,7 @@ class Servers(Pool):
         """Give a new brick on btrfs a subvolume of its own, as the manual advises."""
         at, path = self.locate(brick)
         parent = os.path.dirname(path)
-        if path.startswith(BTRFS_BRICKS) and not self.hosts[at].path(parent).exists():
+        if not self.hosts[at].path(parent).exists():
             self.hosts[at].run(["btrfs", "-q", "subvolume", "create", parent])
 
     def power_off(self, at: int) -> None:

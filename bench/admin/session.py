@@ -20,9 +20,6 @@ from bench.admin.inspection import Inspection
 from bench.admin.recovery import Recovery
 from bench.admin.state import State
 from bench.admin.trace import Trace
-from bench.integrity.pacing import Stuck
-from bench.rig.namespaces import RigError
-from bench.rig.sides import NotDone
 
 TRACE = "trace"
 Source = Callable[[Callable[[], State]], Iterable[list[Event]]]
@@ -69,9 +66,9 @@ class Session:
                 self._play(administrator, source)
             except _Reproduced:
                 pass
-            except (NotDone, RigError, Stuck, OSError) as error:
+            except Exception as error:  # The attempt and its trace must be stored.
                 traceback.print_exc()
-                self._report(Failure(Check.RIG, f"the run cannot continue: {error}"))
+                self._report(Failure(Check.RIG, f"the run cannot continue: {error!r}"))
             except (KeyboardInterrupt, SystemExit):
                 result.was_interrupted = True
                 self._report(Failure(Check.RIG, "the run was interrupted"))

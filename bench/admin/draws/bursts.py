@@ -14,8 +14,10 @@ from bench.admin.state import State, type_of
 
 FIRST_VOLUMES = 3
 BURST_COMMANDS = (10, 18)
-OVERLAP, FAULT, GLOBAL_OPTION = 0.15, 0.7, 0.2
-"""The probabilities that two draws overlap, that a burst has a fault, and that a command has one."""
+DAMAGE, SERVER_FAULT = 0.35, 0.8
+"""The probabilities that a burst has such a fault. It never has both."""
+OVERLAP, GLOBAL_OPTION = 0.2, 0.2
+"""The probabilities that a draw overlaps another, and that a command has a global option."""
 OVERLAP_S = (0.0, 0.05, 0.3, 0.8)
 EMPHASIS = (0.3, 1.0, 1.0, 3.0)
 """Each seed favours other draws, so that it reaches states which an even mixture rarely does."""
@@ -35,25 +37,30 @@ class Bursts:
         for _ in range(FIRST_VOLUMES):
             dice.state = self._observe()
             yield from self._typed(volumes.create(dice))
+        is_first = True
         while self._left > 0:
-            yield from self._burst()
+            # Only a volume that has just been judged is known to be able to spare a copy.
+            damage = [] if is_first or not dice.chance(DAMAGE) else self._damage()
+            yield from self._typed(damage)
+            yield from self._burst(loses_server=not damage and dice.chance(SERVER_FAULT))
             yield [JUDGE]
+            is_first = False
 
-    def _burst(self) -> Iterator[list[Event]]:
+    def _burst(self, *, loses_server: bool) -> Iterator[list[Event]]:
         dice = self._dice
-        length = dice.random.randint(*BURST_COMMANDS)
-        end = max(0, self._left - length)
-        fault_at = self._left - dice.random.randrange(length) if dice.chance(FAULT) else -1
+        length = min(self._left, dice.random.randint(*BURST_COMMANDS))
+        end = self._left - length
+        fault_at = self._left - dice.random.randint(0, length // 2) if loses_server else -1
         is_server_lost = False
         while self._left > end:
             dice.state = self._observe()
             drawn = self._draw()
             if self._left <= fault_at:
                 fault_at = -1
-                fault = self._fault()
-                is_server_lost = fault.kind is not Kind.DAMAGE
-                overlaps = is_server_lost and dice.chance(0.5)
-                drawn = self._overlapped(drawn, [fault]) if overlaps else [fault, *drawn]
+                is_server_lost = True
+                kind = dice.one_of(Kind.KILL_DAEMON, Kind.POWER_LOSS)
+                fault = Event(kind, at=dice.choose(dice.state.members()))
+                drawn = self._overlapped(drawn, [fault]) if dice.chance(0.5) else [fault, *drawn]
             elif is_server_lost and dice.chance(0.5):
                 is_server_lost = False
                 drawn = [Event(Kind.REVIVE), *drawn]
@@ -72,16 +79,14 @@ class Bursts:
         delayed = first[0]._replace(overlap_s=self._dice.choose(OVERLAP_S))
         return [delayed, second[0], *first[1:], *second[1:]]
 
-    def _fault(self) -> Event:
+    def _damage(self) -> list[Event]:
         dice = self._dice
-        kind = dice.one_of(Kind.KILL_DAEMON, Kind.POWER_LOSS, Kind.DAMAGE)
-        if kind is not Kind.DAMAGE:
-            return Event(kind, at=dice.choose(dice.state.members()))
+        dice.state = self._observe()
         try:
             volume = dice.started(lambda each: faults.can_outvote_damage(type_of(each)))
         except Unfit:
-            return self._fault()
-        return Event(kind, (volume.name, str(dice.position(volume))))
+            return []
+        return [Event(Kind.DAMAGE, (volume.name, str(dice.position(volume))))]
 
     def _typed(self, drawn: list[Event]) -> list[list[Event]]:
         """Choose the peer and the global options of each command, and count it."""
