@@ -90,7 +90,10 @@ def authority_change(
         first = volume.tls and volume_authority.find(view) is None
         return (plan.put(view, KEY, authority),) if first else ()
     others = any(v.tls for v in view.glance.volumes() if v.id != volume.id)
-    return (plan.delete(KEY),) if volume.tls and not others else ()
+    if others or not volume.tls:
+        return ()
+    clients = (key for key, _ in view.glance.reader.list(volume_authority.CLIENTS))
+    return tuple(map(plan.delete, (KEY, *clients)))
 
 
 def check(view: View, volume: model.Volume, wanted: Spoken) -> None:

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
+from pathlib import Path
+
 import pytest
 from pool_kit import Pool
 
+from gd2raft.certificates.volume_tls import directory_of
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.security import volume_authority
 from gd2raft.core.security.volume_tls import running, spoken
+from gd2raft.features.cleanup.sweep import remove_former_certificates
 
 pytestmark = pytest.mark.fast
 
@@ -53,6 +58,25 @@ def test_a_half_finished_change_can_be_reverted() -> None:
     volume = pool.view().volume("v")
     assert volume is not None and not volume.tls and "server.ssl" not in volume.options
     assert not current(pool.view()), "who has left knows it"
+
+
+def test_an_authority_ends_together_with_its_clients_and_the_peers_keys(tmp_path: Path) -> None:
+    def keys_after_sweep() -> list[str]:
+        asyncio.run(remove_former_certificates(tmp_path, pool.view))
+        return [file.parent.name for file in tmp_path.rglob("glusterfs.key")]
+
+    pool = made(replica=3, started=False)
+    change(pool, "on")
+    name = current(pool.view())
+    client = volume_authority.Client(name="app", issuer="", authority=name)
+    pool.store(f"{volume_authority.CLIENTS}1", client)
+    for each in (name, "former"):
+        directory_of(tmp_path, each).mkdir(parents=True)
+        (directory_of(tmp_path, each) / "glusterfs.key").touch()
+    assert keys_after_sweep() == [name]
+    change(pool, "off")
+    assert not keys_after_sweep()
+    assert not pool.view().glance.reader.list(volume_authority.CLIENTS)
 
 
 def test_a_volume_without_copies_must_be_stopped_first() -> None:

@@ -1,1 +1,1 @@
-"""Removes what deleted volumes leave on a peer: empty run directories and old brick logs."""
+"""Removes what deleted volumes leave on a peer: empty run directories, TLS keys and old logs."""

@@ -1,4 +1,4 @@
-"""Finds and removes the run directories, job notes and logs that no volume or process uses."""
+"""Finds and removes the run directories, job notes, TLS keys and logs that nothing uses."""
 
 from __future__ import annotations
 
@@ -6,11 +6,15 @@ import asyncio
 import contextlib
 import os
 import re
+import shutil
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from gd2raft.certificates import volume_tls
+from gd2raft.core import model
 from gd2raft.core.glusterd.workdir import LOGDIR
+from gd2raft.core.security import volume_authority
 from gd2raft.extension import expiry
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
@@ -25,6 +29,7 @@ async def sweep(context: FeatureContext) -> float:
     await asyncio.sleep(SETTLE_S)  # Pid files go first, and many deletions share one pass.
     _remove_run_directories(context)
     await _remove_job_notes(context)
+    await remove_former_certificates(context.state_dir, context.view)
     if await _unused_logs(context, time.time()):
         now = await context.instance(expiry.Clock).trusted_now()
         old = await _unused_logs(context, now) if now else []
@@ -52,6 +57,21 @@ async def _remove_job_notes(context: FeatureContext) -> None:
         if context.view().volume(note.name.partition(".")[0]) is None:
             with contextlib.suppress(OSError):
                 await asyncio.to_thread(note.unlink)
+
+
+async def remove_former_certificates(state: Path, view: Callable[[], model.View]) -> None:
+    """Remove this peer's key of each authority that ended with its last TLS volume.
+
+    The files are issued again whenever a volfile needs them.
+    """
+    for directory in await asyncio.to_thread(
+        lambda: list((state / volume_tls.DIRECTORY).glob("*"))
+    ):
+        authority = volume_authority.find(view())
+        if authority and authority.name == directory.name:
+            continue
+        if all(volume.tls != directory.name for volume in view().volumes()):
+            await asyncio.to_thread(shutil.rmtree, directory, ignore_errors=True)
 
 
 def _logs_in_use(context: FeatureContext) -> set[str]:
@@ -93,6 +113,7 @@ def _remove(logs: Sequence[Path]) -> list[Path]:
 CONTROLLER = Controller(
     name="clean-up after deleted volumes",
     reconcile=sweep,
+    watches=(volume_authority.KEY,),
     watches_own_volumes=True,
     is_relevant=lambda _, event: event.value is None,
 )
