@@ -15,6 +15,7 @@ from bench.admin.servers import BTRFS_BRICKS, DEVICE, Servers
 from bench.admin.state import SHARED_STORAGE, is_started
 from bench.integrity.disks import STATE
 from bench.rig.sides import NotDone, wait_for
+from gd2raft.core.security import volume_authority
 from gd2raft.features.georep import records as georep
 
 CLEAN_UP_S = 40.0
@@ -24,13 +25,10 @@ PLACES = (
 )
 KEPT = {
     r"key (events|results|secret-changes)/": "the pool's recent history",
-    r"key (peers|options/global|cluster|secret-due|volume-tls|tls-clients/|users/|health/)": (
-        "the pool and its settings"
-    ),
+    r"key (peers|options/global|cluster|secret-due|users/|health/)": ("the pool and its settings"),
     r"key (volumes|devices|quota|(bricks|leftovers|space|copies|features)/[^/]+)$": "guard keys",
     r"key features/(snapshot/settings|smart/)": "settings, and the peers' disks",
     rf"file {STATE}/(raft|wal|store)": "the store",
-    rf"file {STATE}/tls/volumes/": "the pool keeps its authority, so the peers keep their files",
     rf"file {STATE}/check-after-crash": "it tells the peer whether it has crashed",
     r"file /var/lib/glusterd/ss_brick": "shared storage keeps the files on its bricks",
 }
@@ -42,7 +40,8 @@ _LOG_IN = "gd2geo-"
 
 def inventory(servers: Servers) -> set[str]:
     """Describe each key of the pool, and each process, mount, file and login of its servers."""
-    found = {f"key {key}" for key in servers.read_state().items}
+    state = servers.read_state()
+    found = {f"key {key}" for key in state.items}
     for at, host in enumerate(servers.hosts):
         own = [f"mount {mount.point}" for mount in servers.mounts(at)]
         own += [f"process {' '.join(argv)[:150]}" for argv in host.processes().values()]
@@ -50,6 +49,10 @@ def inventory(servers: Servers) -> set[str]:
         users = host.path("/etc/passwd").read_text().splitlines()
         own += [f"user {line.partition(':')[0]}" for line in users if line.startswith(_LOG_IN)]
         found.update(f"{item} on {host.name}" for item in own)
+    # Only `volume tls off` ends the authority. Until then, the clients' certificates stay valid.
+    if authority := volume_authority.find(state.view):
+        of_authority = (volume_authority.KEY, volume_authority.CLIENTS, authority.name)
+        found = {item for item in found if not any(part in item for part in of_authority)}
     return found
 
 
