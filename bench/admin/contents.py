@@ -122,6 +122,11 @@ class Contents(Cell):
         elif self.kind.redundant:
             self.limits.append(limits.surplus_link(self.workload.linked_paths))
 
+    def unblock_heal(self) -> None:
+        """Run `touch -r` on the files whose fragments disagree about their times."""
+        self.limits.append(limits.DISPERSED_TIME)
+        self._set_times_again(self.volume, self.pool)
+
     # Copies
 
     def next_mark(self) -> Mark:

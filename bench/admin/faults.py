@@ -53,7 +53,7 @@ def damage(servers: Servers, contents: Contents, position: int) -> bool:
     if position >= len(bricks) or is_changing or state.sessions(record.name):
         return False
     health = servers.rest("GET", "/v1/health")
-    if not health or not health["healthy"] or health["volume-states"] or health["muted"]:
+    if not health or record.name in health["volume-states"] or health["muted"]:
         return False
     for copy in servers.brick_directory(bricks[position]).glob(SAMPLE):
         with copy.open("r+b") as file:

@@ -39,11 +39,12 @@ OWN_FIELDS = {
 SEVERAL_STEPS = (
     *("volume tls", "peer detach", "peer maintenance", "peer drain", "peer join", "apply"),
     *("georep create", "georep start", "georep failover", "georep failback", "snapshot delete"),
-    *("snapshot schedule", "cluster set"),
+    *("snapshot schedule", "cluster set", "volume repair"),
 )
 """A dry run shows only the first step of these commands, and a later step can fail."""
 LATE_REFUSALS = re.compile(
     r"user\.protect-open-files"  # The writers open files at any moment.
+    r"|step: brick\.online"  # A dry run runs no step, and this one waits for self-heal.
     r"|still holds|still has"  # `remove-brick commit` inspects the bricks only when it runs.
 )
 BROKEN = re.compile(r"Traceback|unknown query parameter|internal error", re.IGNORECASE)

@@ -10,15 +10,25 @@ from bench.admin import failures
 from bench.admin.administrator import Administrator
 from bench.admin.events import Event, Kind
 from bench.admin.failures import Check, Failure
+from bench.admin.servers import has_snapshots
+from bench.admin.state import is_started
 from bench.advice.follower import DeadEnd, Follower
-from bench.integrity.cell import OPEN_FILES
+from bench.integrity.cell import OPEN_FILES, STUCK
 from bench.rig.ours import Json
 from bench.rig.pool import Done
 from bench.rig.sides import NotDone, wait_for
+from gd2raft.core import model
 from gd2raft.features.georep import records as georep
+from gd2raft.features.snapshot.records import SCHEDULES
 
 JOB_S, DRAIN_S, OPEN_FILES_S = 240.0, 240.0, 20.0
 HEAL_OPTIONS = ("cluster.self-heal-daemon", "cluster.disperse-self-heal-daemon")
+
+
+def _can_be_copied(volume: model.Volume | None) -> bool:
+    if volume is None or not is_started(volume):
+        return False
+    return all(has_snapshots(brick) for brick in volume.bricks())
 
 
 class Recovery:
@@ -40,7 +50,7 @@ class Recovery:
         administrator.adjust_writers()
         self._open_since = None
         try:
-            Follower(self, lambda _: None).follow()
+            Follower(self, self._set_times_again).follow()
         except DeadEnd:
             self._report_dead_end()
         # The advice can have started a job.
@@ -56,6 +66,9 @@ class Recovery:
                 administrator.type("volume heal", volume.name, "enable")
             if georep.secondary(administrator.state.view, volume.name):
                 administrator.type("georep failback", volume.name)
+        for name in administrator.state.names_below(SCHEDULES):
+            if not _can_be_copied(administrator.state.view.volume(name)):
+                administrator.type("snapshot schedule", name, "off")
         for peer in administrator.state.peers():
             if peer.in_maintenance:
                 administrator.type("peer maintenance", peer.name, "exit")
@@ -63,6 +76,13 @@ class Recovery:
         if drained := [peer.name for peer in administrator.state.peers() if peer.drain]:
             self._await_drain()
             administrator.type("peer drain", *drained, "cancel")
+
+    def _set_times_again(self, health: Json) -> None:
+        """Follow the one piece of advice that is not a command of `gd2`."""
+        for finding in health["findings"]:
+            contents = self._administrator.model.named(finding["about"]["volume"])
+            if finding["code"] == STUCK and contents and contents.kind.data_bricks:
+                contents.unblock_heal()
 
     def _await_jobs(self) -> None:
         administrator = self._administrator

@@ -26,6 +26,7 @@ from bench.rig import machine, ours
 from bench.rig.namespaces import Host, Rig
 from bench.rig.pool import GD2RAFT, PROGRAMS, Done
 from bench.rig.sides import NotDone, wait_for
+from gd2raft.core import model
 from gd2raft.store.raft import snapshot
 
 FIRST_PEERS = 4
@@ -42,6 +43,11 @@ class Mount(NamedTuple):
     source: str
     point: str
     file_system: str
+
+
+def has_snapshots(brick: model.Brick) -> bool:
+    """Return whether the brick is on storage that can be copied, which all but plain XFS is."""
+    return not brick.path.startswith(f"{BRICKS}/")
 
 
 class AdminClient(Client):
@@ -93,6 +99,9 @@ class Servers(Pool):
         names = [peer.name for peer in self.state.peers()] or [self.hosts[0].name]
         members = [at for at, host in enumerate(self.hosts) if host.name in names]
         return [at for at in members if at not in self.without_daemon]
+
+    def gluster(self, *words: str, at: int = -1, check: bool = True) -> Done:
+        return super().gluster(*words, at=self.reachable()[0] if at < 0 else at, check=check)
 
     def gd2(self, *words: str, at: int = -1, check: bool = True) -> Done:
         at = self.reachable()[0] if at < 0 else at

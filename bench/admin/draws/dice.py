@@ -9,7 +9,7 @@ from typing import NamedTuple, TypeVar
 
 from bench.admin import placeholders
 from bench.admin.events import SERVERS, Event, server_name
-from bench.admin.servers import BTRFS_BRICKS
+from bench.admin.servers import BTRFS_BRICKS, has_snapshots
 from bench.admin.state import State, is_started
 from bench.integrity.disks import BRICKS
 from gd2raft.core import model
@@ -97,8 +97,8 @@ class Dice:
 
 
 def disk_of(volume: model.Volume) -> str:
-    """Return the disk for further bricks in directories."""
-    return BTRFS_BRICKS if next(volume.bricks()).path.startswith(BTRFS_BRICKS) else BRICKS
+    """Return the disk on which further bricks in directories keep the volume's snapshots possible."""
+    return BTRFS_BRICKS if has_snapshots(next(volume.bricks())) else BRICKS
 
 
 class Draw(NamedTuple):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from bench.admin import placeholders
 from bench.admin.draws.dice import Dice, Draws, Unfit
 from bench.admin.events import Event, gd2
-from bench.admin.servers import BTRFS_BRICKS
+from bench.admin.servers import has_snapshots
 from bench.admin.state import is_started
 from gd2raft.core import model
 from gd2raft.features.snapshot.records import SCHEDULES, Snapshot
@@ -16,8 +16,7 @@ SNAPSHOTS_MAX = 4
 
 def _can_be_copied(volume: model.Volume) -> bool:
     """One such brick is enough, so that volumes on mixed storage are refused now and then."""
-    is_clone = bool(volume.origin)
-    return is_clone or any(b.device or b.path.startswith(BTRFS_BRICKS) for b in volume.bricks())
+    return any(map(has_snapshots, volume.bricks()))
 
 
 def _snapshot(dice: Dice) -> tuple[Snapshot, str]:
