@@ -15,6 +15,8 @@ from bench.integrity import limits
 from bench.integrity.cell import Cell, Rendezvous, WrongBytes
 from bench.integrity.pool import Finding, Pool
 from bench.integrity.tree import Tree
+from bench.rig.namespaces import RigError
+from bench.rig.sides import NotDone
 from gd2raft.core import model
 
 _DAMAGED_FILE = re.compile(r"'top-\d+/file' (has other contents|gave other bytes before it .*)$")
@@ -171,6 +173,14 @@ class Contents(Cell):
     def judge_files(self) -> Tree:
         recording = self.inherited.recording if self.inherited else None
         return self.judge(self.volume, recording=recording)
+
+    def give_up(self) -> None:
+        """Stop writing to a volume that has failed, and describe its bricks in a file."""
+        self.is_wrong = True
+        self.unmount()
+        dump = self.pool.rig.directory / f"{self.volume}.dump"
+        with contextlib.suppress(NotDone, RigError), dump.open("a", errors="replace") as file:
+            file.write(self.pool.dump(self.volume))
 
     def continue_from(self, found: Tree) -> None:
         self._start_generation(found)

@@ -15,8 +15,10 @@ from bench.admin.servers import BTRFS_BRICKS, DEVICE, Servers
 from bench.admin.state import SHARED_STORAGE, is_started
 from bench.integrity.disks import STATE
 from bench.rig.sides import NotDone, wait_for
+from gd2raft.core import model
 from gd2raft.core.security import volume_authority
 from gd2raft.features.georep import records as georep
+from gd2raft.features.snapshot.records import SCHEDULES
 
 CLEAN_UP_S = 40.0
 PLACES = (
@@ -122,21 +124,31 @@ class Ending:
             text = f"gd2 {command} fails at the end: {' '.join(done.stderr.split())[:300]}"
             self._administrator.report(Failure(Check.LEFTOVERS, text))
 
+    def delete_failed_volumes(self) -> None:
+        """Keep a volume that has failed from holding up the rest of the run."""
+        for contents in list(self._administrator.model.volumes.values()):
+            if contents.is_wrong:
+                self._delete_volume(contents.record)
+
+    def _delete_volume(self, record: model.Volume) -> None:
+        state = self._administrator.state
+        for session in state.sessions(record.name):
+            if session.state in ("Started", "Paused"):
+                self._require("georep stop", record.name)
+            self._require("georep delete", record.name)
+        if record.name in state.names_below(SCHEDULES):
+            self._require("snapshot schedule", record.name, "off")
+        if self._administrator.state.view.snapshot_names(record.name):
+            self._require("snapshot delete volume", record.name)
+        if is_started(record):
+            self._require("volume stop", record.name, "force")
+        self._require("volume delete", record.name)
+
     def _delete_first_site(self) -> None:
         administrator = self._administrator
         state = administrator.observe()
-        for session in state.sessions():
-            if session.state in ("Started", "Paused"):
-                self._require("georep stop", session.volume)
-            self._require("georep delete", session.volume)
-        for volume in state.names_below("features/snapshot/schedules/"):
-            self._require("snapshot schedule", volume, "off")
-        if administrator.state.snapshots():
-            self._require("snapshot delete all")
         for record in state.volumes():
-            if is_started(record):
-                self._require("volume stop", record.name, "force")
-            self._require("volume delete", record.name)
+            self._delete_volume(record)
         if state.view.volume(SHARED_STORAGE):
             self._require("cluster set cluster.enable-shared-storage disable")
         with contextlib.suppress(NotDone):  # The refusal of `device remove` says what remains.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -70,11 +69,7 @@ class Inspection:
         if contents.has_writers:
             self._passes(contents.volume, contents.judge_writers)
         if not self._passes(contents.volume, judge):
-            contents.is_wrong = True
-            contents.unmount()
-            dump = self._servers.rig.directory / f"{contents.volume}.dump"
-            with contextlib.suppress(NotDone, RigError):
-                dump.write_text(self._servers.dump(contents.volume), errors="replace")
+            contents.give_up()
 
     def _judge_secondaries(self, contents: Contents) -> None:
         recording = contents.inherited.recording if contents.inherited else None

@@ -121,6 +121,9 @@ class Recovery:
         if not causes:
             text = f"health does not become clean: {health and health['volume-states']}"
             self._administrator.report(Failure(Check.HEALTH, text))
+        for name in health["volume-states"] if health else ():
+            if contents := self._administrator.model.named(name):
+                contents.give_up()
         self._reported.update((each["code"], each["about"]["name"]) for each in problems)
 
     # The follower's console

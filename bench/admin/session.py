@@ -92,6 +92,7 @@ class Session:
             inspection.run()
             self._say("the burst is judged")
             self._stop_if_reproduced()
+            ending.delete_failed_volumes()
 
         is_judged = True
         for group in source(administrator.observe):
