@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 import sys
 import time
 import traceback
@@ -70,6 +71,7 @@ class Session:
                 traceback.print_exc()
                 self._report(Failure(Check.RIG, f"the run cannot continue: {error!r}"))
             except (KeyboardInterrupt, SystemExit):
+                signal.signal(signal.SIGTERM, signal.SIG_IGN)  # The attempt must still be stored.
                 result.was_interrupted = True
                 self._report(Failure(Check.RIG, "the run was interrupted"))
             result.cpu_s = sites.cpu_s() + sum(os.times()[:4]) - cpu_before_s
