@@ -22,11 +22,13 @@ from bench.admin.state import State, is_started
 from bench.admin.writers import Mode
 from bench.rig.pool import Done
 from gd2cli.problems import OUTCOME_UNKNOWN
+from gd2raft.core.security import volume_authority
 
 RESTORED = "/restored"
 """Kept copies are restored to this path, and then deleted."""
 _BRICK_ON_BTRFS = re.compile(rf"peer\d+:{BTRFS_BRICKS}/.*")
 _WORD = re.compile(r"[\w.=+/-]+")
+_CLONES = ("volume clone", "snapshot clone")
 _ON_SPARE = ("peer join",)
 
 
@@ -58,6 +60,7 @@ class Administrator:
         """A server has failed in this burst."""
         self.is_judging = False
         self._placeholders = Placeholders(sites)
+        self._client_authority = ""
 
     @property
     def state(self) -> State:
@@ -84,7 +87,7 @@ class Administrator:
         plans = []
         for event in group:
             try:
-                plans.append(self._plan(event, is_alone=len(group) == 1))
+                plans.append(self._plan(event, group))
             except Declined as reason:
                 self.say(f"{event}: declined, because {reason}")
         if not plans:
@@ -109,20 +112,20 @@ class Administrator:
 
     # Before an event
 
-    def _plan(self, event: Event, *, is_alone: bool) -> Planned:
+    def _plan(self, event: Event, group: Sequence[Event]) -> Planned:
         if event.kind in (Kind.KILL_DAEMON, Kind.POWER_LOSS):
             if not faults.can_lose(self.servers, event):
                 raise Declined("the pool cannot spare that server")
             return Planned(event, None)
         if event.kind is not Kind.COMMAND:
-            if not is_alone:
+            if len(group) > 1:
                 raise Declined("it must not overlap a command")
             return Planned(event, None)
         try:
             event = self._placeholders.filled(event)
         except Missing:
             raise Declined("an argument does not exist") from None
-        self._check_care(event, is_alone=is_alone)
+        self._check_care(event, group)
         if self.servers.without_daemon or any(p.in_maintenance for p in self.state.peers()):
             is_exit = event.is_one_of("peer maintenance", having="exit")
             if self.servers.without_daemon or not is_exit:  # The wait could not end.
@@ -137,11 +140,19 @@ class Administrator:
             raise Declined("it warns of an outage")
         return Planned(event, dry_run)
 
-    def _check_care(self, event: Event, *, is_alone: bool) -> None:
+    def _check_care(self, event: Event, group: Sequence[Event]) -> None:
         if precautions.gives_up_data(event, self.state):
             raise Declined("it gives up data")
-        if event.is_one_of("snapshot restore") and (not is_alone or self.servers.without_daemon):
+        if event.is_one_of("snapshot restore") and (len(group) > 1 or self.servers.without_daemon):
             raise Declined("the model must know its outcome")
+        if event.is_one_of(*_CLONES) and sum(each.is_one_of(*_CLONES) for each in group) > 1:
+            raise Declined("the model must know the origin of each clone")
+        if "--reuse-bricks" in event.words and not self.model.can_reuse(event.words):
+            raise Declined("these are not all bricks of a deleted, undamaged volume")
+        if event.is_one_of("volume tls", having="on"):
+            authority = volume_authority.find(self.state.view)
+            if authority is None or authority.name != self._client_authority:
+                raise Declined("the client has no certificate")
         if event.is_one_of("georep create"):
             contents = self.model.named(event.words[2])
             if contents and (contents.damaged or contents.is_wrong):
@@ -247,6 +258,8 @@ class Administrator:
             self._placeholders.token = max(_WORD.findall(outcome.done.stdout), key=len)
         elif event.is_one_of("client certificate"):
             self.servers.clients.install_certificates(Path(event.words[-1]))
+            authority = volume_authority.find(self.state.view)
+            self._client_authority = authority.name if authority else ""
         elif event.is_one_of("volume kept", having="restore"):
             mount = self.servers.fresh_mount(event.words[2])
             self.servers.client.run(["rm", "-r", f"{mount}{RESTORED}"])

@@ -198,8 +198,8 @@ class Model:
         self.snapshots: dict[str, Promise | None] = {}
         self.origins: dict[str, str] = {}
         """The id of the volume or snapshot of which a clone was ordered, by the clone's name."""
-        self._deleted: dict[str, Promise | None] = {}
-        """The files of deleted volumes by their first brick, which a new volume can reuse."""
+        self._deleted: dict[tuple[str, ...], Promise | None] = {}
+        """The files of deleted volumes by their bricks, which a new volume can reuse."""
         self._excused: dict[str, str] = {}
 
     def observe(self) -> State:
@@ -214,7 +214,7 @@ class Model:
         for key in self.volumes.keys() - records.keys():
             contents = self.volumes[key]
             contents.unmount()
-            self._deleted[before.bricks_of(contents.record)[0]] = contents.promise()
+            self._deleted[tuple(before.bricks_of(contents.record))] = contents.promise()
             self._drop(key)
         for key, record in records.items():
             if key in self.volumes:
@@ -233,8 +233,8 @@ class Model:
     def _add(self, record: model.Volume, state: State) -> None:
         if record.origin:
             self._inherit(record, self._promise_of(self.origins[record.name]))
-        elif (first := state.bricks_of(record)[0]) in self._deleted:
-            self._inherit(record, self._deleted.pop(first))
+        elif (bricks := tuple(state.bricks_of(record))) in self._deleted:
+            self._inherit(record, self._deleted.pop(bricks))
         else:
             self.volumes[record.id] = Contents(self._sites, record, self._seed)
 
@@ -251,6 +251,10 @@ class Model:
         assert contents
         self._drop(contents.record.id)
         self._inherit(contents.record, self.snapshots[snapshot_id])
+
+    def can_reuse(self, arguments: Iterable[str]) -> bool:
+        promise = self._deleted.get(tuple(word for word in arguments if ":/" in word))
+        return promise is not None and not promise.damaged
 
     def named(self, name: str) -> Contents | None:
         return next((each for each in self.volumes.values() if each.volume == name), None)

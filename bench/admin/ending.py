@@ -27,11 +27,12 @@ PLACES = (
 )
 KEPT = {
     r"key (events|results|secret-changes)/": "the pool's recent history",
-    r"key (peers|options/global|cluster|secret-due|users/|health/)": ("the pool and its settings"),
+    r"key (peers|options/global|cluster|secret-due|health/mutes/)": ("the pool and its settings"),
     r"key (volumes|devices|quota|(bricks|leftovers|space|copies|features)/[^/]+)$": "guard keys",
     r"key features/(snapshot/settings|smart/)": "settings, and the peers' disks",
     rf"file {STATE}/(raft|wal|store)": "the store",
     rf"file {STATE}/check-after-crash": "it tells the peer whether it has crashed",
+    r"mount /proc/sys/kernel/random/boot_id": "the rig gives a server a new boot id in this way",
     r"file /var/lib/glusterd/ss_brick": "shared storage keeps the files on its bricks",
 }
 """What may exist in an empty pool although it did not in the new one, with the reason."""

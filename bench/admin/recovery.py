@@ -18,10 +18,11 @@ from bench.rig.ours import Json
 from bench.rig.pool import Done
 from bench.rig.sides import NotDone, wait_for
 from gd2raft.core import model
+from gd2raft.core.storage import devices
 from gd2raft.features.georep import records as georep
 from gd2raft.features.snapshot.records import SCHEDULES
 
-JOB_S, DRAIN_S, OPEN_FILES_S = 240.0, 240.0, 20.0
+JOB_S, DRAIN_S, DEVICE_S, OPEN_FILES_S = 240.0, 240.0, 40.0, 20.0
 HEAL_OPTIONS = ("cluster.self-heal-daemon", "cluster.disperse-self-heal-daemon")
 
 
@@ -76,6 +77,18 @@ class Recovery:
         if drained := [peer.name for peer in administrator.state.peers() if peer.drain]:
             self._await_drain()
             administrator.type("peer drain", *drained, "cancel")
+        with contextlib.suppress(NotDone):
+            wait_for(
+                "the devices are empty", lambda: not self._failed_in_use(), DEVICE_S, every=1.0
+            )
+        for name in self._failed_in_use():  # There is no new disk for what cannot move.
+            administrator.type("device set", name, "online")
+
+    def _failed_in_use(self) -> list[str]:
+        state = self._administrator.observe()
+        used = {brick.device for volume in state.volumes() for brick in volume.bricks()}
+        found = state.devices().items()
+        return [name for name, d in found if d.state is devices.State.FAILED and d.id in used]
 
     def _set_times_again(self, health: Json) -> None:
         """Follow the one piece of advice that is not a command of `gd2`."""
