@@ -31,8 +31,8 @@ PEERS = 3
 POLL_S = 0.6
 NOT_SENT, PATIENCE_S = "no peer answered", 120.0
 """On an overloaded machine, `gd2` can give up before it has sent its request."""
-NOT_ABOUT_DATA = ("LOG_LOST",)
-"""This warning stays after a peer was restored, until that daemon restarts."""
+NOT_ABOUT_DATA = ("LOG_LOST", "PROCESS_CRASHED")
+"""These warnings stay after a peer was restored, and after a process was killed several times."""
 ONLY_REPLICAS = ("cluster.data-self-heal-algorithm", "cluster.shd-max-threads")
 BRICK_DIRECTORY = "brick"
 """A brick is this directory in a directory, or btrfs subvolume, of its own."""
