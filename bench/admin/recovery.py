@@ -23,6 +23,7 @@ from gd2raft.features.georep import records as georep
 from gd2raft.features.snapshot.records import SCHEDULES
 
 JOB_S, DRAIN_S, DEVICE_S, OPEN_FILES_S = 240.0, 240.0, 40.0, 20.0
+CRASHED = "PROCESS_CRASHED"
 HEAL_OPTIONS = ("cluster.self-heal-daemon", "cluster.disperse-self-heal-daemon")
 
 
@@ -51,7 +52,7 @@ class Recovery:
         administrator.adjust_writers()
         self._open_since = None
         try:
-            Follower(self, self._set_times_again).follow()
+            Follower(self, self._before_advice).follow()
         except DeadEnd:
             self._report_dead_end()
         # The advice can have started a job.
@@ -90,9 +91,11 @@ class Recovery:
         found = state.devices().items()
         return [name for name, d in found if d.state is devices.State.FAILED and d.id in used]
 
-    def _set_times_again(self, health: Json) -> None:
-        """Follow the one piece of advice that is not a command of `gd2`."""
+    def _before_advice(self, health: Json) -> None:
+        """Follow the advice that is not a command of `gd2`, and keep a crash from being dismissed."""
         for finding in health["findings"]:
+            if finding["code"] == CRASHED and finding["severity"] != "info":
+                self._administrator.report(Failure(Check.HEALTH, f"{CRASHED}: {finding['what']}"))
             contents = self._administrator.model.named(finding["about"]["volume"])
             if finding["code"] == STUCK and contents and contents.kind.data_bricks:
                 contents.unblock_heal()
