@@ -86,6 +86,13 @@ def add(path: str, gfid: str) -> None:
         entry.touch(mode=0o000)
 
 
+def restore(path: str, gfid: str, attributes: set[str]) -> None:
+    """List a file that one of these attributes marks, unless it is listed. Raises OSError."""
+    # Self-heal clears the marks before the entry. In this order, a healed file is never listed.
+    if not os.path.lexists(f"{path}/{INDEX}/{gfid}") and is_marked(path, gfid, attributes):
+        add(path, gfid)
+
+
 def is_obsolete(path: str, gfid: str, members: frozenset[str]) -> bool:
     """Return whether a file has marks, and all of them are against bricks that have left the set."""
     try:

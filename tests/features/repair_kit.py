@@ -44,7 +44,7 @@ from gd2raft.queries.kind import Answered
 
 
 class BrickProcess:
-    """Stands in for a worker's connection to its brick."""
+    """Stands in for a worker's connection to its brick. Like a real one can, it lists no file."""
 
     def __init__(self, path: Path) -> None:
         self.path, self.brick = str(path), self
@@ -57,7 +57,6 @@ class BrickProcess:
         for name, delta in deltas.items():
             counts = struct.unpack(">iii", attribute(file, name) or bytes(12))
             os.setxattr(file, name, struct.pack(">iii", *map(int.__add__, counts, delta)))
-        heal_index.add(self.path, gfid)
 
 
 class Volume:

@@ -15,7 +15,8 @@ import pytest
 from msgspec.structs import replace
 from repair_kit import Volume, served
 
-from gd2raft.brick import bitrot, marks
+from gd2raft.brick import bitrot, heal_index, marks
+from gd2raft.brick.tree import gfid_of
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import KEPT, handle_of
 from gd2raft.features.check import repairer
@@ -57,6 +58,13 @@ def once_before(volume: Volume, kind: type, event: Callable[[], object]) -> None
             event()
 
     volume.before = before
+
+
+def test_a_repair_lists_a_file_for_self_heal_although_the_brick_does_not(volume: Volume) -> None:
+    volume.heals = False
+    volume.repair(outvoted(volume))
+    listed = [list(heal_index.listed(str(volume.root / brick))) for brick in "12"]
+    assert listed == [[gfid_of(bytes(volume.root / "1/f"))]] * 2
 
 
 def index_of(volume: Volume, brick: str) -> list[dict]:

@@ -18,8 +18,9 @@ from typing import TYPE_CHECKING, BinaryIO
 import msgspec
 import psutil
 
+from gd2raft.brick import heal_index, marks
 from gd2raft.brick.tree import Tree, hole_end
-from gd2raft.core.copies.entries import RANGE_BYTES, Summed
+from gd2raft.core.copies.entries import DIRTY, RANGE_BYTES, Summed
 from gd2raft.features.check.scan import attributes, digests, handles, requests, usage_counts
 from gd2raft.features.check.scan.changes import Changes
 from gd2raft.features.check.scan.reader import Reader
@@ -189,14 +190,19 @@ class Worker:
             case requests.Release():
                 self.session.release()
             case requests.Mark():
-                connection = self.session.connection()
-                wide = self._setup.dispersed
-                connection.wait(
-                    connection.brick.add_to_counters(request.gfid, request.deltas, wide=wide)
-                )
+                self._mark(request)
             case requests.Change():
                 return self._changes.apply(request)
         return None
+
+    def _mark(self, request: requests.Mark) -> None:
+        connection = self.session.connection()
+        wide = self._setup.dispersed
+        connection.wait(connection.brick.add_to_counters(request.gfid, request.deltas, wide=wide))
+        # A brick remembers that it has listed a file. If the entry has gone although the file is
+        # still marked, no further mark makes the brick list it again.
+        accusations = request.deltas.keys() - {marks.EC_VERSION, marks.against(DIRTY)}
+        heal_index.restore(self._setup.path, request.gfid, accusations)
 
     def _count(self, request: requests.Count) -> str:
         version = self._setup.usage_version
