@@ -124,6 +124,8 @@ def tls(config: Config) -> ssl.SSLContext | None:
 
     try:
         context = ssl.create_default_context(cafile=config.etcdcafile or None)
+        # Python 3.13 sets this flag, and then rejects a CA that a plain `openssl req -x509` made.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if config.etcdcertfile:
             context.load_cert_chain(config.etcdcertfile, config.etcdkeyfile)
     except OSError as error:  # This includes SSLError.

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from gd2raft.config import Config
+from gd2raft.peers import store_backend
 from gd2raft.store.etcd.store import EtcdStore, Settings, endpoints
 from gd2raft.store.interface import StoreError
 from tests.store.etcd_kit import T, awaited, new_pool, one
@@ -50,9 +52,14 @@ async def test_an_etcd_that_requires_certificates_works_only_with_them(
         "trusted-ca-file": files["ca"],
         "client-cert-auth": "true",
     }
-    context = ssl.create_default_context(cafile=str(files["ca"]))
+    config = Config(
+        etcdendpoints="https://localhost:2379",
+        etcdcafile=str(files["ca"]),
+        etcdcertfile=str(files["cert"]),
+        etcdkeyfile=str(files["key"]),
+    )
+    context = store_backend.tls(config)
     context.check_hostname = False
-    context.load_cert_chain(files["cert"], files["key"])
     with etcd_servers(
         tmp_path, 1, context, **{key: str(value) for key, value in flags.items()}
     ) as servers:
