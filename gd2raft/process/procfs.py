@@ -124,15 +124,6 @@ def descriptors_of(pid: int, path: str, numbers: Iterable[str] | None = None) ->
     return [number for number, name in open_files(pid, numbers).items() if name in names]
 
 
-def started_at(pid: int) -> float:
-    """Return when a process started, in epoch seconds. Raises OSError if it has exited."""
-    fields = _read(f"/proc/{pid}/stat", 1024).rpartition(b") ")[2].split()
-    if len(fields) < 20:
-        raise ProcessLookupError(f"process {pid} has exited")
-    age_s = time.clock_gettime(time.CLOCK_BOOTTIME) - int(fields[19]) / os.sysconf("SC_CLK_TCK")
-    return time.time() - age_s
-
-
 def is_suspended(pid: int) -> bool:
     """Return whether a signal or a debugger has stopped the process."""
     return _read(f"/proc/{pid}/stat", 128).rpartition(b") ")[2][:1] in (b"T", b"t")
@@ -176,6 +167,14 @@ def started_at(pid: int) -> int | None:
     """Return the clock tick of a process's start, which tells it from others with the same pid."""
     fields = _read(f"/proc/{pid}/stat", 1024).rpartition(b") ")[2].split()
     return int(fields[19]) if len(fields) > 19 else None
+
+
+def start_time(pid: int) -> float:
+    """Return when a process started, in epoch seconds. Raises OSError if it has exited."""
+    if (tick := started_at(pid)) is None:
+        raise ProcessLookupError(f"process {pid} has exited")
+    age_s = time.clock_gettime(time.CLOCK_BOOTTIME) - tick / os.sysconf("SC_CLK_TCK")
+    return time.time() - age_s
 
 
 def arguments_of(pid: int) -> list[str]:

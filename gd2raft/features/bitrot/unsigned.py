@@ -155,7 +155,7 @@ class Watch:
             return stored
         progress = self._bricks.setdefault(key, Progress(signed_at=stored.since if stored else 0.0))
         # Older files wait for the slow crawl with which every signer begins.
-        since = max(procfs.started_at(signer.pid), procfs.started_at(server.pid))
+        since = max(procfs.start_time(signer.pid), procfs.start_time(server.pid))
         arguments = brick.path, server.pid, list(progress.waiting), progress.searched_to, since
         files, in_use, progress.searched_to = await context.disks.run(
             brick.path, _look, *arguments, timeout_s=DISK_S
