@@ -165,7 +165,14 @@ def test_a_link_file_that_holds_data_is_a_possible_last_copy() -> None:
     assert ("promote", (2, 3)) in outcome(judge(found, Choice(frozenset({2}))))
     assert outcome(judge(two_sets(pointer, None))) == ("lost", "")
     assert outcome(judge(two_sets(pointer, GOOD))) == []
-    assert outcome(judge(two_sets(pointer.but(placement="s0"), GOOD)))[0] == ("remove", (0, 1))
+
+
+@pytest.mark.parametrize("named", ["s0", "s2"], ids=["its own set", "no set"])
+def test_a_link_file_from_before_the_sets_were_renumbered_is_no_damage(named: str) -> None:
+    pointer = Copy(b"", mode=LINK_FILE, placement=named)
+    assert outcome(judge(two_sets(pointer, GOOD))) == []
+    of_another_file = pointer.but(gfid="h", linked_as="h")
+    assert outcome(judge(two_sets(of_another_file, GOOD)))[0] == ("remove", (0, 1))
 
 
 def test_only_an_exact_duplicate_in_another_set_is_removed_without_a_choice() -> None:

@@ -39,8 +39,13 @@ def judge(
             detail = "the file exists in several subvolumes"
         return Spread("duplicate", detail, tuple(real))
     targets = {(subvolumes[set_index], entry.gfid): entry for set_index, entry in real.items()}
+    gfids = {entry.gfid for entry in real.values()}
     stale = []
     for set_index, link in links.items():
+        # The commit of a shrink renumbers the sets, so empty link files can name the wrong one. A
+        # client then searches all sets for the file, and corrects the link file.
+        if link.gfid in gfids and set_index not in filled:
+            continue
         target = targets.get((link.placement, link.gfid))
         if target is None or (set_index in filled and link.size > target.size):
             stale.append(set_index)
