@@ -8,8 +8,8 @@ from collections.abc import Collection, Hashable, Mapping, Sequence
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies import parity
-from gd2raft.core.copies.entries import CHUNK_BYTES, UNREADABLE, SetShape
+from gd2raft.core.copies import parity, range_digests
+from gd2raft.core.copies.entries import CHUNK_BYTES, SetShape
 
 Pairs = frozenset[tuple[int, int]]
 
@@ -79,19 +79,16 @@ def outvoted(values: Mapping[int, Hashable], quorum: int) -> frozenset[int] | No
 
 
 def agree(shape: SetShape, digests: Mapping[int, str]) -> bool:
-    """Return whether the digests of a range show no difference. A digest has the form LENGTH:HEX."""
-    if UNREADABLE in digests.values():
-        return False
-    if shape.kind != "disperse":
-        return len(set(digests.values())) <= 1
-    same_length = len(set(map(_length, digests.values()))) <= 1
-    return same_length and parity.fit(sorted(digests), _sums(digests), shape.fragments)
+    """Return whether the digests of a range show no difference."""
+    return range_digests.agree(digests, shape.fragments if shape.is_dispersed else None)
 
 
 def piece_ends(shape: SetShape, digests: Mapping[int, str]) -> list[int]:
     """Return where to cut a range, so that every copy has each piece either whole or not at all."""
     unit = CHUNK_BYTES if shape.kind == "disperse" else 1
-    return sorted({_length(digest) // unit * unit for digest in digests.values()} - {0})
+    return sorted(
+        {range_digests.length_of(digest) // unit * unit for digest in digests.values()} - {0}
+    )
 
 
 def vote(
@@ -101,7 +98,7 @@ def vote(
 
     `pieces` are those of the readable copies, cut at piece_ends().
     """
-    lengths = {brick: _length(digests[brick]) for brick in pieces}
+    lengths = {brick: range_digests.length_of(digests[brick]) for brick in pieces}
     wrong = outvoted(lengths, shape.quorum(data=True))
     not_outvoted = lengths.keys() - (wrong or ())
     right_length = max((lengths[brick] for brick in not_outvoted), default=0)
@@ -138,7 +135,7 @@ def _wrong_pieces(shape: SetShape, digests: Mapping[int, str]) -> frozenset[int]
         return frozenset()
     if shape.kind != "disperse":
         return outvoted(digests, shape.quorum(data=True))
-    sums = _sums(digests)
+    sums = range_digests.sums_of(digests)
     # Any `fragments` values fit a polynomial, so a proof needs at least one more.
     for count in range(len(sums) - 1, shape.fragments, -1):
         groups = itertools.combinations(sorted(sums), count)
@@ -168,11 +165,3 @@ def _zeros(shape: SetShape, held: Mapping[int, Piece], bad: Collection[int]) -> 
     common = [min(counts) for counts in zip(*(held[brick].zeros for brick in good), strict=False)]
     erased = [brick for brick in bad if erases(common, brick, CHUNK_BYTES)]
     return frozenset(itertools.product(good, erased))
-
-
-def _length(digest: str) -> int:
-    return 0 if digest == UNREADABLE else int(digest.partition(":")[0] or "0")
-
-
-def _sums(digests: Mapping[int, str]) -> dict[int, int]:
-    return {brick: int(digest.partition(":")[2] or "0", 16) for brick, digest in digests.items()}

@@ -1,4 +1,4 @@
-"""Which extended attributes belong to a file and which to one brick, and how they are copied."""
+"""Reads the attributes of a copy, and gives another copy those that belong to the file."""
 
 from __future__ import annotations
 
@@ -7,32 +7,18 @@ import os
 import stat
 from collections.abc import Iterable
 
-from gd2raft.brick.marks import AFR, EC, EC_CONFIG, EC_SIZE, EC_VERSION, LINK_TO
+from gd2raft.brick.marks import EC_CONFIG, EC_SIZE, EC_VERSION, LINK_TO
+from gd2raft.brick.shared_attributes import LAYOUT, is_compared
 from gd2raft.brick.tree import attribute
 from gd2raft.features.check.scan import usage_counts
 from gd2raft.features.check.scan.requests import Attributes
 
-LAYOUT = "trusted.glusterfs.dht"
-SHARD = "trusted.glusterfs.shard."
-BIT_ROT = "trusted.bit-rot."
-_USERS = ("user.", "system.posix_acl_", "security.capability", "security.NTACL", "trusted.")
-_PRIVATE = (
-    *("trusted.gfid", "trusted.pgfid.", "trusted.glusterfs.", AFR, EC, BIT_ROT),
-    *("trusted.distribute.", "trusted.tier.", "trusted.gd2.", "trusted.SGI_", "trusted.io-stats"),
-    *("trusted.reten_state", "trusted.start_time", "trusted.worm_file"),
-    *("trusted.replace-brick", "trusted.add-brick"),
-)
 _PLACEMENT = (LAYOUT, LINK_TO, EC_CONFIG)
 _OF_NEW_COPIES = (
     *("trusted.glusterfs.dht.mds", "trusted.glusterfs.mdata", f"{usage_counts.PREFIX}limit-"),
     *("trusted.reten_state", "trusted.start_time", "trusted.worm_file", "security.selinux"),
 )
 _VERSIONS = (EC_VERSION, EC_SIZE)
-
-
-def is_compared(key: str) -> bool:
-    """Return whether an extended attribute must be equal on all copies."""
-    return key.startswith(SHARD) or (key.startswith(_USERS) and not key.startswith(_PRIVATE))
 
 
 def _is_shared(key: str) -> bool:

@@ -17,6 +17,7 @@ from collections.abc import Callable, Collection, Iterator
 import msgspec
 
 from gd2raft.brick.marks import AFR, LINK_TO
+from gd2raft.brick.shared_attributes import BIT_ROT
 from gd2raft.brick.tree import GFID, GFID2PATH, Tree, gfid_of, status_of
 from gd2raft.core.copies.entries import RANGE_BYTES, readable
 from gd2raft.features.check.scan import (
@@ -27,7 +28,6 @@ from gd2raft.features.check.scan import (
     links,
     usage_counts,
 )
-from gd2raft.features.check.scan.attributes import BIT_ROT
 from gd2raft.features.check.scan.directories import Refresh
 from gd2raft.features.check.scan.keeping import Keeper
 from gd2raft.features.check.scan.reader import Reader

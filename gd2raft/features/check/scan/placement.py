@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from gd2raft.brick import name_hash
+from gd2raft.brick.shared_attributes import LAYOUT
 from gd2raft.brick.tree import Tree, attribute
-from gd2raft.features.check.scan.attributes import LAYOUT
 from gd2raft.features.check.scan.requests import Setup
 
 COMMIT_HASH = "trusted.glusterfs.dht.commithash"

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from gd2raft.brick import marks
 from gd2raft.brick.bitrot import BAD_FILE
 from gd2raft.brick.marks import AFR, EC, EC_CONFIG, EC_VERSION, LINK_TO
+from gd2raft.brick.shared_attributes import LAYOUT, is_compared
 from gd2raft.brick.tree import (
     GONE,
     Tree,
@@ -40,7 +41,6 @@ from gd2raft.core.copies.entries import (
 from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.features.check.scan import digests, flags, handles, usage_counts
-from gd2raft.features.check.scan.attributes import LAYOUT, is_compared
 from gd2raft.features.check.scan.placement import Placement, read_placement
 from gd2raft.features.check.scan.requests import CHANGED, Busy, ListPage, Page, Setup
 

@@ -1,0 +1,41 @@
+"""Tells the attributes that all copies of a file share from those that belong to one brick."""
+
+from __future__ import annotations
+
+import os
+import stat
+
+import xxhash
+
+from gd2raft.brick.marks import AFR, EC, LINK_TO
+from gd2raft.brick.tree import attribute
+
+LAYOUT = "trusted.glusterfs.dht"
+SHARD = "trusted.glusterfs.shard."
+RECORDED_TIMES = "trusted.glusterfs.mdata"
+BIT_ROT = "trusted.bit-rot."
+_USERS = ("user.", "system.posix_acl_", "security.capability", "security.NTACL", "trusted.")
+_PRIVATE = (
+    *("trusted.gfid", "trusted.pgfid.", "trusted.glusterfs.", AFR, EC, BIT_ROT),
+    *("trusted.distribute.", "trusted.tier.", "trusted.gd2.", "trusted.SGI_", "trusted.io-stats"),
+    *("trusted.reten_state", "trusted.start_time", "trusted.worm_file"),
+    *("trusted.replace-brick", "trusted.add-brick"),
+)
+
+
+def is_compared(key: str) -> bool:
+    """Return whether an extended attribute must be equal on all copies."""
+    return key.startswith(SHARD) or (key.startswith(_USERS) and not key.startswith(_PRIVATE))
+
+
+def digest(file: bytes, status: os.stat_result) -> str:
+    """Return a digest of a copy's mode, owner, shared attributes and placement. Raises OSError."""
+    values: list[object] = [status.st_mode, status.st_uid, status.st_gid, status.st_rdev]
+    if stat.S_ISLNK(status.st_mode):
+        values.append(os.readlink(file))
+    for key in sorted(os.listxattr(file, follow_symlinks=False)):
+        if is_compared(key) or key == LINK_TO:
+            values.append((os.fsencode(key), attribute(file, key)))
+        elif key == LAYOUT:
+            values.append(attribute(file, key)[8:16])  # This is the directory's hash range.
+    return xxhash.xxh3_64_hexdigest(repr(values).encode())
