@@ -1,4 +1,4 @@
-"""Writes self-heal's pending marks directly on a brick's root. All functions block."""
+"""Writes self-heal's pending marks directly on a brick. All functions block."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from pathlib import Path
 
 from gd2raft.brick import heal_index
 from gd2raft.brick.marks import AFR_DIRTY, EC_DIRTY, against
+from gd2raft.brick.tree import attribute
 from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.durable_files import sync_directory
@@ -47,6 +48,20 @@ def unmark(brick: str, clients: Iterable[str]) -> None:
         except OSError as error:
             if error.errno != errno.ENODATA:
                 raise
+
+
+def withdraw_all(brick: str, clients: Iterable[str]) -> None:
+    """Remove the marks against the named clients from all files that await self-heal.
+
+    The brick must be stopped. Raises OSError.
+    """
+    attributes = {against(client) for client in clients}
+    for gfid in (ROOT_GFID, *heal_index.listed(brick)):
+        with contextlib.suppress(*heal_index.GONE):
+            file = heal_index.file_of(brick, gfid)
+            for name in attributes.intersection(os.listxattr(file, follow_symlinks=False)):
+                if any(attribute(file, name)):
+                    os.removexattr(file, name, follow_symlinks=False)
 
 
 def mark_empty(brick: str) -> None:

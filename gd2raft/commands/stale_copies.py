@@ -14,6 +14,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import View
 from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.volumes.copy_comparison import Member
+from gd2raft.core.volumes.option_values import truth
 
 NEW_SET = (
     "move the directory of the outdated brick away and repeat the command, so that self-heal fills "
@@ -62,6 +63,7 @@ def member_of(
     returning: bool,
     successor: str = "",
 ) -> Member:
+    position = volume.subvol_of(brick).bricks.index(brick)
     return Member(
         peer_id=successor if returning and successor else brick.peer_id,
         path=brick.path,
@@ -69,4 +71,6 @@ def member_of(
         client=volume.pending_name(brick),
         arbiter=brick.type is model.BrickType.ARBITER,
         returning=returning,
+        fragment=position if volume.kind == "disperse" else None,
+        records_times=truth(volume.options.get("features.ctime", "on")) is True,
     )

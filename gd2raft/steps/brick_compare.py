@@ -4,8 +4,10 @@ The step compares the bricks page by page (core/volumes/copy_comparison.py) to t
 a walk (walking.py). Every brick that could be read at the start must be read to the end, so that no
 brick is accepted on a partial look.
 
+The same walk decides whether a rolled-back brick may start (daemon/controllers/reverted_bricks.py).
+
 The volume check cannot do this. It needs the bricks' processes for its locks, and these directories
-have none, because they are not bricks yet.
+have none.
 """
 
 from __future__ import annotations
@@ -13,8 +15,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import posixpath
+import time
 import uuid
-from collections.abc import Awaitable, Callable, Collection, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable
 from functools import partial
 from typing import Any
 
@@ -22,14 +25,18 @@ import msgspec
 from msgspec.structs import replace
 
 from gd2raft.commands.step_kinds import COMPARE_BRICKS, CompareBricks
-from gd2raft.core.volumes import copy_comparison
+from gd2raft.core.volumes import content_comparison, copy_comparison
+from gd2raft.core.volumes.content_comparison import BY_TIMES, Depth, Readings, Span
 from gd2raft.core.volumes.copy_comparison import Difference, Listing, Listings, Member
 from gd2raft.gluster.evidence import brick_listing
 from gd2raft.healing.marking import REPLICA_ROOT, Marking
+from gd2raft.queries.kind import Sender
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, StepRefused
 from gd2raft.steps.walking import Pieces, Progress, Walker
 
 CONFIRM_PATHS_MAX = 100
+PIECE_S = 1.0
+"""The reading of contents reports its position this often."""
 
 Read = Callable[..., Awaitable[Listings]]
 """Lists the bricks of a set. It takes the arguments of the query brick-listing."""
@@ -39,19 +46,31 @@ class _Unreadable(StepFailed):
     """A brick's peer or disk does not answer at the moment."""
 
 
+class Differs(StepRefused):
+    def __init__(self, message: str, hint: str, difference: Difference) -> None:
+        super().__init__(message, hint=hint)
+        self.difference = difference
+
+
 class Position(msgspec.Struct, frozen=True):
-    """`bricks` holds the compared bricks with their identities. `after` is None at the end."""
+    """`bricks` holds the compared bricks with their identities. `after` is None at the end.
+
+    `reading` is the part of a file on the next page at which the reading of contents continues.
+    """
 
     bricks: list[tuple[Member, str]]
     blank: list[Member] = []
     after: str | None = "/"
+    reading: Span | None = None
 
     @property
     def text(self) -> str:
         return msgspec.json.encode(self).decode()
 
 
-async def compare(context: StepContext, arguments: CompareBricks, position: str) -> Pieces:
+async def compare(
+    context: Sender, arguments: CompareBricks, position: str, depth: Depth = BY_TIMES
+) -> Pieces:
     walk, waiting, ended = uuid.uuid4().hex, "", False
     if position:
         at, first = msgspec.json.decode(position, type=Position), None
@@ -64,7 +83,13 @@ async def compare(context: StepContext, arguments: CompareBricks, position: str)
         try:
             if waiting:  # Spare the other disks until all bricks answer again.
                 await read(paths=["/"])
-            (at, entries), waiting = await _next_page(read, arguments, at, pages), ""
+            waiting = ""
+            entries = 0
+            async for reached, compared in _next_page(read, arguments, depth, at, pages):
+                at = reached
+                entries += compared
+                if at.reading is not None:
+                    yield Progress(at.text)
         except _Unreadable as error:
             waiting = str(error)
             yield Progress(at.text, waiting=waiting)
@@ -79,16 +104,16 @@ async def compare(context: StepContext, arguments: CompareBricks, position: str)
 async def undo(context: StepContext, arguments: CompareBricks) -> Facts:
     if arguments.fill_blank and context.view().volume(arguments.volume) is None:
         with contextlib.suppress(StepFailed):  # Marks against a blank brick endanger no data.
-            pages, _ = await _read(context, arguments.members)
+            pages, _ = await listings(context, arguments.members)
             blank = [m for m in arguments.members if m not in pages or pages[m].blank]
             for source in (member for member in pages if member not in blank):
                 await _mark(context, source, blank, remove=True)
     return {}
 
 
-async def _first_pages(context: StepContext, members: list[Member], walk: str) -> Listings:
+async def _first_pages(context: Sender, members: list[Member], walk: str) -> Listings:
     """Choose the bricks. One that is already in the set is left out if it cannot be read now."""
-    found, errors = await _read(context, members, walk=walk)
+    found, errors = await listings(context, members, walk=walk)
     for member, error in errors.items():
         if member.returning:
             raise error
@@ -100,24 +125,81 @@ def _identity(member: Member, listing: Listing) -> str:
 
 
 async def _next_page(
-    read: Read, arguments: CompareBricks, at: Position, pages: Listings | None
-) -> tuple[Position, int]:
-    """Compare one page, and return the new position and the number of entries."""
+    read: Read, arguments: CompareBricks, depth: Depth, at: Position, pages: Listings | None
+) -> AsyncIterator[tuple[Position, int]]:
+    """Compare one page. Yield the positions within it, and then its end and its number of entries."""
     if at.after is None:  # This confirms that the bricks are still those that were compared.
         await read(paths=["/"])
-        return at, 0
-    pages = pages or await read(after=at.after)
+        return
+    compared = [member for member, _ in at.bricks if copy_comparison.is_compared(member)]
+    pages = pages or await read(after=at.after, only=compared)
     # An arbiter cannot fill the other bricks.
     if at.after == "/" and not all(m.arbiter or page.blank for m, page in pages.items()):
         at = replace(at, blank=[member for member, page in pages.items() if page.blank])
-    pages = {member: page for member, page in pages.items() if member not in at.blank}
+    pages = {member: pages[member] for member in compared if member not in at.blank}
     if len(pages) < 2 or not any(member.returning for member in pages):
-        return replace(at, after=None), 0
-    if (difference := await difference_in(partial(read, only=pages), pages)) is not None:
+        yield replace(at, after=None), 0
+        return
+    has_old_daemon = not all(page.reads_spans for page in pages.values())
+    read_entries = partial(read, only=pages, digests=has_old_daemon)
+    difference = await difference_in(read_entries, pages)
+    # A command that accepts a brick marks its root for self-heal. A rolled-back one merely starts.
+    if difference is None and at.after == "/" and any(member.rolled_back for member in pages):
+        difference = await confirm(read_entries, ["/"])
+    if difference is not None:
         raise _refusal(arguments, difference)
+    async for rest in _compare_contents(read, arguments, depth, at, pages):
+        yield replace(at, reading=rest), 0
     end = copy_comparison.common_end(pages)
     covered = (p for p in pages.values() if end is None or next(reversed(p.entries), "") == end)
-    return replace(at, after=end), max(len(page.entries) for page in covered)
+    yield replace(at, after=end, reading=None), max(len(page.entries) for page in covered)
+
+
+async def _compare_contents(
+    read: Read, arguments: CompareBricks, depth: Depth, at: Position, pages: Listings
+) -> AsyncIterator[Span]:
+    """Read the files of a page, and yield at intervals where to continue. Raises Differs."""
+    files = content_comparison.files_to_read(pages, every_file=depth.every_file)
+    if at.reading is not None:
+        files = _files_from(at.reading, files)
+    pairs = content_comparison.data_pairs(pages)
+    helpers = [member for member, _ in at.bricks if not copy_comparison.is_compared(member)]
+    # The arbiter has no data, but its marks count.
+    members = [member for member, page in pages.items() if page.reads_spans] + helpers
+    due = time.monotonic() + PIECE_S
+
+    async def read_spans(spans: list[Span]) -> list[Readings]:
+        found = await read(only=members, spans=spans)
+        return [{m: found[m].readings[number] for m in found} for number in range(len(spans))]
+
+    def open_pairs(readings: Readings) -> list[tuple[Member, Member]]:
+        return [pair for pair in pairs if not content_comparison.is_healed_anyway(readings, *pair)]
+
+    def differing(readings: Readings) -> list[tuple[Member, Member]]:
+        differ = partial(content_comparison.differ, readings, fragments=depth.fragments)
+        return [pair for pair in open_pairs(readings) if differ(*pair)]
+
+    while files:
+        spans = content_comparison.next_spans(files)
+        rests = []
+        for file, span, readings in zip(files, spans, await read_spans(spans), strict=False):
+            # Clients may be writing, so a difference counts only if a second reading has it too.
+            if differing(readings) and (lasting := differing((await read_spans([span]))[0])):
+                one, other = lasting[0]
+                path = content_comparison.path_on(pages[other], span)
+                raise _refusal(arguments, Difference(path, one, other))
+            if open_pairs(readings) and (rest := content_comparison.rest_of(file, span, readings)):
+                rests.append(rest)
+        files = rests + files[len(spans) :]
+        if files and time.monotonic() >= due:
+            yield files[0]
+            due = time.monotonic() + PIECE_S
+
+
+def _files_from(first: Span, files: list[Span]) -> list[Span]:
+    start = copy_comparison.position(first.path)
+    later = [file for file in files if copy_comparison.position(file.path) > start]
+    return [first, *later]
 
 
 async def difference_in(read: Read, pages: Listings) -> Difference | None:
@@ -168,14 +250,14 @@ def _misplaced(found: Listings, paths: Collection[str]) -> list[dict[str, str]]:
 
 
 async def _read_all(
-    context: StepContext,
+    context: Sender,
     identities: dict[Member, str],
     *,
     only: Iterable[Member] = (),
     **wanted: Any,
 ) -> Listings:
     """List the compared bricks, or raise StepFailed if any is unreadable or has been exchanged."""
-    found, errors = await _read(context, only or identities, **wanted)
+    found, errors = await listings(context, only or identities, **wanted)
     for error in errors.values():
         raise error
     for member, listing in found.items():
@@ -188,8 +270,8 @@ async def _read_all(
     return found
 
 
-async def _read(
-    context: StepContext, members: Iterable[Member], **wanted: Any
+async def listings(
+    context: Sender, members: Iterable[Member], **wanted: Any
 ) -> tuple[Listings, dict[Member, StepFailed]]:
     """Return the listings of the bricks that can be read, and the errors of the others."""
     found, errors = {}, {}
@@ -214,7 +296,7 @@ async def _read(
 
 
 async def _mark(
-    context: StepContext,
+    context: Sender,
     source: Member,
     blank: list[Member],
     *,
@@ -231,10 +313,11 @@ def _refusal(arguments: CompareBricks, difference: Difference) -> StepFailed:
     path = difference.path.encode("latin-1").decode(errors="replace")
     one, other = difference.returning.name, difference.other.name
     stale = f"one of {one} and {other}" if difference.other.returning else f"brick {one}"
-    return StepRefused(
+    return Differs(
         f"{stale} holds a stale copy of volume {arguments.volume}: {path!r} differs between {one} "
         f"and {other}, and self-heal has no record of that, so clients would read old data",
-        hint=f"{arguments.remedy}; force does not skip this check",
+        f"{arguments.remedy}; force does not skip this check",
+        difference,
     )
 
 

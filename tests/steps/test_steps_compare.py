@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
+import struct
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ import msgspec
 import pytest
 
 from gd2raft.brick.pending_marks import PENDING
+from gd2raft.brick.shared_attributes import RECORDED_TIMES
 from gd2raft.commands.step_kinds import CompareBricks
 from gd2raft.core.volumes.brick_layout import STAMP
 from gd2raft.core.volumes.copy_comparison import Member
@@ -138,3 +140,66 @@ def test_a_large_directory_is_not_read_again_for_each_page(
     monkeypatch.setattr(os, "scandir", lambda path: read.append(path) or scandir(path))
     compare(*bricks)
     assert read.count(os.fsencode(bricks[0] / "a/b")) == 1
+
+
+def test_an_overwritten_image_is_refused_whatever_its_size_and_times(
+    bricks: tuple[Path, Path],
+) -> None:
+    for brick, last in zip(bricks, (b"new", b"old"), strict=True):
+        with (brick / "image").open("wb") as image:
+            image.write(b"start")
+            image.seek(1 << 40)
+            image.write(last)
+        os.utime(brick / "image", (1000, 1000))
+    with pytest.raises(StepFailed, match="'/image' differs"):
+        compare(*bricks)
+
+
+def test_the_reading_of_a_large_file_continues_where_it_has_stopped(
+    bricks: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(brick_compare, "PIECE_S", 0.0)
+    monkeypatch.setattr(brick_compare.content_comparison, "RANGES_AT_ONCE", 1)
+    for brick in bricks:
+        (brick / "image").write_bytes(b"x" * (3 << 20))
+    whole = compare(*bricks)
+    assert sum('"/image","",' in progress.position for progress in whole) >= 2
+    assert [one_page(*bricks, progress.position) for progress in whole[:-1]] == whole[1:]
+
+
+@pytest.mark.root
+def test_only_the_times_that_clients_record_spare_the_reading_of_a_file(
+    bricks: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    read, read_span = set(), brick_listing.read_span
+    monkeypatch.setattr(
+        brick_listing, "read_span", lambda at, span: read.add(span.path) or read_span(at, span)
+    )
+    for changed_s, brick in enumerate(bricks):
+        os.setxattr(brick / "m", RECORDED_TIMES, struct.pack(">17x6Q", 1, 0, 1, 0, changed_s, 0))
+        os.setxattr(brick / "a.b", RECORDED_TIMES, struct.pack(">17x6Q", changed_s, 0, 1, 0, 0, 0))
+    compare(*bricks)
+    assert "/m" not in read and {"/a.b", "/a/z"} <= read
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("name", ["m", "a/b"])
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda file: file.chmod(0o700),
+        lambda file: os.chown(file, 7, 7),
+        lambda file: os.setxattr(file, "user.colour", b"red"),
+    ],
+    ids=["chmod", "chown", "setxattr"],
+)
+def test_a_missed_attribute_is_refused_unless_it_is_marked_as_such(
+    bricks: tuple[Path, Path], name: str, change
+) -> None:
+    file = bricks[0] / name
+    change(file)
+    os.setxattr(file, "trusted.afr.back", struct.pack(">III", 1, 0, 1))
+    with pytest.raises(StepFailed, match=f"'/{name}' differs"):
+        compare(*bricks)
+    os.setxattr(file, "trusted.afr.back", struct.pack(">III", 0, 1, 0))
+    compare(*bricks)

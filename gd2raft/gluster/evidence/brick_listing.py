@@ -13,15 +13,19 @@ import os
 import stat
 import struct
 import time
+import uuid
 from pathlib import Path
 
 import msgspec
 
-from gd2raft.brick import heal_index, marks, ordered_walk
+from gd2raft.brick import heal_index, marks, ordered_walk, ranges, shared_attributes
 from gd2raft.brick.ordered_walk import Directories
-from gd2raft.brick.tree import attribute, gfid_of, status_of
+from gd2raft.brick.shared_attributes import RECORDED_TIMES
+from gd2raft.brick.tree import GFID, attribute, gfid_of, hole_end, status_of
+from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import NAME_INDEX, STAMP, handle_of, is_internal
-from gd2raft.core.volumes.copy_comparison import Entry, Listing
+from gd2raft.core.volumes.content_comparison import Span
+from gd2raft.core.volumes.copy_comparison import Entry, Listing, Reading
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
 from gd2raft.process.disk_calls import DISKS
@@ -31,14 +35,16 @@ PAGE_PATH_BYTES_MAX = 100_000
 READ_S, DISK_S, IDLE_S = 2.0, 8.0, 60.0
 DIGEST_BYTES_MAX = 64 << 20
 CTIME_TIMES = struct.Struct(">17x16xQQ")
-"""The modification time in trusted.glusterfs.mdata, which is the same on all current copies."""
+"""The modification time in RECORDED_TIMES, which is the same on all current copies."""
+CHANGE_AND_WRITE_TIMES = slice(17, 49)
 
 
 class ListingQuery(msgspec.Struct, frozen=True, kw_only=True):
-    """Requests the entries `paths` with digests, or else the page that follows the path `after`.
+    """Requests the `spans`, the entries `paths`, or else the page that follows the path `after`.
 
     gfids: The paths to find by gfid, wherever this brick has them. This includes their children.
     walk: Identifies the comparison, whose pages read each directory only once.
+    digests: Add the digests of whole files to `paths`, for a comparison with a daemon up to 1.3.0.
     """
 
     brick: str
@@ -46,6 +52,8 @@ class ListingQuery(msgspec.Struct, frozen=True, kw_only=True):
     paths: list[str] = []
     gfids: dict[str, Gfid] = {}
     walk: str = ""
+    spans: list[Span] = []
+    digests: bool = True
 
 
 _walks: dict[tuple[str, str], tuple[Directories, asyncio.TimerHandle]] = {}
@@ -79,12 +87,37 @@ LIST = DiskQuery("brick-listing", read, ListingQuery)
 
 def _list(known: Directories, wanted: ListingQuery) -> Listing:
     if not wanted.walk:
-        return _chosen(wanted) if wanted.paths else _page(known, wanted)
+        return _answer(known, wanted)
     identity, generation = _identify(wanted.brick)
-    found = _chosen(wanted) if wanted.paths else _page(known, wanted)
+    found = _answer(known, wanted)
     if _identify(wanted.brick)[0] != identity:
         return Listing(fault="its directory was exchanged")
     return msgspec.structs.replace(found, identity=identity, generation=generation)
+
+
+def _answer(known: Directories, wanted: ListingQuery) -> Listing:
+    if wanted.spans:
+        found = Listing(readings=[read_span(wanted.brick, span) for span in wanted.spans])
+    else:
+        found = _chosen(wanted) if wanted.paths else _page(known, wanted)
+    return msgspec.structs.replace(found, reads_spans=True)
+
+
+def read_span(brick: str, span: Span) -> Reading:
+    """Read a part of a file, under whichever name the brick has it. This blocks and raises OSError."""
+    file = os.fsencode(brick) + span.path.encode("latin-1")
+    with contextlib.suppress(FileNotFoundError, NotADirectoryError):
+        is_named = status_of(file) and attribute(file, GFID).hex() in ("", span.gfid)
+        if len(span.gfid) == 32 and not is_named:
+            file = os.fsencode(f"{brick}/{handle_of(str(uuid.UUID(span.gfid)))}")
+        with ranges.reading(file) as opened:
+            if opened is not None:
+                is_fragment = bool(attribute(opened, marks.EC_VERSION))
+                offsets = range(span.offset, span.end, RANGE_BYTES)
+                digests = [ranges.digest_range(opened, at, fragment=is_fragment) for at in offsets]
+                next_data = hole_end(opened, span.end)
+                return Reading(_entry(brick, file, digest=False), digests, next_data)
+    return Reading()
 
 
 def _identify(brick: str) -> tuple[str, str]:
@@ -103,7 +136,7 @@ def _page(known: Directories, wanted: ListingQuery) -> Listing:
     served = os.path.lexists(f"{wanted.brick}/{handle_of(ROOT_GFID)}")
     os.stat(root)
     for path, _ in ordered_walk.paths(root, wanted.after, is_skipped=is_internal, known=known):
-        if (entry := _entry(root + path.encode("latin-1"), digest=False)) is None:
+        if (entry := _entry(wanted.brick, root + path.encode("latin-1"), digest=False)) is None:
             continue
         entries[path] = entry
         path_bytes += len(path)
@@ -118,7 +151,8 @@ def _chosen(wanted: ListingQuery) -> Listing:
     for path in wanted.paths:
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
             file = _located(wanted, path)
-            if entry := _entry(file, digest=time.monotonic() < deadline):
+            digest = wanted.digests and time.monotonic() < deadline
+            if entry := _entry(wanted.brick, file, digest=digest):
                 found.entries[path] = entry
             if _is_unrecorded(wanted.brick, file):
                 found.unrecorded.append(path)
@@ -141,25 +175,41 @@ def _is_unrecorded(brick: str, file: bytes) -> bool:
     return os.path.isdir(record) and not os.path.lexists(os.path.join(record, name))
 
 
-def _entry(file: bytes, *, digest: bool) -> Entry | None:
+def _entry(brick: str, file: bytes, *, digest: bool) -> Entry | None:
     """Describe a file, or return None if it is missing.
 
     The marks are read last, so that they cover any write that the other fields reflect.
     """
     try:
         status = os.lstat(file)
-        entry = Entry(stat.S_IFMT(status.st_mode), attribute(file, "trusted.gfid").hex())
+        gfid = attribute(file, GFID).hex()
+        entry = Entry(
+            stat.S_IFMT(status.st_mode),
+            gfid,
+            attributes=shared_attributes.digest(file, status),
+            linked=_is_linked(brick, gfid, status),
+            versions=marks.fragment_version(file),
+        )
         if stat.S_ISREG(status.st_mode):
             entry = _with_data(entry, file, status, digest=digest)
-        return msgspec.structs.replace(entry, marks=tuple(marks.read(file)))
+        counts = marks.read(file)
+        return msgspec.structs.replace(entry, marks=tuple(counts), counts=counts)
     except (FileNotFoundError, NotADirectoryError):
         return None
 
 
+def _is_linked(brick: str, gfid: str, status: os.stat_result) -> bool:
+    handle = status_of(f"{brick}/{handle_of(str(uuid.UUID(gfid)))}") if len(gfid) == 32 else None
+    if handle is None:
+        return False
+    return stat.S_ISDIR(status.st_mode) or handle.st_ino == status.st_ino
+
+
 def _with_data(entry: Entry, file: bytes, status: os.stat_result, *, digest: bool) -> Entry:
     modified = status.st_mtime
+    times = attribute(file, RECORDED_TIMES)
     with contextlib.suppress(struct.error):
-        seconds, nanoseconds = CTIME_TIMES.unpack_from(attribute(file, "trusted.glusterfs.mdata"))
+        seconds, nanoseconds = CTIME_TIMES.unpack_from(times)
         modified = seconds + nanoseconds / 1e9
     version = attribute(file, marks.EC_VERSION).hex()
     readable = digest and not version and status.st_size <= DIGEST_BYTES_MAX
@@ -169,6 +219,8 @@ def _with_data(entry: Entry, file: bytes, status: os.stat_result, *, digest: boo
         modified=modified,
         version=version,
         digest=_digest(file) if readable else "",
+        recorded=times[CHANGE_AND_WRITE_TIMES].hex(),
+        written=status.st_mtime,
     )
 
 
