@@ -397,6 +397,12 @@ SET_ASIDE = StepKind(
     timeout_s=60,
     left="the files of brick {path} may still be in its directory .glusterfs/stale/{name}",
 )
+PURGE_OLD_FILES = StepKind(
+    "brick.purge",
+    HoldBrick,
+    timeout_s=40,
+    missed="the old files of brick {path} were not deleted; repeat the command",
+)
 BRICK_CURRENT = StepKind("brick.current", HoldBrick, undoable=True, timeout_s=40, traceless=True)
 INHERIT_BRICK = StepKind("brick.inherit", InheritBrick, undoable=True, timeout_s=40, traceless=True)
 ADOPT_BRICK = StepKind("brick.adopt", AdoptBrick, undoable=True, timeout_s=40, traceless=True)

@@ -1,7 +1,8 @@
 """volume reset-brick refill: set a brick's files aside, and let self-heal fill it again.
 
 This is the repair for a brick that was rolled back. The old files stay on the brick's disk until
-an administrator deletes them.
+an administrator purges them. If the disk is too small for both copies, the daemon first deletes
+those that equal a current copy (daemon/controllers/old_files.py).
 """
 
 from __future__ import annotations

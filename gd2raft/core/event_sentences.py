@@ -136,6 +136,7 @@ ACTIONS: Mapping[str, Action] = {
     "VOLUME_REMOVE_BRICK_START": Action("the removal of bricks from volume {volume}", "started"),
     "VOLUME_REMOVE_BRICK_STOP": Action("the removal of bricks from volume {volume}", "stopped"),
     "VOLUME_RESET": Action("options of volume {volume}", "reset", plural=True),
+    "VOLUME_RESET_BRICK_PURGE": Action(_BRICK, "cleared of its old files"),
     "VOLUME_RESET_BRICK_TRUST": Action(_BRICK, "trusted after a rollback"),
     "VOLUME_RESTORE_BRICKS": Action("the later bricks of volume {volume}", "restored", plural=True),
     "VOLUME_SET": Action("options of volume {volume}", "set", plural=True),

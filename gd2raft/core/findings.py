@@ -19,7 +19,7 @@ ASKED_MAX = 50
 """If more peers than this are online, only the voters are queried for their notices."""
 _MODULES = (
     *("checks.pool", "reachability", "checks.machine", "checks.disk_places", "checks.bricks"),
-    *("checks.crashes", "redundancy"),
+    *("checks.crashes", "redundancy", "old_files"),
     *("checks.volumes", "checks.storage", "checks.operations", "clock_skew", "checks.security"),
     "two_servers",
 )

@@ -105,3 +105,25 @@ def test_the_stamp_of_the_widest_disperse_set_fits(tmp_path: Path) -> None:
     stamp = Stamp(brick="a" * 36, own=big, runs=runs, seen={f"{n:036}": big for n in range(30)})
     stamp_file.write(str(tmp_path), stamp)
     assert stamp_file.latest(tmp_path / STAMP)[1] == stamp
+
+
+@given(RESTARTS, RESTARTS, st.data())
+def test_an_extended_stamp_has_the_proven_generation_and_no_later_one(before, after, data) -> None:
+    original = history(Stamp(brick="a"), before, "old")
+    backup = data.draw(st.integers(0, len(original) - 1))
+    proven = data.draw(st.integers(backup, len(original) - 1))
+    extended = original[backup].extended_to(original[proven].own)
+    for stamp in (extended, *history(extended, after, "new")):
+        assert stamp.includes(original[proven].own) and stamp.includes(original[backup].own)
+        assert not any(stamp.includes(each.own) for each in original[proven + 1 :])
+
+
+@given(RESTARTS, RESTARTS, st.data())
+def test_a_brick_that_ran_alone_is_extended_to_what_each_witness_knows(before, alone, data) -> None:
+    original = history(Stamp(brick="a"), before, "old")
+    since_backup = history(data.draw(st.sampled_from(original)), alone, "alone")
+    stamp = since_backup[-1]
+    remembered = data.draw(st.lists(st.sampled_from(original), max_size=3))
+    for each in remembered:
+        stamp = stamp.extended_to(each.own)
+    assert all(stamp.includes(each.own) for each in (*remembered, *since_backup))

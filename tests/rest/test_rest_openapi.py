@@ -64,6 +64,7 @@ REPAIRS = (
     "volume-replace-brick",
     "volume-reset-brick-start",
     "volume-reset-brick-commit",
+    "volume-reset-brick-purge",
     "volume-reset-brick-refill",
     "volume-reset-brick-trust",
     "device-adopt",

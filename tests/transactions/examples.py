@@ -420,6 +420,7 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
         Example({"volume": "v1"}, (all_features, CREATED, STARTED, later_brick_list)),
     ),
     "volume-isolate-brick": (Example(BRICK_2, (all_features, CREATED, STARTED)),),
+    "volume-reset-brick-purge": (Example(BRICK_2, (all_features, CREATED, STARTED)),),
     "volume-reset-brick-refill": (Example(BRICK_2, (all_features, CREATED, STARTED)),),
     "volume-reset-brick-trust": (Example(BRICK_2, (all_features, CREATED, STARTED, rolled_back)),),
     "volume-reset-brick-start": (Example(BRICK_2, (CREATED, STARTED)),),

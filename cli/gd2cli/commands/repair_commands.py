@@ -20,7 +20,7 @@ ACCEPT_LOSS = (
 )
 RESET = (
     "VOLUME BRICK start [accept-loss] | VOLUME BRICK BRICK commit [force] | "
-    "VOLUME BRICK refill [force] [accept-loss] | VOLUME BRICK trust"
+    "VOLUME BRICK refill [force] [accept-loss] | VOLUME BRICK trust | VOLUME BRICK purge"
 )
 
 
@@ -108,8 +108,10 @@ def restore_bricks(session: Session, words: Parsed) -> None:
 
 def reset_brick(session: Session, words: Parsed) -> None:
     name = words.name(0)
-    if sum(map(words.flag, ("start", "commit", "refill", "trust"))) != 1:
-        raise WordError("one of start, commit, refill and trust is needed", f"reset-brick {RESET}")
+    if sum(map(words.flag, ("start", "commit", "refill", "trust", "purge"))) != 1:
+        raise WordError(
+            "one of start, commit, refill, trust and purge is needed", f"reset-brick {RESET}"
+        )
     peer, path = brick_of(words.name(1))
     new_peer, new_path = brick_of(words.name(2) or words.name(1))
     if new_path != path:
@@ -120,6 +122,9 @@ def reset_brick(session: Session, words: Parsed) -> None:
     if words.flag("trust"):
         _trust(session, name, words.name(1))
         return
+    if words.flag("purge"):
+        _purge(session, name, words.name(1))
+        return
     confirm_outage(session, name, [words.name(1)])
     if words.flag("refill"):
         body = {"peerid": peer, "path": path, **words.given("accept-loss"), **words.given("force")}
@@ -128,8 +133,8 @@ def reset_brick(session: Session, words: Parsed) -> None:
             lambda _: (
                 f"volume reset-brick: {name}: success\n{_filling(session, name, words.name(1))}"
                 "\nThe old files are in "
-                f"{words.name(1).rstrip('/')}/.glusterfs/stale, and take up space until you "
-                "delete that directory."
+                f"{words.name(1).rstrip('/')}/.glusterfs/stale. If space is short, those that "
+                "equal a current copy are deleted first. `gd2 health` names the rest."
             ),
         )
         return
@@ -167,6 +172,16 @@ def _trust(session: Session, name: str, brick: str) -> None:
     session.show(
         session.write("POST", "volumes", name, "resetbrick", "trust", body=body),
         lambda _: f"volume reset-brick: {name}: success\n`gd2 health` shows what is left to do.",
+    )
+
+
+def _purge(session: Session, name: str, brick: str) -> None:
+    peer, path = brick_of(brick)
+    session.confirm(f"Delete the old files of brick {brick}? Some may be the last copies of files.")
+    body = {"peerid": peer, "path": path}
+    session.show(
+        session.write("POST", "volumes", name, "resetbrick", "purge", body=body),
+        lambda _: f"volume reset-brick: {name}: success\nThe files are deleted in the background.",
     )
 
 
@@ -260,6 +275,7 @@ COMMANDS = {
                 Word("commit", help="Bring the brick back."),
                 Word("refill", help="Set the brick's files aside, and fill it from the others."),
                 Word("trust", help="Continue with a brick that was rolled back."),
+                Word("purge", help="Delete the files that a refill has set aside."),
                 Word(
                     "force",
                     help="With commit, accept a brick that still has its data. With refill, skip the "
@@ -274,8 +290,8 @@ COMMANDS = {
         "Take a brick out of service to work on its disk, and bring it back.\n\n"
         "Use start to stop the brick, and commit to bring it back with an empty directory. Use "
         "commit force if the brick still has its data.\n\n"
-        "A brick that was restored from a backup is kept offline. Use refill to bring it up to "
-        "date, or trust if no newer copy is left.\n\n" + ACCEPT_LOSS,
+        "A brick that was restored from a backup and has missed changes is kept offline. Use "
+        "refill to bring it up to date, or trust if no newer copy is left.\n\n" + ACCEPT_LOSS,
         reset_brick,
         examples=(
             "gd2 volume reset-brick data node3:/bricks/data start",

@@ -206,7 +206,7 @@ def until_healed(session: Session, volume: str) -> Response:
                     require_no_blocker(session, volume, LASTING)  # A brick may have just started.
                     if not any(brick.get("uncompared") for brick in counts.data):
                         return summary
-            if down:
+            if down and not any(b["cause"] == "brick-busy" for b in blockers_of(session, volume)):
                 poll.tolerate(_unreachable(down[0]))
             else:
                 poll.fine()

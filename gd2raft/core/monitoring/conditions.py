@@ -42,6 +42,7 @@ class Reason(enum.StrEnum):
     NO_DISK = "no-disk"
     ISOLATED = "isolated"
     UNKNOWN_VOLUME = "unknown-volume"
+    MAKING_ROOM = "making-room"
 
 
 class Crashes(model.Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -41,6 +41,14 @@ BRICK_STALE = Code(
     "BRICK trust` gives up the lost writes.",
     state=Serving.DEGRADED,
 )
+BRICK_REVERTED = Code(
+    "BRICK_REVERTED",
+    Severity.WARNING,
+    "A brick was rolled back to an earlier state, and is offline while its files are compared with "
+    "the current copies ([restored bricks](../operate/recovery.md#restored-bricks)).",
+    "Wait. The brick starts if it has missed no change. Otherwise it is reported as `BRICK_STALE`.",
+    state=Serving.DEGRADED,
+)
 VOLUME_DEGRADED = Code(
     "VOLUME_DEGRADED",
     Severity.WARNING,
@@ -58,6 +66,7 @@ VOLUME_DEGRADED = Code(
         "HEAL_STOPPED",
         "BRICK_MISPLACED",
         "BRICK_STALE",
+        "BRICK_REVERTED",
         "BRICK_OFFLINE",
         "PEER_OFFLINE",
         "BRICK_HANGS",
@@ -138,8 +147,8 @@ def degraded(
     suspects = {
         brick.id: "has a wrong directory"
         if misplaced.stamp_at(view, brick)
-        else "holds a stale copy"
-        for brick, _ in suspect_copies.of_volume(view, volume)
+        else suspect_copies.verdict(suspect)
+        for brick, suspect in suspect_copies.of_volume(view, volume)
     }
     copies, suspects = {**dict.fromkeys(suspects, Copy.STALE), **copies}, lasting | suspects
     lacking = availability.incomplete(volume, copies)
@@ -188,8 +197,13 @@ def stale_bricks(view: model.View, volume: model.Volume) -> Iterator[Finding]:
                 f"volume {volume.name}: brick {name} {why}",
                 (name, brick.peer_id, volume.name),
             )
+            code = BRICK_STALE
+            if suspect.comparison is not None and suspect.is_being_compared:
+                code = BRICK_REVERTED
+                part = "contents" if suspect.comparison.contents else "names and attributes"
+                what += f"; the {part} of {counted(suspect.comparison.entries, 'file')} are equal so far"
             do, run = advice_for_stale(view, volume, brick)
-            yield Finding(BRICK_STALE.name, what, About.BRICK, *place, do=do, run=run)
+            yield Finding(code.name, what, About.BRICK, *place, do=do, run=run)
 
 
 def repair(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
@@ -206,6 +220,10 @@ def advice_for_stale(view: model.View, volume: model.Volume, brick: model.Brick)
         left = generations.is_left_behind(brick)
         do = f"The rest of its set was restored, so fill it again: {refill}"
         return Advice(do, refill) if left else Advice()
+    if suspect.is_being_compared:
+        return Advice(
+            "Wait. Its files are being compared, and it starts if it has missed no change."
+        )
     if not suspect.is_outdated:
         return Advice(
             f"Restore the lost files if you can, and then clear this finding: {trust}", trust
@@ -218,12 +236,19 @@ def advice_for_stale(view: model.View, volume: model.Volume, brick: model.Brick)
     others = [b for b in subvol.bricks if b != brick and b.type is model.BrickType.BRICK]
     lost = lost_bricks(view, others)
     current = [b for b in others if b.id not in lost and not suspect_copies.find(view, b)]
+    obstacle = ""
+    if suspect.comparison is not None and suspect.comparison.obstacle:
+        obstacle = (
+            "It may have missed no change, but its files cannot be compared while "
+            f"{suspect.comparison.obstacle}. "
+        )
     if len(current) >= subvol.data_count:
+        fill = f"{obstacle}If that cannot be changed, fill" if obstacle else "Fill"
         return Advice(
-            f"Fill it from the current copy, which keeps its old files aside: {refill}", refill
+            f"{fill} it from the current copy, which keeps its old files aside: {refill}", refill
         )
     return Advice(
-        f"No current copy is online, so you must choose. Bring one back and run `{refill}`. Or "
+        f"{obstacle}No current copy is online, so you must choose. Bring one back and run `{refill}`. Or "
         f"give up the newer writes and continue with this brick: `{trust}`."
     )
 

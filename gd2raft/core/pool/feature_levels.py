@@ -114,6 +114,7 @@ Feature = Literal[
     "sharded-subdirectories",
     "former-bricks",
     "compared-bricks",
+    "reverted-bricks",
     "heard-clients",
     "spread-tops",
     "unsigned-bricks",
@@ -252,6 +253,8 @@ FEATURES: Mapping[Feature, int] = {
     "former-bricks": 10,
     # An older daemon would never compare its new brick with the others.
     "compared-bricks": 11,
+    # An older daemon cannot read files for a comparison, and lacks the step that purges old files.
+    "reverted-bricks": 11,
     # An older daemon cannot say when it last heard from the clients of its bricks.
     "heard-clients": 11,
     # An older daemon would not create the top directories on the new sets of a grown volume.

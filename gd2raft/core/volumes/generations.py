@@ -8,6 +8,10 @@ witness remembers, and a restore from a backup always does. The check takes cons
 Every start of a brick begins a new run with a random id. A brick that was rolled back and has
 counted past the remembered number since is then still recognized, because it lacks the run.
 
+A missing generation shows only that the brick may have lost changes, because starts and reads take
+generations too. The brick has lost none if its files have the generation's fingerprint, or if they
+are equal to those of the current bricks. Its stamp is then extended to that generation.
+
 Commands that replace a brick's contents on purpose raise its epoch (`Brick.epoch`), which
 supersedes everything that is remembered of earlier epochs.
 
@@ -33,6 +37,7 @@ class Generation(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     at: The time on the brick's peer, in epoch seconds. It is only shown to people.
     source: The brick had changes that self-heal had yet to copy to other bricks.
     port: The port on which the brick listened.
+    files: The fingerprint of the brick's files, if one was taken (gluster/generations/fingerprint.py).
     """
 
     epoch: int = 0
@@ -41,6 +46,11 @@ class Generation(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     at: float = 0.0
     source: bool = False
     port: int = 0
+    files: str = ""
+
+
+def without_files(seen: dict[str, Generation]) -> dict[str, Generation]:
+    return {brick: replace(generation, files="") for brick, generation in seen.items()}
 
 
 class Ended(msgspec.Struct, frozen=True, kw_only=True):
@@ -105,9 +115,29 @@ class Stamp(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         own = replace(self.own, run=run, epoch=max(epoch, self.own.epoch))
         return replace(self, own=own, runs=runs)
 
-    def advanced(self, *, at: float, source: bool, port: int) -> Stamp:
-        own = replace(self.own, number=self.own.number + 1, at=at, source=source, port=port)
+    def advanced(self, *, at: float, source: bool, port: int, files: str = "") -> Stamp:
+        number = self.own.number + 1
+        own = replace(self.own, number=number, at=at, source=source, port=port, files=files)
         return replace(self, own=own)
+
+    def extended_to(self, generation: Generation) -> Stamp:
+        """Return a stamp that includes a generation, also for witnesses of earlier releases.
+
+        The brick must have been shown to lack no change. It must begin a new run afterwards.
+        """
+        if self.includes(generation):
+            return self
+        runs = list(self.runs)
+        ids = [run for run, _ in runs]
+        own = replace(self.own, epoch=generation.epoch)
+        if generation.run in ids[:-1]:
+            following = ids.index(generation.run) + 1
+            runs[following] = ids[following], max(runs[following][1], generation.number + 1)
+            return replace(self, own=own, runs=tuple(runs))
+        if generation.run not in ids:
+            runs.append((generation.run, own.number + 1))
+        own = replace(own, run=generation.run, number=max(own.number, generation.number))
+        return replace(self, own=own, runs=tuple(runs[-RUNS_KEPT:]))
 
 
 class Memory(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

@@ -30,7 +30,8 @@ BROKEN_LINKS: Final = "broken-links"
 class HealBlocker(msgspec.Struct, frozen=True, omit_defaults=True):
     """A reason why self-heal cannot finish. `do` says what an administrator must do.
 
-    `brick` names the brick of the cause "brick-absent".
+    `brick` names the brick of the causes "brick-absent" and "brick-busy". A busy brick is offline
+    while its daemon reads its files, and waiting helps.
     """
 
     cause: Literal[
@@ -42,6 +43,7 @@ class HealBlocker(msgspec.Struct, frozen=True, omit_defaults=True):
         "stalled",
         "broken-links",
         "brick-absent",
+        "brick-busy",
         "stopped",
     ]
     what: str
@@ -87,9 +89,22 @@ def of_absent_bricks(view: model.View, volume: model.Volume) -> Iterator[HealBlo
         yield HealBlocker("stopped", heal.describe(view), do)
     for subvol in volume.subvols if volume.kind != "distribute" else ():
         absent = _absent(view, subvol)
+        busy = [brick for brick in subvol.bricks if brick.id not in on_offline_peers]
+        busy = [brick for brick in busy if _is_busy(view, brick)]
+        for name in (brick_name(view, brick) for brick in busy):
+            yield HealBlocker(
+                "brick-busy", f"the files of brick {name} are being compared", do, name
+            )
+        absent -= {brick.id for brick in busy}
         if len(subvol.bricks) - len(absent) < stopped_heals.bricks_needed(subvol):
             for name in (brick_name(view, b) for b in subvol.bricks if b.id in absent):
                 yield HealBlocker("brick-absent", f"brick {name} is offline", do, name)
+
+
+def _is_busy(view: model.View, brick: model.Brick) -> bool:
+    suspect = suspect_copies.find(view, brick)
+    reasons = {found.reason for found in conditions.of_brick(view, brick)}
+    return bool(suspect and suspect.is_being_compared) or conditions.Reason.MAKING_ROOM in reasons
 
 
 def can_heal(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> bool:
@@ -139,7 +154,8 @@ def _of_set(
     sources = {brick.id for brick in subvol.bricks if ("HEAL_PENDING", brick.id) in reported}
     for brick in subvol.bricks:
         name, full = brick_name(view, brick), reported.get(("BRICK_FULL", brick.id))
-        if (suspect := suspect_copies.find(view, brick)) and suspect.is_outdated:
+        suspect = suspect_copies.find(view, brick)
+        if suspect and suspect.is_outdated and not suspect.is_being_compared:
             what = f"brick {name} {suspect_copies.describe(view, volume, suspect)}"
             yield HealBlocker("stale-copy", what, redundancy.repair(view, volume, brick))
         if (conditions.LINKS_BROKEN, brick.id) in reported:
@@ -149,6 +165,9 @@ def _of_set(
             lacking = full.reason or "space"
             do = "Delete files or enlarge the brick's file system, or move the brick with "
             do += "`gd2 volume replace-brick`."
+            if brick.id in suspect_copies.stored(view, brick.peer_id).old_files:
+                purge = suspect_copies.command(view, volume, brick, "purge")
+                do = f"Save what you need of its old files, and then run `{purge}`."
             what = f"brick {name} has no free {lacking} ({full.why})"
             if volume.kind == "disperse" and not full.reason:
                 what += f", and can need more than the other bricks, because {HOLES}"

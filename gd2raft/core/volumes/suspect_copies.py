@@ -2,7 +2,7 @@
 
 Self-heal has no marks for the writes that such a brick has lost. Its peer detects the rollback
 (generations.py), keeps the brick offline and stores the proof here, where health and every decision
-about copies can see it.
+about copies can see it. The record also describes the files that refills have set aside.
 
 Daemons up to 0.8.0 compared files instead, and their records name a file that differs. Such a
 record applies until the brick is refilled or trusted.
@@ -18,11 +18,41 @@ from collections.abc import Iterator
 from typing import Literal
 
 from gd2raft.core import model
+from gd2raft.core.copies.entries import readable
 from gd2raft.core.findings import brick_name
 from gd2raft.core.volumes.generations import Rollback
 from gd2raft.core.wording import duration
 
 SUSPECTS = "health/copies/"
+
+
+class Comparison(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The comparison of a rolled-back brick with its set, which is under way unless it `has_stopped`.
+
+    contents: Names and attributes are equal, and all bytes are being read.
+    position, entries: Where this pass continues, and how many entries it has compared.
+    differs: A path that differs, as Latin-1 text.
+    obstacle: Why the brick cannot be compared at the moment.
+    """
+
+    contents: bool = False
+    position: str = ""
+    entries: int = 0
+    differs: str = ""
+    obstacle: str = ""
+
+    @property
+    def has_stopped(self) -> bool:
+        return bool(self.differs or self.obstacle)
+
+
+class OldFiles(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """What refills have set aside on a brick. `examples` has the first paths, as users see them."""
+
+    volume: str = ""
+    files: int = 0
+    size: int = 0
+    examples: tuple[str, ...] = ()
 
 
 class Suspect(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -37,6 +67,11 @@ class Suspect(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     other: str = ""
     epoch: int = 0
     rollback: Rollback | None = None
+    comparison: Comparison | None = None
+
+    @property
+    def is_being_compared(self) -> bool:
+        return self.comparison is not None and not self.comparison.has_stopped
 
     @property
     def is_outdated(self) -> bool:
@@ -45,10 +80,11 @@ class Suspect(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Suspects(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """One peer's suspect bricks by id. Only daemons up to 0.8.0 use `token`."""
+    """One peer's suspect bricks and old files by brick id. Only daemons up to 0.8.0 use `token`."""
 
     token: str = ""
     bricks: dict[str, Suspect] = {}
+    old_files: dict[str, OldFiles] = {}
 
 
 def key_of(peer_id: str) -> str:
@@ -80,6 +116,13 @@ def volumes(view: model.View) -> list[model.Volume]:
     return list(filter(None, map(view.volume, sorted(names))))
 
 
+def old_files(view: model.View) -> Iterator[tuple[model.Volume, model.Brick, OldFiles]]:
+    for record in model.read_all(view.reader, SUSPECTS, Suspects):
+        for brick_id, files in record.old_files.items():
+            if (volume := view.volume(files.volume)) is not None:
+                yield from ((volume, b, files) for b in volume.bricks() if b.id == brick_id)
+
+
 def with_stamp_of(view: model.View, owner: model.Brick) -> Iterator[str]:
     """Yield the ids of the bricks at whose place a peer has recorded the stamp of `owner`."""
     for record in model.read_all(view.reader, SUSPECTS, Suspects):
@@ -97,9 +140,13 @@ def held_bricks(view: model.View) -> dict[str, str]:
             if suspect is None or not is_held(view, volume, suspect):
                 continue
             owner = suspect.rollback.owner if suspect.rollback else ""
-            why = describe_owner(view, volume, owner) if owner else "holds a stale copy"
+            why = describe_owner(view, volume, owner) if owner else verdict(suspect)
             held[brick.id] = f"it {why}"
     return held
+
+
+def verdict(suspect: Suspect) -> str:
+    return "may hold a stale copy" if suspect.is_being_compared else "holds a stale copy"
 
 
 def is_held(view: model.View, volume: model.Volume, suspect: Suspect) -> bool:
@@ -110,9 +157,12 @@ def is_held(view: model.View, volume: model.Volume, suspect: Suspect) -> bool:
 
 
 def command(
-    view: model.View, volume: model.Volume, brick: model.Brick, action: Literal["refill", "trust"]
+    view: model.View,
+    volume: model.Volume,
+    brick: model.Brick,
+    action: Literal["refill", "trust", "purge"],
 ) -> str:
-    """Return the command line that refills or trusts a brick."""
+    """Return the command line that refills or trusts a brick, or deletes its old files."""
     name = brick_name(view, brick)
     return shlex.join(("gd2", "volume", "reset-brick", volume.name, name, action))
 
@@ -123,7 +173,7 @@ def describe(view: model.View, volume: model.Volume, suspect: Suspect) -> str:
     if (rollback := suspect.rollback) is not None:
         if rollback.owner:
             return describe_owner(view, volume, rollback.owner)
-        return _describe_rollback(rollback, brick_name(view, other) if other else "")
+        return _describe_rollback(rollback, brick_name(view, other) if other else "", suspect)
     if other is None:
         return "was not compared with the other copies after a crash or a restore"
     path, name = suspect.path.encode("latin-1").decode(errors="replace"), brick_name(view, other)
@@ -140,11 +190,13 @@ def describe_owner(view: model.View, volume: model.Volume, owner: str) -> str:
     return "has the directory of a former brick"
 
 
-def _describe_rollback(rollback: Rollback, newer: str) -> str:
+def _describe_rollback(rollback: Rollback, newer: str, suspect: Suspect) -> str:
     lost_s = rollback.lacks.at - rollback.since
     span = f" by {duration(lost_s)}" if rollback.since and lost_s >= 1 else ""
     what = "has been emptied" if rollback.empty else f"was rolled back{span}"
     if not rollback.held:
         return f"{what}, and no other brick has the writes that it lost"
     why = f"brick {newer} is newer" if newer else "another copy may be newer"
-    return f"holds a stale copy and is kept offline (it {what}, and {why})"
+    if suspect.comparison is not None and suspect.comparison.differs:
+        why += f"; {readable(suspect.comparison.differs)!r} differs"
+    return f"{verdict(suspect)} and is kept offline (it {what}, and {why})"

@@ -11,7 +11,8 @@ from gd2raft.core.guards.effects import BricksChanged, BricksFilled, FilesMigrat
 from gd2raft.core.guards.harms import Harm
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes import free_space, generations
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.volumes import free_space, generations, suspect_copies
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY
 from gd2raft.core.volumes.free_space import Transfer, Usage, Usages
 from gd2raft.core.wording import some
@@ -79,17 +80,24 @@ async def _check_fill(context: FeatureContext, effect: BricksFilled, caller: Cal
     old = former.get(target.index)
     forced = is_forced(caller.request)
     advice = LARGER
+    keeps = effect.keeps_files
     if old is not None and old.id != target.id:
         # The syntax of `gluster` always requires force for a replacement.
         forced = forced and caller.user != GLUSTER_USER
         advice = ON_DEVICE if target.device else LARGER
     elif old is not None and old.peer_id != target.peer_id:
         return []  # The peer that takes over cannot be queried yet.
-    elif old is not None and not effect.keeps_files:
+    elif old is not None and _makes_room(context.view(), old):
+        keeps = True
+    elif old is not None and not keeps:
         advice = f"the old files take up space until you delete {old.path}/{SET_ASIDE_DIRECTORY}"
-    return await _shortages(
-        context, effect.volume, effect.after, forced, advice, keeps=effect.keeps_files
-    )
+    return await _shortages(context, effect.volume, effect.after, forced, advice, keeps=keeps)
+
+
+def _makes_room(view: model.View, brick: model.Brick) -> bool:
+    """Return whether the brick is stale, so that its old files give way to its refill."""
+    is_stale = generations.is_left_behind(brick) or suspect_copies.find(view, brick) is not None
+    return is_stale and enabled(view, "reverted-bricks")
 
 
 async def _check_migration(

@@ -1,4 +1,4 @@
-"""Publishes this peer's rolled-back bricks in the pool's state, and refills those that are empty."""
+"""Publishes this peer's rolled-back bricks and old files, and refills the bricks that are empty."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from gd2raft.core.plan import CommandError
 from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.open_files import Consent
-from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
+from gd2raft.core.volumes.suspect_copies import Comparison, OldFiles, Suspect, Suspects
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations.gate import Gate
@@ -28,7 +28,9 @@ async def reconcile(context: FeatureContext) -> float | None:
     bricks, view = context.instance(Gate).bricks, context.view()
     before = suspect_copies.stored(view, context.peer_id)
     claims = view.brick_claims(context.peer_id)
-    if not before.bricks and not any(
+    old_files = _old_files(bricks, before, {claim.brick for claim in claims.values()})
+    is_quiet = not before.bricks and old_files == before.old_files
+    if is_quiet and not any(
         local.rollback or (claim := claims.get(local.brick.path)) is None or claim.brick != id
         for id, local in bricks.known.items()
     ):
@@ -39,21 +41,34 @@ async def reconcile(context: FeatureContext) -> float | None:
     in_question = before.bricks.keys() | {id for id, b in bricks.known.items() if b.rollback}
     found = {id: _suspect_at(bricks, own[id]) for id in sorted(in_question & own.keys())}
     suspects = {id: suspect for id, suspect in found.items() if suspect is not None}
-    if suspects != before.bricks:
-        record = model.dump(Suspects(token=before.token, bricks=suspects))
+    if (suspects, old_files) != (before.bricks, before.old_files):
+        record = model.dump(Suspects(token=before.token, bricks=suspects, old_files=old_files))
         put = Put(suspect_copies.key_of(context.peer_id), record)
         await context.store.commit(Commit((), (put,)), timeout_s=COMMIT_S)
     refilled = [await _refill_if_empty(context, own[id], each) for id, each in suspects.items()]
     return None if all(refilled) else RETRY_S
 
 
+def _old_files(bricks: LocalBricks, before: Suspects, own: set[str]) -> dict[str, OldFiles]:
+    """Return what was measured, and what is stored for the bricks that have not been measured yet."""
+    measured = {id: b.old_files for id, b in bricks.known.items() if b.old_files is not None}
+    found = before.old_files | measured
+    return {id: files for id, files in found.items() if id in own and files != OldFiles()}
+
+
 def _suspect_at(bricks: LocalBricks, path: str) -> Suspect | None:
     if (local := bricks.at(path)) is None:
         return None
-    if (rollback := local.rollback) is not None:
-        volume, epoch = local.volume.name, local.brick.epoch
-        return Suspect(volume=volume, other=rollback.witness, epoch=epoch, rollback=rollback)
     stored = suspect_copies.find(bricks.context.view(), local.brick)
+    if (rollback := local.rollback) is not None:
+        comparison = local.comparison or (stored and stored.comparison) or Comparison()
+        return Suspect(
+            volume=local.volume.name,
+            other=rollback.witness,
+            epoch=local.brick.epoch,
+            rollback=rollback,
+            comparison=comparison if local.can_be_compared else None,
+        )
     if stored is None or stored.rollback is not None:
         return None if local.examined else stored
     # An older daemon's record ends with a reset, and an older leader does not raise the epoch.

@@ -36,6 +36,8 @@ from gd2raft.daemon.controllers import (
     key_rotation,
     later_brick_lists,
     mount_restrictions,
+    old_files,
+    reverted_bricks,
     rolled_back_bricks,
     self_heal,
     stale_volfiles,
@@ -315,6 +317,8 @@ class Parts:
         own: tuple[AnyController, ...] = (
             Evacuation().controller(),
             rolled_back_bricks.CONTROLLER,
+            reverted_bricks.CONTROLLER,
+            old_files.CONTROLLER,
             stray_bricks.CONTROLLER,
             later_brick_lists.CONTROLLER,
             fragments.CONTROLLER,

@@ -10,7 +10,12 @@ import structlog
 from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.config import Config
 from gd2raft.core.glusterd.workdir import WORKDIR
-from gd2raft.daemon.controllers import fragments, later_brick_lists, rolled_back_bricks
+from gd2raft.daemon.controllers import (
+    fragments,
+    later_brick_lists,
+    reverted_bricks,
+    rolled_back_bricks,
+)
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.parts.peers import PeerParts
 from gd2raft.daemon.registry import Registry
@@ -123,6 +128,7 @@ class GlusterParts:
 
     def _publish_verdicts(self) -> None:
         self.context.wake(rolled_back_bricks.NAME)
+        self.context.wake(reverted_bricks.NAME)
         self.context.wake(later_brick_lists.NAME)
 
     async def _admit(self, brick_path: str) -> int:

@@ -13,7 +13,7 @@ import msgspec
 from gd2raft import mount_table
 from gd2raft.brick import format_traces, own_space, sample
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_layout import HELD, KEPT, SET_ASIDE_DIRECTORY
+from gd2raft.core.volumes.brick_layout import HELD, KEPT, PURGED, SET_ASIDE_DIRECTORY
 from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.core.volumes.stored_format import Traces
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
@@ -107,7 +107,7 @@ def own_usage_of(wanted: BrickDiskQuery) -> Usage:
 def _is_alone(brick: Path, mount: mount_table.Mount) -> bool:
     """Return whether the file system holds nothing but the files that a copy of the brick gets."""
     below = (each for each in (brick, *brick.parents) if Path(mount.point) in each.parents)
-    uncopied = (SET_ASIDE_DIRECTORY, KEPT, HELD, ".glusterfs/changelogs/htime")
+    uncopied = (SET_ASIDE_DIRECTORY, PURGED, KEPT, HELD, ".glusterfs/changelogs/htime")
     return (
         mount.root == "/"
         and not any(_has_other(each.parent, each.name, "lost+found") for each in below)

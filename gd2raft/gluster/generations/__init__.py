@@ -4,6 +4,7 @@ The rules are in core/volumes/generations.py. In this package:
 
     stamp_file.py   stores a brick's stamp on the brick, and its peer's memory in the state directory
     brick_list_file.py  stores the list of the volume's bricks on each of them
+    fingerprint.py  sums up the files of a small brick, to show that they have not changed
     local_brick.py  holds what the daemon knows about one of its bricks
     exchange.py     compares stamps with those of the witnesses
     gate.py         decides whether a brick may start
@@ -11,5 +12,6 @@ The rules are in core/volumes/generations.py. In this package:
     usage.py        tells a brick that changes from one that is only read
     counter.py      raises the generations of the bricks that change
 
-daemon/controllers/rolled_back_bricks.py publishes the rollbacks in the pool's state.
+daemon/controllers/rolled_back_bricks.py publishes the rollbacks in the pool's state, and
+reverted_bricks.py beside it compares a rolled-back brick with its set.
 """

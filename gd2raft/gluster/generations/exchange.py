@@ -27,16 +27,23 @@ AskPeer = Callable[[str, str, str, Mapping[str, Any], float], Awaitable[Answered
 
 
 class Report(msgspec.Struct, frozen=True):
+    """`unchanged` means that the brick has just been found to have its latest fingerprint."""
+
     volume: str
     stamp: Stamp
     running: bool
+    unchanged: bool = False
 
 
 class Reports(msgspec.Struct, frozen=True):
-    """With `from_disk`, the receiver also answers for witnesses that are not running."""
+    """With `from_disk`, the receiver also answers for witnesses that are not running.
+
+    With `confirm`, it finds out whether they are `unchanged`, which can take a while.
+    """
 
     reports: list[Report] = []
     from_disk: bool = False
+    confirm: bool = False
 
 
 class Exchange:
@@ -76,7 +83,9 @@ class Exchange:
             for local in self._witnesses_of(context, report):
                 if (stamp := await _stamp_of(local, received.from_disk)) is not None:
                     _compare(local, stamp, report)
-                    answers[local.brick.id] = _report(local, stamp)
+                    answer = _report(local, stamp)
+                    unchanged = received.confirm and await local.is_unchanged(stamp)
+                    answers[local.brick.id] = replace(answer, unchanged=unchanged)
                     self._bricks.news.set()
         return Reports(list(answers.values()))
 
@@ -111,6 +120,8 @@ def _compare(local: LocalBrick, stamp: Stamp, other: Report) -> None:
     local.accuse(stamp, other.stamp.seen.get(local.brick.id), witness)
     known = local.seen.get(witness) or stamp.seen.get(witness)
     both_run = other.running and local.running and stamp is local.stamp and not local.held
+    # A repetition must not bring back a fingerprint that a later change has outdated.
+    is_news = known is None or replace(other.stamp.own, files=known.files) != known
     # A witness that was rolled back must not erase the proof.
-    if both_run and other.stamp.runs and other.stamp.own != known and other.stamp.includes(known):
+    if both_run and other.stamp.runs and is_news and other.stamp.includes(known):
         local.seen[witness] = other.stamp.own

@@ -13,13 +13,15 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 import msgspec
+import structlog
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring.conditions import Reason
 from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.volumes import availability, generations, misplaced, suspect_copies
-from gd2raft.core.volumes.generations import Stamp
+from gd2raft.core.volumes.generations import Generation, Stamp
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations import search
 from gd2raft.gluster.generations.exchange import Exchange, Report, Reports
@@ -33,9 +35,15 @@ BOOT_S = 6.0
 """How long a brick that could serve clients alone waits for a witness, which may be booting too."""
 STOP_S = 15.0
 """How long a brick waits for a stale witness to stop, before its start counts as failed."""
+ROOM_S = 10.0
+"""How long a start waits for room for a refill, so that a small brick needs no second attempt."""
+WRITEBACK_S = 60.0
+"""Linux has stored all writes after this time."""
 AGAIN_S, CONNECT_S = 0.3, 1.0
 STALE = "it holds a stale copy"
 OUTDATED = "the volume's bricks have changed since the pool's export"
+
+log = structlog.get_logger("generations")
 
 
 class Hearing(NamedTuple):
@@ -44,6 +52,11 @@ class Hearing(NamedTuple):
     stamp: Stamp
     reports: Mapping[str, Report]
     silent: list[model.Brick]
+
+    @property
+    def remembered(self) -> dict[str, Generation | None]:
+        """The brick's latest generation that each witness knows, by the witness's id."""
+        return {id: each.stamp.seen.get(self.stamp.brick) for id, each in self.reports.items()}
 
 
 class Gate:
@@ -57,8 +70,8 @@ class Gate:
         self._patient_until = loop_time() + BOOT_S
 
     def holds(self, path: str) -> bool:
-        """Return whether the brick is kept offline because it is stale."""
-        return (local := self.bricks.at(path)) is not None and local.held
+        """Return whether the brick is kept offline because it is stale, or awaits its refill."""
+        return (local := self.bricks.at(path)) is not None and (local.held or local.awaits_room)
 
     async def admit(self, path: str) -> int:
         """Return when the brick may start. Raises Refusal or OSError.
@@ -75,6 +88,7 @@ class Gate:
                 return 0  # The process reports what is wrong with the directory.
             if local.has_wrong_directory:
                 return 0  # It is served in an exchanged place, and keeps its stamp.
+            await self._await_room(local)
             await local.note_interrupted_writes()
             local.begin(stamp)
             if enabled(self._context.view(), "brick-generations"):
@@ -92,7 +106,7 @@ class Gate:
         with contextlib.suppress(OSError):
             async with local.lock:
                 peers = {witness.peer_id for witness in local.witnesses}
-                await self._judge(local, peers & self._context.online())
+                await self.judge(local, peers & self._context.online())
         return local.held
 
     async def is_outdated(
@@ -138,10 +152,22 @@ class Gate:
                 Reason.UNKNOWN_VOLUME,
             )
 
+    async def _await_room(self, local: LocalBrick) -> None:
+        """Raise Refusal while self-heal would fill the disk before the old files are deleted."""
+        deadline = loop_time() + ROOM_S
+        while await local.needs_room():
+            if loop_time() > deadline:
+                raise Refusal(
+                    "it is deleting those of its old files that equal a current copy",
+                    "wait until there is room for its refill",
+                    Reason.MAKING_ROOM,
+                )
+            await asyncio.sleep(AGAIN_S)
+
     async def _examine(self, local: LocalBrick, *, patient: bool) -> Stamp | None:
         patient &= local.redundant and enabled(self._context.view(), "brick-generations")
         deadline = loop_time() + STOP_S
-        while hearing := await self._judge(local, {b.peer_id for b in local.witnesses}):
+        while hearing := await self.judge(local, {b.peer_id for b in local.witnesses}):
             stamp, view = hearing.stamp, self._context.view()
             if local.has_outdated_volume:
                 raise Refusal(OUTDATED, "run `gd2 health` for the command that restores them")
@@ -149,7 +175,7 @@ class Gate:
                 whose = suspect_copies.describe_owner(view, local.volume, local.rollback.owner)
                 raise Refusal(f"it {whose}", "run `gd2 health` for advice", Reason.NO_DISK)
             if local.held:
-                raise Refusal(STALE, "run `gd2 health` for the command that refills it")
+                raise Refusal(STALE, "run `gd2 health` for advice")
             if stale := self._stale_and_running(local, hearing):
                 if loop_time() > deadline:
                     raise Refusal(
@@ -164,11 +190,11 @@ class Gate:
             await asyncio.sleep(AGAIN_S)
         return None
 
-    async def _judge(self, local: LocalBrick, peers: set[str]) -> Hearing | None:
+    async def judge(self, local: LocalBrick, peers: set[str]) -> Hearing | None:
         """Ask the witnesses on these peers and judge the brick. Return None if it is missing.
 
         A command may trust, refill or restore the brick meanwhile. The stamp that was read then no
-        longer applies, so the hearing is repeated.
+        longer applies, so the hearing is repeated. Hold the brick's lock.
         """
         while True:
             epoch = local.brick.epoch
@@ -177,9 +203,56 @@ class Gate:
                 return None
             hearing = await self._hear(local, stamp, peers)
             self.bricks.at(local.brick.path)  # This updates the brick's record.
-            if local.brick.epoch == epoch:
+            if local.brick.epoch != epoch:
+                continue
+            if unchanged := await self._unchanged_generations(local, hearing):
+                await local.extend_stamp(stamp, unchanged)
+                log.info("a rolled-back brick has missed no change", brick=local.brick.path)
+            elif local.brick.epoch == epoch:
                 local.judge(stamp, heard=not hearing.silent)
                 return hearing
+
+    async def _unchanged_generations(self, local: LocalBrick, hearing: Hearing) -> list[Generation]:
+        """Return the missing generations in which the brick had the files that it has now."""
+        stamp = hearing.stamp
+        lacked = local.lacked(stamp, hearing.remembered.values())
+        if not stamp.runs or not any(each.files for each in lacked):
+            return []
+        # Without a set, nothing confirms that the last writes before a crash have had a generation.
+        # An older disk in a server that was not reverted itself is therefore always reported.
+        is_older_disk = not all(map(stamp.includes, (local.memory.last, local.memory.lost)))
+        if is_older_disk and not local.redundant:
+            return []
+        if (found := await local.fingerprint()) is None:
+            return []
+        # A snapshot of a running disk can have the times of a write without its bytes.
+        is_stored = _flushes_writes(local.volume) or stamp.own.at > found.changed_at + WRITEBACK_S
+        # A backup of the files can be faulty, so it is compared wherever that is possible.
+        exactly = local.redundant and not _only_arbiter_is_newer(local, hearing)
+        matching = [each for each in lacked if found.matches(each.files, exactly=exactly)]
+        if not matching or (exactly and not is_stored):
+            return []
+        is_confirmed = not local.redundant or await self._confirm(local, hearing, matching)
+        return matching if is_confirmed else []
+
+    async def _confirm(
+        self, local: LocalBrick, hearing: Hearing, matching: list[Generation]
+    ) -> bool:
+        """Return whether the witnesses have had no change since the generations that they miss."""
+        stamp = hearing.stamp
+        newer = [w for w in local.witnesses if not stamp.includes(hearing.remembered.get(w.id))]
+        # An arbiter does not notice a write.
+        if hearing.silent and all(each.type is model.BrickType.ARBITER for each in newer):
+            return False
+        own = Report(local.volume.name, stamp, running=False)
+        sent = Reports([own], from_disk=True, confirm=True)
+        peers = {each.peer_id for each in newer}
+        answers = await asyncio.gather(*(self.exchange.ask(peer, sent) for peer in peers))
+        confirming = set()
+        for report in (each for answer in answers for each in answer or ()):
+            if report.unchanged and report.stamp.seen.get(stamp.brick) in matching:
+                confirming.add(report.stamp.brick)
+        return all(each.id in confirming for each in newer)
 
     async def _hear(self, local: LocalBrick, stamp: Stamp, peers: set[str]) -> Hearing:
         answers = await asyncio.gather(
@@ -217,6 +290,18 @@ class Gate:
                 "cannot confirm that this brick is current",
                 f"start gd2raft on peer {view.host(serving[0].peer_id)}",
             )
+
+
+def _flushes_writes(volume: model.Volume) -> bool:
+    """Return whether clients flush a write before they change the file's attributes again."""
+    is_durable = truth(volume.options.get("cluster.ensure-durability", "on")) is True
+    return volume.kind == "replicate" and is_durable
+
+
+def _only_arbiter_is_newer(local: LocalBrick, hearing: Hearing) -> bool:
+    arbiters = {each.id for each in local.witnesses if each.type is model.BrickType.ARBITER}
+    newer = {id for id, seen in hearing.remembered.items() if not hearing.stamp.includes(seen)}
+    return bool(newer) and newer <= arbiters and not hearing.silent
 
 
 def _can_serve(local: LocalBrick, bricks: list[model.Brick]) -> bool:

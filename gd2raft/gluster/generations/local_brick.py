@@ -5,25 +5,33 @@ from __future__ import annotations
 import asyncio
 import secrets
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
 import structlog
 from msgspec.structs import replace
 
-from gd2raft.brick import interrupted_writes
+from gd2raft.brick import interrupted_writes, set_aside
 from gd2raft.core import model
+from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.volumes import brick_lists, generations, misplaced, suspect_copies
 from gd2raft.core.volumes.brick_lists import BrickList
 from gd2raft.core.volumes.generations import Generation, Memory, Rollback, Stamp
+from gd2raft.core.volumes.suspect_copies import Comparison, OldFiles
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import crash_note
-from gd2raft.gluster.generations import brick_list_file, search, stamp_file
+from gd2raft.gluster.generations import brick_list_file, fingerprint, search, stamp_file
+from gd2raft.gluster.generations.fingerprint import Fingerprint
 from gd2raft.process.disk_calls import BRIEF, DISKS
+from gd2raft.tasks import loop_time
 
 T = TypeVar("T")
 DISK_S = 10.0
+FINGERPRINT_SHARE = 0.02
+"""The share of a processor that the fingerprints of bricks that keep changing may take."""
+FINGERPRINT_CREDIT_S = 10.0
+"""The daemon can save up the share of this time."""
 
 log = structlog.get_logger("generations")
 
@@ -47,12 +55,18 @@ class LocalBrick:
         self.reported: dict[str, Generation] = {}
         """The latest generation that each witness has received, by brick id."""
         self.rollback: Rollback | None = None
+        self.comparison: Comparison | None = None
+        """How far a brick that `can_be_compared` has been compared by this daemon."""
+        self.old_files: OldFiles | None = None
+        """What refills have set aside, once that has been measured."""
+        self.awaits_room = False
         self.examined = False
         self.empty = False
         self._owner = ""  # The brick that the stamp on the disk names, if that is another one.
         self._is_exchanged = False  # That brick and this one may serve each other's directories.
         self._memory: Memory | None = None
         self._has_run = False  # The stamp has a run for the current process.
+        self._is_large = False
 
     @property
     def redundant(self) -> bool:
@@ -76,6 +90,16 @@ class LocalBrick:
         if suspect is None or (self.examined and suspect.rollback is not None):
             return False
         return suspect_copies.is_held(view, self.volume, suspect)
+
+    @property
+    def can_be_compared(self) -> bool:
+        """Whether the brick is held as rolled back, and may start if its files are current."""
+        rollback = self.rollback
+        if rollback is None or not rollback.held or rollback.owner or rollback.empty:
+            return False
+        if generations.is_left_behind(self.brick) or rollback.lacks.run == generations.VOID:
+            return False
+        return self.redundant and enabled(self._context.view(), "reverted-bricks")
 
     @property
     def has_wrong_directory(self) -> bool:
@@ -140,6 +164,56 @@ class LocalBrick:
         """Set apart what the brick's previous process left unfinished. Raises OSError."""
         await self._on_disk(lambda: interrupted_writes.note_start(self.brick.path))
 
+    async def needs_room(self) -> bool:
+        """Return whether a refill must wait for the deletion of old files. Raises OSError."""
+        path = self.brick.path
+        epoch = self.brick.epoch
+        self.awaits_room = await self._on_disk(lambda: set_aside.needs_room(path, epoch))
+        return self.awaits_room
+
+    async def fingerprint(self) -> Fingerprint | None:
+        """Return None if the brick is large, or if its disk is slow."""
+        if self._is_large or not enabled(self._context.view(), "reverted-bricks"):
+            return None
+        path = self.brick.path
+        began = loop_time()
+        try:
+            found = await DISKS.run(path, fingerprint.take, path, timeout_s=2 * fingerprint.TAKE_S)
+        except fingerprint.TooLarge:
+            self._is_large = True
+            return None
+        except OSError as error:
+            log.debug("cannot take a fingerprint", brick=path, error=str(error))
+            self._bricks.charge_fingerprint(loop_time() - began)
+            return None
+        self._bricks.charge_fingerprint(found.cost_s)
+        return found
+
+    async def is_unchanged(self, stamp: Stamp) -> bool:
+        """Return whether the brick's files are still those of the stamp's latest generation."""
+        found = await self.fingerprint() if stamp.own.files else None
+        return found is not None and found.matches(stamp.own.files, exactly=False)
+
+    def lacked(self, stamp: Stamp, remembered: Iterable[Generation | None]) -> list[Generation]:
+        """Return the generations that this peer, the pool or the witnesses miss in a stamp."""
+        suspect = suspect_copies.find(self._context.view(), self.brick)
+        recorded = suspect.rollback.lacks if suspect and suspect.rollback else None
+        memory = self.memory
+        known = (memory.witnessed, memory.last, memory.lost, recorded, *remembered)
+        missing = [each for each in known if each is not None and not stamp.includes(each)]
+        real = (each for each in missing if each.run not in ("", generations.VOID))
+        return sorted(real, key=lambda each: (each.epoch, each.number))
+
+    async def extend_stamp(self, stamp: Stamp, proven: Iterable[Generation]) -> None:
+        """Record that the brick has all changes of these generations. Raises OSError."""
+        assert self.lock.locked()
+        for generation in proven:
+            stamp = stamp.extended_to(generation)
+        await DISKS.run(self.brick.path, stamp_file.write, self.brick.path, stamp, budget=BRIEF)
+        if self.stamp is not None:
+            self.stamp = stamp
+            self._has_run = False
+
     def accuse(self, stamp: Stamp, remembered: Generation | None, witness: str) -> None:
         """Note what a witness remembers, and stop the brick if that proves a rollback."""
         if stamp.includes(remembered) or not stamp.includes(self.memory.witnessed):
@@ -196,6 +270,8 @@ class LocalBrick:
             )
         changed = found != self.rollback or (suspect is not None and not self.examined)
         self.rollback, self.examined = found, True
+        if found is None:
+            self.comparison = None
         if changed:
             self._bricks.on_verdict()
 
@@ -211,6 +287,7 @@ class LocalBrick:
             stamp = replace(stamp, boot=crash_note.boot_id())
         self.stamp, self.seen, self.reported, self._has_run = stamp, {}, {}, False
         self._listed_places = None
+        self._is_large = False
 
     async def note_examined(self, *, verified: bool) -> None:
         """Record that the fragments need no further examination. Raises OSError."""
@@ -229,18 +306,20 @@ class LocalBrick:
         Raises OSError. A generation is reported to the witnesses only after this has succeeded.
         """
         assert self.stamp is not None and self.lock.locked()
+        advance |= not self._has_run
+        files = await self._renew_fingerprints(changed=changed) if advance else ""
         stamp, news, path = self.stamp, dict(self.seen), self.brick.path
         port = self._context.processes.port_of(path) or stamp.own.port
         if not self._has_run:
             stamp = stamp.started(secrets.token_hex(6), self.brick.epoch)
-            advance = True
             changed = True
         stamp = replace(stamp, seen=self._seen_of_witnesses({**stamp.seen, **news}))
 
         def write(stamp: Stamp) -> Stamp:
             if advance:
                 source = self.redundant and stamp_file.may_have_pending_heals(path)
-                stamp = stamp.advanced(at=round(time.time(), 1), source=source, port=port)
+                at = round(time.time(), 1)
+                stamp = stamp.advanced(at=at, source=source, port=port, files=files)
             stamp_file.write(path, stamp)
             return stamp
 
@@ -250,6 +329,18 @@ class LocalBrick:
         self.seen = {brick: g for brick, g in self.seen.items() if news.get(brick) != g}
         if changed:
             self._remember(self._relevant(replace(self.memory, last=self.stamp.own)))
+
+    async def _renew_fingerprints(self, *, changed: bool) -> str:
+        """Return the fingerprint for a new generation. If it differs, forget those of the set."""
+        is_busy = changed and self._has_run and loop_time() < self._bricks.fingerprints_due
+        found = None if is_busy else await self.fingerprint()
+        assert self.stamp is not None
+        is_same = found is not None and found.matches(self.stamp.own.files, exactly=False)
+        if self.redundant and not is_same:
+            # The witnesses have had the same change, and their daemons may never report it.
+            self.stamp = replace(self.stamp, seen=generations.without_files(self.stamp.seen))
+            self.seen = generations.without_files(self.seen)
+        return found.text if found else ""
 
     def _seen_of_witnesses(self, seen: dict[str, Generation]) -> dict[str, Generation]:
         """Drop former witnesses, and make sure that one that was left behind cannot start."""
@@ -282,7 +373,13 @@ class LocalBricks:
         self.news = asyncio.Event()
         """Wakes the counter."""
         self.known: dict[str, LocalBrick] = {}
+        self.fingerprints_due = 0.0
+        """Until this time, a change of a running brick gets no fingerprint."""
         self._memory_thread = ThreadPoolExecutor(1, thread_name_prefix="stamp-memory")
+
+    def charge_fingerprint(self, cost_s: float) -> None:
+        since = max(self.fingerprints_due, loop_time() - FINGERPRINT_CREDIT_S)
+        self.fingerprints_due = since + cost_s / FINGERPRINT_SHARE
 
     def of(self, volume: model.Volume, brick: model.Brick) -> LocalBrick:
         """Return a brick, updated with its current record. `volume` includes joining bricks."""
@@ -293,6 +390,7 @@ class LocalBricks:
             local.forget_directory()
         if local.brick.epoch != brick.epoch:
             local.rollback, local.examined = None, False
+            local.comparison = None
         if local.volume is not volume:
             local.witnesses = generations.witnesses(volume, brick)
             local.places = hash(brick_lists.places(volume.subvols))

@@ -57,6 +57,7 @@ BRICK_OFFLINE = Code(
         "BRICKS_OUTDATED",
         "BRICK_MISPLACED",
         "BRICK_STALE",
+        "BRICK_REVERTED",
         "DISK_FAILED",
         "SERVER_QUORUM_LOST",
     ),
@@ -102,6 +103,7 @@ BRICK_FULL = Code(
     events=Events("BRICK_NEARLY_FULL", "BRICK_HAS_SPACE"),
     followed=True,
     remark="nearly full",
+    caused_by=("OLD_FILES_FILL_BRICK",),
 )
 SERVICE_OFFLINE = Code(
     "SERVICE_OFFLINE",
@@ -275,6 +277,8 @@ def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.B
             "Check `dmesg` on its peer. The brick restarts when its disk responds again. If the "
             "disk is lost, move the brick with `gd2 volume replace-brick`."
         )
+    if reason == Reason.MAKING_ROOM:
+        return Advice("Wait. The brick starts when it has made room, and self-heal then fills it.")
     if reason == Reason.UNKNOWN_VOLUME:
         return _advice_for_unknown_volume(view, volume, brick)
     return _advice_without_disk(view, volume, brick) if reason == Reason.NO_DISK else Advice()

@@ -15,7 +15,7 @@ from gd2raft.core.findings import (
     Serving,
     Severity,
 )
-from gd2raft.core.monitoring import recovery_advice, redundancy
+from gd2raft.core.monitoring import old_files, recovery_advice, redundancy
 from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED, of_peers
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.volumes import (
@@ -168,6 +168,7 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         yield from _of_timeouts(volume)
     for volume in suspect_copies.volumes(view):
         yield from redundancy.stale_bricks(view, volume)
+    yield from old_files.find(view)
 
 
 def _of_stopped_heal(

@@ -1,0 +1,54 @@
+"""volume reset-brick purge: delete the former files that refills have set aside on a brick."""
+
+from __future__ import annotations
+
+from gd2raft.commands import brick_change, lookup, refusals
+from gd2raft.commands.step_kinds import PURGE_OLD_FILES, HoldBrick
+from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring.conditions import lost_bricks
+from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.security.inputs import VolumeText
+from gd2raft.core.volumes import new_copies
+
+
+class VolumeResetBrickPurge(Request, frozen=True, kw_only=True):
+    """`peerid` is the id, name or address of the brick's peer."""
+
+    volume: str
+    peerid: VolumeText
+    path: VolumeText
+
+
+def plan_purge(view: View, request: VolumeResetBrickPurge, ids: Ids) -> Plan:
+    feature_levels.require(
+        view, "reverted-bricks", "old files cannot be purged until all peers are upgraded"
+    )
+    volume = lookup.volume(view, request.volume)
+    position = brick_change.find(view, volume, request.peerid, request.path)
+    brick = position.brick
+    refusals.check_online(view, brick.peer_id, f"the peer of brick {brick.path}")
+    unfilled = new_copies.unfilled(view.glance, volume.name)
+    sources = [each for each in brick_change.sources(position) if each.index not in unfilled]
+    lost = lost_bricks(view.glance, sources)
+    working = [each for each in sources if each.peer_id in view.online and each.id not in lost]
+    if brick.index in unfilled and len(working) < position.subvol.data_count:
+        raise Refused(
+            f"the old files of brick {brick_name(view, brick)} may be the only ones left, because "
+            "its refill has not finished and too few other bricks of its set are online",
+            hint="bring the other bricks of the set online first",
+            code="peer-offline",
+        )
+    purge = PURGE_OLD_FILES.at(brick.peer_id, HoldBrick(volume=volume.name, path=brick.path))
+    return Plan(locks=(f"volume/{volume.name}",), after=((purge,),), result={"volume": volume.name})
+
+
+COMMAND = Command(
+    name="volume-reset-brick-purge",
+    request=VolumeResetBrickPurge,
+    role="admin",
+    plan=plan_purge,
+    route=Route("POST", "/v1/volumes/{volume}/resetbrick/purge", 200, "volume"),
+    summary="Delete the former files that refills have set aside on a brick.",
+    audited=("peerid", "path"),
+)

@@ -1,0 +1,55 @@
+"""Findings about the files that refills have set aside."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gd2raft.core import model
+from gd2raft.core.findings import About, Code, Finding, Severity, brick_name
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.storage.placement import shown
+from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY
+from gd2raft.core.volumes.suspect_copies import OldFiles
+from gd2raft.core.wording import counted
+
+_ADVICE = "Some may be the last copies of files. Save what you need, and then delete them"
+OLD_FILES = Code(
+    "OLD_FILES",
+    Severity.INFO,
+    f"A refill has moved a brick's former files to `{SET_ASIDE_DIRECTORY}`, where they take space "
+    "([restored bricks](../operate/recovery.md#restored-bricks)).",
+    f"{_ADVICE} with `gd2 volume reset-brick VOLUME BRICK purge`.",
+)
+OLD_FILES_FILL_BRICK = Code(
+    "OLD_FILES_FILL_BRICK",
+    Severity.WARNING,
+    "A brick that is full or nearly full holds former files that a refill has set aside "
+    "([restored bricks](../operate/recovery.md#restored-bricks)).",
+    OLD_FILES.do,
+)
+
+
+def find(view: model.View) -> Iterator[Finding]:
+    if not enabled(view, "reverted-bricks"):
+        return
+    for volume, brick, old in suspect_copies.old_files(view):
+        name = brick_name(view, brick)
+        is_full = any(each.code == "BRICK_FULL" for each in conditions.of_brick(view, brick))
+        code = OLD_FILES_FILL_BRICK if is_full else OLD_FILES
+        what = (
+            f"volume {volume.name}: {'the full ' if is_full else ''}brick {name} keeps "
+            f"{counted(old.files, 'old file')} ({shown(old.size)}) in {SET_ASIDE_DIRECTORY}"
+            + _examples(old)
+        )
+        purge = suspect_copies.command(view, volume, brick, "purge")
+        place = name, brick.peer_id, volume.name
+        yield Finding(code.name, what, About.BRICK, *place, do=f"{_ADVICE}: {purge}", run=purge)
+
+
+def _examples(old: OldFiles) -> str:
+    names = ", ".join(map(repr, old.examples))
+    if not names:
+        return ""
+    return f": {names}" if old.files == len(old.examples) else f", such as {names}"

@@ -1,0 +1,50 @@
+"""Health names the files that a refill has set aside, and `purge` keeps them while they are needed."""
+
+from __future__ import annotations
+
+import pytest
+from pool_kit import Pool, host, peer_id
+from shapes_kit import report_brick, shaped
+
+from gd2raft.core import model
+from gd2raft.core.monitoring import old_files
+from gd2raft.core.plan import Refused
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.volumes import new_copies, suspect_copies
+from gd2raft.core.volumes.suspect_copies import OldFiles, Suspects
+
+pytestmark = pytest.mark.fast
+
+
+@pytest.fixture
+def pool() -> Pool:
+    pool = Pool(3)
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
+    pool.store(model.volume_key("v"), shaped())
+    return pool
+
+
+def first_brick(pool: Pool) -> model.Brick:
+    return next(iter(pool.view().volume("v").bricks()))
+
+
+def test_the_old_files_of_an_unfinished_refill_stay_while_its_sources_are_offline(pool) -> None:
+    brick = first_brick(pool)
+    purge = {"volume": "v", "peerid": host(1), "path": brick.path}
+    pool.online -= {peer_id(2), peer_id(3)}
+    assert pool.plan("volume-reset-brick-purge", **purge).after
+    pool.store(new_copies.FILLING + "v", new_copies.Filling(volume="v", bricks=(brick.index,)))
+    with pytest.raises(Refused, match="may be the only ones left"):
+        pool.plan("volume-reset-brick-purge", **purge)
+    pool.online.add(peer_id(2))
+    assert pool.plan("volume-reset-brick-purge", **purge).after
+
+
+def test_old_files_are_a_notice_until_their_brick_is_full(pool) -> None:
+    old = OldFiles(volume="v", files=2, size=1 << 20, examples=("1/a",))
+    pool.store(suspect_copies.key_of(peer_id(1)), Suspects(old_files={first_brick(pool).id: old}))
+    (found,) = old_files.find(pool.view().glance)
+    assert found.code == "OLD_FILES" and "2 old files" in found.what and "'1/a'" in found.what
+    report_brick(pool, 1, "BRICK_FULL", percent=99)
+    (found,) = old_files.find(pool.view().glance)
+    assert found.code == "OLD_FILES_FILL_BRICK" and found.run.endswith(" purge")
