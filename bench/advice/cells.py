@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.advice import retirement, wrong_places
+from bench.advice import retirement, reverts, wrong_places
 from bench.advice.faults import FAULTS, NONE, PROBED, RENAMED, SAME, SINGLE, UNNOTICED
 from bench.advice.follower import DeadEnd, Follower, Harmful, is_well
 from bench.advice.lab import Lab
@@ -77,6 +77,7 @@ CELLS = (
     Cell("plain", "two-servers", 3, SAME),
     Cell("snapshots", "servers-in-turn", 3, SAME),
     Cell("snapshots", "system-disks-in-turn", 2, NONE),
+    *(Cell(scene, fault, 3, NONE) for scene in reverts.SCENES for fault in reverts.FAULTS),
     *(Cell(scene, retirement.FAULT, 3, SAME) for scene in retirement.SCENES),
 )
 
@@ -85,7 +86,8 @@ def judge(cell: Cell, directory: Path, programs: Path = PROGRAMS) -> Outcome:
     """Run a cell. Its logs stay below `directory`."""
     # The further machines are the spare, the second site and the client.
     with Rig(cell.servers + 3, directory=directory, keep=True) as rig:
-        scene = SCENES[cell.scene](Lab(rig, rig.hosts[:-2], cell.servers, programs))
+        lab = Lab(rig, rig.hosts[:-2], cell.servers, programs)
+        scene = (SCENES | reverts.SCENES)[cell.scene](lab)
         follower = Follower(scene.lab, lambda health: _check_honesty(scene, health))
         try:
             _play(cell, scene, follower)
@@ -102,7 +104,8 @@ def _play(cell: Cell, scene: Plain, follower: Follower) -> None:
     lab.await_health()
     lab.note_full_redundancy()
     scene.before_fault()
-    faults = FAULTS | wrong_places.FAULTS | {retirement.FAULT: retirement.retire_during_outage}
+    faults = FAULTS | wrong_places.FAULTS | reverts.FAULTS
+    faults[retirement.FAULT] = retirement.retire_during_outage
     for sign in faults[cell.fault](lab, cell.spare):
         scene.after_fault()
         _await_finding(scene, may_stay_healthy=sign == UNNOTICED)

@@ -2,7 +2,7 @@
 
 A cell is named SCENE/FAULT/SERVERS/SPARE. It passes if the pool becomes healthy, and a new mount
 reads every file and snapshot. It is harmful if health says "healthy" while a new mount on any peer
-reads a wrong byte. A run with stored attempts continues with the missing cells.
+reads a wrong byte, or if a reverted brick is refilled needlessly. A run with stored attempts continues with the missing cells.
 """
 
 from __future__ import annotations
