@@ -69,4 +69,4 @@ def test_only_the_dead_servers_own_programs_and_shared_files_are_left_out() -> N
         took(80, dead, "image", error="ENOTCONN"),
     ]
     found = {"v": Outcome(calls, ["image-peer1", "image-peer2"], (), 0, 0)}
-    assert run.survivors_view(found, 2) == ([7, 5, 6], 40, run.Harm(1, 1, 0, 0))
+    assert run.survivors_view(found, 2) == ([7, 5, 6], 40, run.Harm(1, 1, 0, 0, 0))

@@ -38,10 +38,13 @@ class Harm(NamedTuple):
     lost_locks: int
     wrong_data: int
     unhealed_files: int
+    hung_programs: int
 
     @classmethod
     def of(cls, *found: Outcome) -> Harm:
-        counts = [(len(o.failed), len(o.lost_locks), len(o.wrong), o.unhealed) for o in found]
+        counts = [
+            (len(o.failed), len(o.lost_locks), len(o.wrong), o.unhealed, len(o.hung)) for o in found
+        ]
         return cls(*map(sum, zip(*counts, strict=True)))
 
 
@@ -129,6 +132,7 @@ def _print(site: Site, fault: str, found: Outcomes) -> None:
             f"{each.disconnects} disconnects, {each.old_reads} old reads",
             *(f"\n    {count} times: {text}" for text, count in errors.items()),
             *(f"\n    {text}" for text in (*each.lost_locks, *each.wrong[:5])),
+            *(f"\n    hangs: {p.host.name} {p.kind} {p.name}" for p in each.hung),
             file=sys.stderr,
         )
 
@@ -232,7 +236,7 @@ def compare(seconds: int, mine: Mapping[str, Outcomes], other: Mapping[str, Outc
                     problems.append(f"{case}, {volume}: {ours} {kind} instead of {glusterds}")
     text = (
         "Each cell shows gd2raft with the option, and then glusterd. The goal is that none of the "
-        "first four counts is higher on any volume. An old read lacks a write that another machine "
+        "first five counts is higher on any volume. An old read lacks a write that another machine "
         "has completed, in a file that the reader keeps open without a lock or the page cache."
     )
     title = f"Network breaks of {seconds} s with `user.isolate-dead-peers`"

@@ -102,6 +102,16 @@ class Site(OutagePool):
 
         wait_for(f"the mounts of {self.label} are connected", is_connected, DEADLINE_S, 2 * POLL_S)
 
+    def dump_states(self) -> None:
+        """Make all bricks and clients write statedumps, which `--keep` leaves in the logs."""
+        for host in self.hosts:
+            found = host.processes().items()
+            pids = [str(pid) for pid, argv in found if Path(argv[0]).name.startswith("glusterfs")]
+            script = (
+                f"kill -USR1 {' '.join(pids)}; sleep 3; cp /run/gluster/*.dump.* {host.directory}"
+            )
+            host.run(["sh", "-c", script], check=False)
+
     def unhealed(self, volume: str) -> set[str]:
         """Return the gfids in the heal indices of the volume's bricks."""
         found: set[str] = set()

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from bench.outage import faults
 from bench.outage.isolation.site import Site
-from bench.outage.isolation.workload import Call, Workload, old_reads
+from bench.outage.isolation.workload import Call, Program, Workload, old_reads
 from bench.rig.namespaces import Host
 
 LEAD_S = 6
@@ -61,6 +61,7 @@ class Outcome(NamedTuple):
     wrong: Sequence[str]
     unhealed: int
     disconnects: int
+    hung: Sequence[Program] = ()
 
     @property
     def failed(self) -> list[Call]:
@@ -119,13 +120,23 @@ def _under_load(site: Site, workload: Workload, fault: Callable[[Workload], None
             workload.wait_for_progress(site.hosts)
             for mount in mounts:
                 disconnects[mount.volume] += len(before[mount] - site.connections_of(mount))
+            if workload.hung:
+                site.dump_states()
+            # The judge itself could hang on a volume on which a program hangs.
+            judged = site.volumes.keys() - {program.volume for program in workload.hung}
             with site.mounted([site.client]):
-                lost = {volume: workload.lost_locks(volume) for volume in site.volumes}
+                lost = {volume: workload.lost_locks(volume) for volume in judged}
         unhealed = site.heal(known)
     with site.mounted([site.client]):
-        return {
-            v: Outcome(
-                workload.calls(v), lost[v], workload.wrong_data(v), len(unhealed[v]), disconnects[v]
-            )
-            for v in site.volumes
-        }
+        wrong = {volume: workload.wrong_data(volume) for volume in judged}
+    return {
+        volume: Outcome(
+            calls=workload.calls(volume),
+            lost_locks=lost.get(volume, ()),
+            wrong=wrong.get(volume, ()),
+            unhealed=len(unhealed[volume]),
+            disconnects=disconnects[volume],
+            hung=[program for program in workload.hung if program.volume == volume],
+        )
+        for volume in site.volumes
+    }

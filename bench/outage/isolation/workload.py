@@ -16,10 +16,11 @@ from typing import NamedTuple
 from bench.outage.isolation import programs
 from bench.outage.isolation.programs import Effect
 from bench.outage.isolation.site import Site
-from bench.outage.pools import DEADLINE_S, POLL_S
+from bench.outage.pools import POLL_S
 from bench.rig.namespaces import Host
 from bench.rig.sides import NotDone, wait_for
 
+HUNG_S = 150.0
 FOLLOWED = "followed-image"
 COPIES = {"replicated": 3, "arbitrated": 2}
 """The number of bricks whose files can be compared directly, by volume."""
@@ -74,6 +75,7 @@ class Workload:
                     Program(host, volume, turn, f"file-{at // 2}", pair),
                     Program(host, volume, "directory", f"directory-{at // 2}", pair),
                 )
+        self.hung: set[Program] = set()
         self._by_argument = {self._argument(program): program for program in self.programs}
 
     def _argument(self, program: Program) -> str:
@@ -106,23 +108,27 @@ class Workload:
                     command = [sys.executable, "-I", "-S", programs.__file__, *own]
                     processes.append(host.popen(command, stdout=log, log="programs.log"))
             self.wait_for_progress(self._site.hosts)
-            if failed := [call.error for call in self.calls() if call.error]:
-                raise NotDone(f"a call has failed before any fault: {failed[0]}")
+            if self.hung or any(call.error for call in self.calls()):
+                raise NotDone(f"a program on {self._site.label} has failed before any fault")
             yield
         finally:
             for process in processes:
                 process.terminate()
-        wait_for("the programs exit", lambda: all(p.poll() is not None for p in processes))
+        if not self.hung:  # A program that hangs exits only with its mount.
+            wait_for("the programs exit", lambda: all(p.poll() is not None for p in processes))
 
     def wait_for_progress(self, hosts: Collection[Host]) -> None:
-        """Wait until each program of these hosts has begun a call after now, and has returned."""
+        """Wait until each program of these hosts has made another call, or else counts as hung."""
         now = time.monotonic()
-        wanted = {program for program in self.programs if program.host in hosts}
+        waiting = {program for program in self.programs if program.host in hosts} - self.hung
 
         def all_returned() -> bool:
-            return wanted <= {call.program for call in self.calls() if call.began > now}
+            waiting.difference_update(call.program for call in self.calls() if call.began > now)
+            return not waiting
 
-        wait_for("all programs continue", all_returned, DEADLINE_S, 4 * POLL_S)
+        with contextlib.suppress(NotDone):
+            wait_for("all programs continue", all_returned, HUNG_S, 4 * POLL_S)
+        self.hung |= waiting
 
     def calls(self, volume: str = "") -> list[Call]:
         found = []
