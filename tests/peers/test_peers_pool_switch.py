@@ -153,13 +153,32 @@ async def test_a_join_is_on_disk_before_the_probe_returns(site: Site) -> None:
 
 
 @virtual
-async def test_new_voters_know_each_other_after_a_power_cut(site: Site) -> None:
+async def test_a_voter_knows_the_newest_peer_after_a_power_cut(site: Site) -> None:
     peers = await site.pool(3)
-    await asyncio.gather(*(peer.cut_power() for peer in peers))
-    for peer in peers:
-        await peer.start()
-        assert len(peer.member.members()) == 3
-        await peer.stop()
+    await peers[0].probe(newest := await site.peer())
+    await agree(*peers, newest)
+    await asyncio.gather(*(peer.cut_power() for peer in (*peers, newest)))
+    await peers[1].start()
+    assert newest.id in peers[1].member.members()
+
+
+@virtual
+async def test_a_learner_knows_the_peers_after_a_power_cut_during_its_promotion(site: Site) -> None:
+    def isolate_once_it_votes() -> None:
+        if promoted.member.log.is_voter:
+            promoted.isolate()
+
+    voter, other = await site.pool(2)
+    await voter.run("cluster-voters", ClusterVoters(voters=1))
+    await voter.probe(promoted := await site.peer())
+    await asyncio.sleep(10)
+    promoted.member.on_store_change = isolate_once_it_votes
+    promotion = voter.do(voter.member.log.add_voter(promoted.id, 60))
+    await until(lambda: promoted.member.log.is_voter)
+    promotion.cancel()
+    await asyncio.gather(*(peer.cut_power() for peer in (voter, other, promoted)))
+    await promoted.start()
+    assert len(promoted.member.members()) == 3
 
 
 @virtual

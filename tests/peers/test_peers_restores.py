@@ -6,6 +6,7 @@ import asyncio
 import errno
 
 import pytest
+from msgspec.structs import replace
 from site_kit import Peer, Site, agree, until, virtual
 
 from gd2raft.commands.cluster_rekey import ClusterRekey
@@ -18,7 +19,7 @@ from gd2raft.peers.history.history_client import Other, proof_of_secret
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import RemoteError, RpcRefusal
 from gd2raft.store.interface import StoreError
-from gd2raft.store.raft import adoption
+from gd2raft.store.raft import adoption, snapshot
 from gd2raft.tasks import loop_time
 
 pytestmark = pytest.mark.fast
@@ -193,20 +194,16 @@ async def test_a_copied_state_that_differs_from_the_compared_history_is_discarde
 ) -> None:
     voter, learner = await site.pool(2)
     backup = voter.backup()
-    state = list(learner.member.log.export())
-    if source != "older state":
-        writer = await site.peer() if source == "other pool" else voter
-        await learner.stop()
-        await writer.restart()
-        for number in range(30):
-            await writer.change(f"wrong {number}")
-        state = list(writer.member.log.export())
-        await voter.restore(backup)
-        await learner.start()
-        await voter.start()
-        await agree(voter, learner)
+    older = list(learner.member.log.export())
     await voter.change("later")
     await voter.restore(backup)
+    meta, frozen = snapshot.decode("state", b"".join(learner.member.log.export()))
+    timelines = tuple(replace(each, mark=each.mark ^ 1) for each in meta.timelines)
+    state = {
+        "older state": older,
+        "other pool": list(snapshot.encode(replace(meta, pool="other"), frozen)),
+        "other timeline": list(snapshot.encode(replace(meta, timelines=timelines), frozen)),
+    }[source]
     learner.member.log.export = lambda: iter(state)
     await voter.start()
     assert not voter.changes() and not voter.archives()
@@ -233,10 +230,37 @@ async def test_a_fork_with_changes_on_both_sides_stops_changes_and_loses_none(si
 @virtual
 async def test_a_divergence_outlasts_a_restart_while_the_other_side_is_offline(site: Site) -> None:
     voter, learner = await diverged(site)
-    await learner.stop()
+    learner.isolate()
+    applied = voter.pool.store.last_applied
     await voter.restart()
     await asyncio.sleep(10)
     await assert_takes_no_change(voter)
+    assert voter.pool.store.last_applied == applied
+
+
+@virtual
+async def test_a_peer_that_has_yielded_is_free_even_if_the_other_side_then_fails(
+    site: Site,
+) -> None:
+    voter, learner = await diverged(site)
+    await voter.do(voter.member.continuity.keep(Other(learner.id, learner.address)))
+    learner.isolate()
+    await until(voter.pool.leads)
+    assert voter.changes() == {"later"} and HISTORY_DIVERGED not in voter.notices()
+
+
+@virtual
+async def test_a_peer_stops_at_once_when_it_learns_of_its_detach(site: Site) -> None:
+    founder, leaver = await site.pool(2)
+    await leaver.member.follower.close()
+    leaver.isolate()
+    await until(lambda: leaver.id not in founder.member.online())
+    await founder.detach(leaver, force=True, keep_secret=True)
+    leaver.parts.switch.leave = asyncio.Event().wait  # The disk delays the switch.
+    leaver.reconnect()
+    await until(leaver.archives)
+    await asyncio.sleep(10)
+    assert leaver.member.log.is_suspended
 
 
 @virtual

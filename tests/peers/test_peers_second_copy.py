@@ -162,3 +162,17 @@ def test_a_learner_that_was_held_up_for_longer_than_the_promise_claims_nothing(
 
     monkeypatch.setattr(second_copy, "CLOCKS_EVERY_S", 0)
     asyncio.run(main())
+
+
+def test_a_voter_that_returns_between_two_looks_no_longer_counts_as_exited() -> None:
+    async def main() -> None:
+        async with learning() as (learner, _):
+            await learner.confirms(1)
+            learner.lose_connection()
+            await until(lambda: learner.copy.voter_exited)
+            learner.follower.following = learner
+            learner.is_complete = False
+            await learner.confirms(2)
+            assert not learner.copy.voter_exited
+
+    asyncio.run(main())

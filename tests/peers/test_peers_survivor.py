@@ -170,9 +170,11 @@ async def test_a_voter_that_kept_working_during_a_recovery_is_superseded(site: S
     await voter.change("old side")
     await learner.recover("begin", "")
     await learner.change("new side")
+    must_stop_bricks: list[bool] = []
+    voter.parts.local.gluster.changed = lambda _: must_stop_bricks.append(voter.member.superseded)
     voter.reconnect()
     await until(lambda: all(HISTORY_DIVERGED in peer.notices() for peer in (voter, learner)))
-    assert voter.member.superseded and not learner.member.superseded
+    assert must_stop_bricks[-1] and not learner.member.superseded
     assert "has stopped its bricks" in voter.notices()[HISTORY_DIVERGED]
     await voter.restart()
     assert voter.member.superseded and voter.changes() == {"old side"}
@@ -275,3 +277,14 @@ async def test_a_recovery_that_cannot_be_written_is_reported_as_failed(site: Sit
     learner.member.log.become_sole_voter = asyncio.Event().wait
     with pytest.raises(CommandError, match="could not be written in time"):
         await learner.recover("begin", "")
+
+
+@virtual
+async def test_a_learner_finds_another_learner_that_has_recovered_the_pool(site: Site) -> None:
+    peers = await site.pool(5)
+    survivor, learner, *voters = sorted(peers, key=lambda peer: peer.member.votes())
+    for voter in voters:
+        await voter.stop()
+    await asyncio.sleep(10)
+    await survivor.recover("begin", "")
+    await agree(survivor, learner)

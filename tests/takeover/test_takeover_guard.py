@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import functools
 import gc
 import os
+import struct
 import subprocess
 import sys
 import threading
@@ -195,9 +197,10 @@ def test_a_disk_that_cannot_take_the_guard_does_not_stop_the_daemon(
 def test_the_pid_file_is_locked_and_a_successors_is_left_alone(server: Server) -> None:
     named = server.root / "named.pid"
     server.start_daemon(named)
-    locks = Path("/proc/locks").read_text()
-    assert f":{named.stat().st_ino} " in locks and not server.pid_file.exists()
-    assert named.read_text() == f"{os.getpid()}\n"
+    # Unlike an ordinary lock, this kind conflicts with the locks of its own process.
+    with named.open("r+") as file, pytest.raises(BlockingIOError):
+        fcntl.fcntl(file, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0))
+    assert named.read_text() == f"{os.getpid()}\n" and not server.pid_file.exists()
     named.write_text("1\n")
     server.until_exit.close()
     assert named.exists()
