@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
-import functools
 import gc
 import os
 import struct
@@ -137,7 +136,7 @@ def test_the_program_guards_the_server_before_it_is_ready_unless_glusterd_has_vo
         async def run() -> None:
             on_ready()
 
-        return SimpleNamespace(run=run)
+        return SimpleNamespace(run=run, pool=None)
 
     monkeypatch.setattr(daemon, "Daemon", idle_daemon)
     # These change the whole process.
@@ -207,24 +206,24 @@ def test_the_pid_file_is_locked_and_a_successors_is_left_alone(server: Server) -
 
 
 def test_systemd_reloads_its_units_only_when_they_have_changed(server: Server) -> None:
-    guard.replace_unit()
-    guard.replace_unit()
+    guard.replace_unit([server.workdir])
+    guard.replace_unit([server.workdir])
     assert server.reloads() == 1
     for reloads, file in enumerate((guard.UNIT, guard.DROP_IN), start=2):
         text = file.read_text()
         file.write_text("edited")
-        guard.replace_unit()
+        guard.replace_unit([server.workdir])
         assert file.read_text() == text and server.reloads() == reloads
     server.guard_as_release_1_2()
-    guard.replace_unit()
+    guard.replace_unit([server.workdir])
     assert not guard.OLD_ALIAS.is_symlink() and server.reloads() == 4
 
 
 def test_the_drop_in_is_written_first_and_removed_last(server: Server) -> None:
     guard.UNIT.mkdir()  # This interrupts the work at the unit.
-    for work in (guard.replace_unit, functools.partial(guard.remove, [server.workdir])):
+    for work in (guard.replace_unit, guard.remove):
         with pytest.raises(OSError):
-            work()
+            work([server.workdir])
         assert guard.DROP_IN.exists()
 
 
@@ -234,14 +233,14 @@ def test_a_renamed_volfile_returns_only_after_the_marker_and_replaces_no_other(
     server.guard_as_release_1_2()
     server.workdir.touch()
     with pytest.raises(OSError):
-        guard.mark([server.workdir])
+        guard.mark([server.workdir], ())
     assert not server.volfile.exists()
     server.workdir.unlink()
     server.volfile.write_text("newer options")
-    guard.mark([server.workdir])
+    guard.mark([server.workdir], ())
     assert server.volfile.read_text() == "newer options"
     server.volfile.unlink()
-    guard.mark([server.workdir])
+    guard.mark([server.workdir], ())
     assert server.volfile.read_text() == "the site's options"
 
 
@@ -284,6 +283,6 @@ def test_an_upgrade_that_cannot_write_the_marker_fails(server: Server) -> None:
 
 def test_an_administrators_own_link_is_not_taken_for_the_old_guard(server: Server) -> None:
     guard.OLD_ALIAS.symlink_to("/dev/null")
-    guard.replace_unit()
+    guard.replace_unit([server.workdir])
     guard.remove([server.workdir])
     assert guard.OLD_ALIAS.is_symlink()
