@@ -36,7 +36,7 @@ OWN_OPTIONS = (
         type="bool",
         default="off",
         help="Let clients that run on a peer continue after about 6 seconds without a server that "
-        "has died, if all other copies are good.",
+        "has died, if all other copies are good. This option is experimental.",
     ),
     Option(
         name="user.isolate-hung-bricks",
