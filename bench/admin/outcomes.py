@@ -171,7 +171,8 @@ def _differences(preview: Json, changed: set[str], before: State, after: State) 
         elif old and new and old.modified == new.modified:
             yield f"its dry run said that it would {action} {key}, but that is unchanged"
     for pattern, surplus in sorted(created.items()):
-        if surplus:
+        is_freed = surplus < 0 and pattern.startswith(FREED_LATER)  # As in a restore.
+        if surplus and not is_freed:
             how = "more" if surplus > 0 else "fewer"
             yield f"it created {abs(surplus)} {how} of the records {pattern} than its dry run said"
     for key in sorted(changed - announced.keys()):

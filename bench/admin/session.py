@@ -112,6 +112,8 @@ class Session:
             judge()
         if ending.expose_everything():
             judge()
+        if self._until and not self._until.startswith(Check.LEFTOVERS.value):
+            return
         ending.run()
         inspection.check_agreement()
         inspection.check_logs()

@@ -170,6 +170,7 @@ UPDATE = {"volumes/v1": "update"}
         (outcome(7, None), None, "it did not end with an answer"),
         (outcome(0, UPDATE), None, "would update volumes/v1, but that is unchanged"),
         (outcome(0, {}), {"a": "b"}, "did not mention that it changes options of volumes/v1"),
+        (outcome(0, {"copies/p0/c": "create"}), None, ""),
         (outcome(0, {"volumes/v2": "create"}), None, "1 fewer of the records volumes/v2"),
         (outcome(0, UPDATE, ("a: (default) -> b",)), {"a": "c"}, "but the value is c"),
     ],
