@@ -1,4 +1,4 @@
-"""Finds and removes the run directories, job notes, TLS keys and logs that nothing uses."""
+"""Finds and removes the run directories, notes, TLS keys and logs that nothing uses."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from gd2raft.core.security import volume_authority
 from gd2raft.extension import expiry
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.hooks import MARKER, VOLS
 from gd2raft.process.command_line import GLUSTER_RUN, brick_log_name
 
 SETTLE_S, LOOK_S, LOGS_KEPT_S = 2.0, 3600.0, 28 * 86400.0
@@ -28,7 +29,7 @@ LOG = re.compile(r"(.+\.log)([.-]\d+)?(\.gz)?")
 async def sweep(context: FeatureContext) -> float:
     await asyncio.sleep(SETTLE_S)  # Pid files go first, and many deletions share one pass.
     _remove_run_directories(context)
-    await _remove_job_notes(context)
+    await remove_notes(context.state_dir, context.view)
     await remove_former_certificates(context.state_dir, context.view)
     if await _unused_logs(context, time.time()):
         now = await context.instance(expiry.Clock).trusted_now()
@@ -51,12 +52,18 @@ def _remove_run_directories(context: FeatureContext) -> None:
                     directory.rmdir()
 
 
-async def _remove_job_notes(context: FeatureContext) -> None:
-    notes = await asyncio.to_thread(lambda: list(context.state_dir.glob("jobs/*.json")))
-    for note in notes:
-        if context.view().volume(note.name.partition(".")[0]) is None:
+async def remove_notes(state: Path, view: Callable[[], model.View]) -> None:
+    """Remove the job note and the marker of geo-replication of each volume that is gone."""
+    notes = await asyncio.to_thread(_notes, state)
+    for note, volume in notes.items():
+        if view().volume(volume) is None:
             with contextlib.suppress(OSError):
                 await asyncio.to_thread(note.unlink)
+
+
+def _notes(state: Path) -> dict[Path, str]:
+    of_jobs = {note: note.name.partition(".")[0] for note in state.glob("jobs/*.json")}
+    return of_jobs | {note: note.parent.name for note in state.glob(f"{VOLS}/*/{MARKER}")}
 
 
 async def remove_former_certificates(state: Path, view: Callable[[], model.View]) -> None:
