@@ -32,6 +32,8 @@ KEPT = {
     r"key features/(snapshot/settings|smart/)": "settings, and the peers' disks",
     rf"file {STATE}/(raft|wal|store)": "the store",
     rf"file {STATE}/check-after-crash": "it tells the peer whether it has crashed",
+    rf"file {STATE}/alerts.json": "the peer's own record of alerts, which is empty now",
+    r"file /run/gluster/.*\.dump\.": "the administrator has asked for these statedumps",
     r"mount /proc/sys/kernel/random/boot_id": "the rig gives a server a new boot id in this way",
     r"file /var/lib/glusterd/ss_brick": "shared storage keeps the files on its bricks",
 }
