@@ -22,8 +22,14 @@ OPTIONS = (HEALS_NAMES, *UNCACHED)
 
 
 async def mounted(context: FeatureContext, volume: model.Volume) -> list[str]:
-    """Return the subdirectories of a local brick's clients. Raises OSError."""
-    return await mounted_on(context, at_least(await open_files.look(context, volume, 0)))
+    """Return the subdirectories of a local brick's clients. Raises OSError.
+
+    A brick that has just left the volume is being stopped, and may give no statedump any more.
+    """
+    uses = at_least(await open_files.look(context, volume, 0))
+    staying = {brick.path for brick in context.bricks(volume)}
+    reliable = [use for use in uses if use.path in staying and use.connections]
+    return await mounted_on(context, reliable or uses)
 
 
 async def mounted_on(context: FeatureContext, uses: Sequence[open_files.BrickUse]) -> list[str]:

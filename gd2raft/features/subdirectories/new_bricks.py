@@ -63,7 +63,8 @@ class NewBricks:
             if not paths or not (paths := await lookups.create(self._context, volume, new, paths)):
                 return ""
             which = listed(list(map(printable, paths)), 5)
-        except OSError:
+        except OSError as error:
+            log.info("cannot prepare the mounted subdirectories", why=repr(error))
             which = "any subdirectories"
         warning = (
             f"mounts of {which} of volume {volume.name} may not reach its new bricks yet; run "
