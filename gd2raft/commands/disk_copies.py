@@ -7,7 +7,7 @@ requires the feature level "disk-copies". The steps are implemented in steps/cop
 as if all peers had lost power at the same moment. The replicate xlator recovers from that. The
 disperse xlator does not, because a write that has reached only some fragments of a stripe destroys
 the whole stripe. The bricks of a dispersed volume are therefore drained before they are paused
-(steps/drain_steps.py). Each brick continues as soon as its own copy exists.
+(gluster/volume_drain.py). Each brick continues as soon as its own copy exists.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ no counter has changed since the lock was granted. A change that only some brick
 the others unsettled. The locks also drain the clients: a client that is notified of a waiting lock
 finishes its changes and unlocks, and its next change of that inode has to wait.
 
-steps/drain_steps.py coordinates the bricks of a volume through the query of this module.
+volume_drain.py coordinates the bricks of a volume through the query of this module.
 """
 
 from __future__ import annotations
@@ -36,6 +36,7 @@ from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brick_locks import BrickLocks, Rejected
+from gd2raft.tasks import Tasks
 
 DRAIN_S = 15.0
 """How long the bricks of a volume may take to settle. The copy is then given up."""
@@ -45,7 +46,8 @@ TURN_S = 1.0
 """After this time, a brick that keeps finding new changes reports back to the coordinator."""
 LOCKS_MAX = 20_000
 
-Action = Literal["lock", "unlock", "pause", "resume"]
+Action = Literal["lock", "unlock", "pause", "resume", "hold", "release"]
+"""With "hold" and "release", a drain that no step has begun starts and ends. It cannot pause."""
 State = Literal["settled", "busy", "stuck"]
 """A brick is stuck if it got none of the locks that it waited for, or has lost one."""
 
@@ -198,10 +200,25 @@ def _counter(brick: str, gfid: str) -> tuple[int, int] | None:
 
 
 class Drains:
-    """The drains on this peer, by the id of their copy. Only a step can begin one."""
+    """The drains on this peer, by the id of their copy or hold."""
 
     def __init__(self, context: FeatureContext) -> None:
         self.running: dict[str, BrickDrain] = {}
+        self._context = context
+        self._expiries = Tasks()
+
+    def hold(self, key: str, volume: model.Volume) -> None:
+        """Begin a drain of the brick whose id ends the key. Nothing undoes it, so it expires."""
+
+        async def expire() -> None:
+            await asyncio.sleep(LOCKS_S)
+            await self.end(key)
+
+        for brick in self._context.bricks(volume):
+            if key.endswith(f"/{brick.id}") and key not in self.running:
+                unused = Pauses(lambda path: 0)
+                self.running[key] = BrickDrain(self._context, unused, key, volume, brick)
+                self._expiries.spawn(expire())
 
     async def end(self, copy: str) -> float:
         drain = self.running.pop(copy, None)
@@ -213,7 +230,13 @@ def _abandoned() -> QueryFailed:
 
 
 async def _answer(context: FeatureContext, volume: model.Volume, order: Order) -> Report:
-    if (drain := context.instance(Drains).running.get(order.copy)) is None:
+    drains = context.instance(Drains)
+    if order.action == "hold":
+        drains.hold(order.copy, volume)
+    elif order.action == "release":
+        await drains.end(order.copy)
+        return Report("busy")
+    if (drain := drains.running.get(order.copy)) is None:
         raise _abandoned()
     try:
         return Report(await drain.obey(order))

@@ -46,6 +46,7 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     accuses: Whether the copy has marked another one for self-heal.
     miscounted: In a listing, whether quota's counts of a directory look wrong.
     needs_link: In a listing, whether clients find the file only through a link file in another set.
+    directory_version: In a listing, the versions that a dispersed volume records on a directory.
     encoding: How a fragment is encoded, or None for a replica and from a daemon before 1.0.0.
     """
 
@@ -62,6 +63,7 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     encoding: str | None = None
     miscounted: bool = False
     needs_link: bool = False
+    directory_version: str = ""
 
     @property
     def identity(self) -> tuple[int, str]:
@@ -115,6 +117,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     twin: Whether the brick has the same directory under another name too, and if this one has files.
     name_is_newer: Whether a name that is separate from its link was written after the link.
     name_is_restored: Whether such a name has no gfid, and is not known to hold the link's data.
+    directory_version: The versions that a dispersed volume records on a directory.
     allocated, free: The bytes that the file occupies, and those left on the brick.
     """
 
@@ -146,6 +149,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     twin: Twin = ""
     name_is_newer: bool = False
     name_is_restored: bool = False
+    directory_version: str = ""
     allocated: int = 0
     free: int | None = None
 

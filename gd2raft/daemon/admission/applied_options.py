@@ -10,13 +10,16 @@ from gd2raft.commands.volume_profile_stop import VolumeProfileStop
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.options import goes_into_volfiles
 from gd2raft.core.wording import listed
+from gd2raft.extension import read_only
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import volfile_delivery
 
 QUERY_S = volfile_delivery.BRICKS_S + 1.0
+READ_ONLY_NAMES = (read_only.READ_ONLY, "read-only")
 
 Change = VolumeSet | VolumeReset | VolumeProfileStart | VolumeProfileStop
 
@@ -52,7 +55,13 @@ async def _warn_after_set(context: FeatureContext, request: VolumeSet) -> list[s
     return await await_bricks(context, request) if is_read else []
 
 
+def _makes_read_only(request: VolumeSet) -> bool:
+    given = (value for name, value in request.options.items() if name in READ_ONLY_NAMES)
+    return any(map(truth, given))
+
+
 ENTRIES = (
+    read_only.holding_writers((VolumeSet,), _makes_read_only),
     Admission(requests=(VolumeSet,), finish=_warn_after_set),
     Admission(requests=(VolumeReset, VolumeProfileStart, VolumeProfileStop), finish=await_bricks),
 )

@@ -25,7 +25,7 @@ from gd2raft.features.check.cases import Case
 from gd2raft.features.check.examiner import Examiner, Probe
 from gd2raft.features.check.file_exam import FileExam, Options, is_small
 from gd2raft.features.check.refill_room import FragmentLengths
-from gd2raft.features.check.rules import distribution
+from gd2raft.features.check.rules import distribution, marks
 from gd2raft.features.check.rules.evidence import look_alike
 from gd2raft.features.check.scan import requests
 from gd2raft.features.check.scan.merge import Window, all_of, windows
@@ -266,8 +266,10 @@ class Walk:
         if lacking and len(placed) < shape.quorum() + spare:
             return False
         unread = (self._deep or lacking) and any(e.size > RANGE_BYTES for e in entries.values())
+        versions = {at: look.directory_version for at, look in looks.items()}
         return (
-            entries.keys() == placed.keys()
+            not marks.is_unlistable(shape, versions)
+            and entries.keys() == placed.keys()
             and look_alike(subvol.shape, entries, len(placed))
             and not unread
         )

@@ -17,6 +17,7 @@ from gd2raft.core import model
 from gd2raft.core.guards.effects import BricksGivenUp
 from gd2raft.core.plan import Conflict, Refused, View
 from gd2raft.core.pool import feature_levels
+from gd2raft.extension import read_only
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.rule import Caller, Rule, is_forced
 from gd2raft.feature_context import FeatureContext
@@ -298,6 +299,7 @@ ADMISSION = (
     Admission(requests=(lifecycle.GeorepDelete,), prepare=_remember_session, finish=_release),
     Admission(requests=(GeorepFailover,), prepare=prepare_failover, warnings=_warn_if_unchecked),
     Admission(requests=(GeorepFailback,), prepare=prepare_failback),
+    read_only.holding_writers((GeorepFailover, GeorepFailback)),
     # These requests name hosts of the other site, which must not be looked up as peers.
     Admission(
         requests=(create.GeorepCreate, create.GeorepAccept, invite.Offer),

@@ -6,25 +6,17 @@ it is in flight, so a drain (gluster/brick_drain.py) would miss it. The option s
 
 from __future__ import annotations
 
-import asyncio
 import uuid
 
 from gd2raft.commands import disk_copies, volume_clone
 from gd2raft.commands.disk_copies import OPTIMISTIC
 from gd2raft.commands.volume_clone import VolumeClone
-from gd2raft.commands.volume_set import COMMAND as SET
-from gd2raft.commands.volume_set import VolumeSet
-from gd2raft.core import model
 from gd2raft.core.plan import Ids, Refused, View
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, plan_create
-from gd2raft.gluster import volfile_delivery
+from gd2raft.gluster import volume_drain
 
 COMMAND_S = 60.0
-DELIVERY_S = 10.0
-DELIVERY_ATTEMPTS = 5
-UNLOCK_S = 2.0
-"""By default, a client stores the version for its last unmarked change a second after that change."""
 
 
 async def mark_all_changes(
@@ -37,10 +29,7 @@ async def mark_all_changes(
         return []
     if disk_copies.marks_all_changes(volume) or _is_refused(context, request):
         return []
-    change = VolumeSet(volume=volume.name, options={OPTIMISTIC: "off"})
-    await context.run_command(SET.name, change, timeout_s)
-    await _await_clients(context, volume)
-    await asyncio.sleep(UNLOCK_S)
+    await volume_drain.mark_all_changes(context, volume, timeout_s)
     return [
         f"option {OPTIMISTIC} of volume {volume.name} is now off, because a safe copy of a "
         "dispersed volume needs that"
@@ -58,15 +47,3 @@ def _is_refused(context: FeatureContext, request: SnapshotCreate | VolumeClone) 
     except Refused:
         return True
     return False
-
-
-async def _await_clients(context: FeatureContext, volume: model.Volume) -> None:
-    """Wait until the clients have the new volfile. They may have mounted from any peer."""
-    peers = sorted({context.peer_id, *context.online()})
-    wanted = volfile_delivery.DeliveryQuery(context.store.revision)
-    for _ in range(DELIVERY_ATTEMPTS):
-        replies = await volfile_delivery.QUERY.send(
-            context, volume, wanted, peers=peers, timeout_s=DELIVERY_S
-        )
-        if not (peers := [peer for peer, reply in replies.values.items() if reply.late_clients]):
-            return

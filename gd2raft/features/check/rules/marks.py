@@ -65,6 +65,12 @@ def is_split(shape: SetShape, file: File, counter: int) -> bool:
     return bool(sources) and sources <= accused(shape, file, counter)
 
 
+def is_unlistable(shape: SetShape, versions: Mapping[int, str]) -> bool:
+    """Return whether too few bricks of a disperse set agree on the version of a directory."""
+    is_known = len(versions) == len(shape.clients) and all(versions.values())
+    return is_known and outvoted(versions, shape.fragments) is None
+
+
 def is_listed(file: File) -> bool:
     return any(look.indexed for look in file.copies.values())
 

@@ -31,6 +31,7 @@ from gd2raft.features.check.rules.verdicts import (
 INDEPENDENT = ("link", "relink", "label", "merge", "unprotect")
 """These are right whichever copy is the good one."""
 UNLISTED = "it is marked for self-heal, but is not on self-heal's list"
+UNLISTABLE = "clients cannot list it, because too few bricks agree on its version"
 
 
 class Outcome(msgspec.Struct, frozen=True, kw_only=True):
@@ -123,6 +124,9 @@ def _judge_copies(
     marks_stand = not any(each.remedy in ("", "data", "align") for each in more)
     if outdated and marks_stand and not marks.is_listed(file):
         more.append(verdict("unhealed", UNLISTED, outdated & found.looks.keys(), "index"))
+    versions = {position: look.directory_version for position, look in file.copies.items()}
+    if marks.is_unlistable(shape, versions) and not marks.is_listed(file):
+        more.append(verdict("unhealed", UNLISTABLE, versions, "index"))
     more = [each for each in more if each.bad]
     return [*_name_sources(found, file, proposed, data_ruling), *more]
 

@@ -182,10 +182,18 @@ class Reader:
     def _for_listing(self, entry: Entry, name: bytes, placed: Placement) -> Entry:
         if not entry.is_directory and placed.seeks(name) is False:
             return replace(entry, needs_link=True)
+        if entry.is_directory and self._setup.dispersed:
+            entry = replace(entry, directory_version=self._directory_version(name))
         version = self._setup.usage_version if entry.is_directory else 0
         if version and usage_counts.miscount(self._tree, entry.path, version):
             return replace(entry, miscounted=True)
         return entry
+
+    def _directory_version(self, name: bytes) -> str:
+        """Return "" if that is unknown, because the directory has just been removed."""
+        with contextlib.suppress(OSError):
+            return marks.fragment_state(name)
+        return ""
 
     def _listed(self, path: str, name: bytes, parent_gfid: str, deep: bool) -> Entry | None:
         try:
@@ -399,6 +407,7 @@ class Reader:
         block = int.from_bytes(attribute(name, "trusted.glusterfs.shard.block-size")[:8])
         length = int.from_bytes(attribute(name, "trusted.glusterfs.shard.file-size")[:8])
         is_moving = bool(entry.placement) and not entry.is_link_file
+        has_version = entry.is_directory and self._setup.dispersed
         return Look(
             entry=entry,
             marks=marks.read(name),
@@ -412,6 +421,7 @@ class Reader:
             shards=max(0, length - 1) // block if block else 0,
             length=length,
             visible=_visible(name, keys) if entry.is_directory or is_moving else "",
+            directory_version=self._directory_version(name) if has_version else "",
             allocated=status.st_blocks * 512 if digests.has_data(name) else 0,
         )
 
