@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import importlib
+import subprocess
 import sys
 from collections import Counter
 from functools import partial
@@ -14,6 +15,7 @@ from tests.mutation import changes, runs
 from tests.mutation.faults import faults_in, functions_of, plant
 
 ROOT = Path(__file__).resolve().parents[2]
+COVERAGE = ROOT / ".dev/coverage.data"
 TESTS_MAX = 200
 """A line that more tests execute is judged by those that execute the most of its module."""
 
@@ -27,7 +29,9 @@ def main() -> int:
     changed = _modules(options)
     if not changed:
         sys.exit("no module has changed; name the modules, or an earlier commit with --since")
-    coverage = Coverage(data_file=ROOT / ".dev/coverage.data", include=list(changed))
+    if options.resume and not COVERAGE.exists():
+        sys.exit("there is no run to resume; leave out --resume")
+    coverage = Coverage(data_file=COVERAGE, include=list(changed))
     if not options.resume and not runs.measure(coverage, options.tests):
         sys.exit("the fast tests fail without any fault; fix them first")
     coverage.load()
@@ -41,7 +45,8 @@ def main() -> int:
     outcomes: Counter[str] = Counter()
     for path, lines in changed.items():
         outcomes += _mutate(path, lines, coverage.get_data(), only_calls=options.only == "calls")
-    print(", ".join(f"{count} {outcome}" for outcome, count in outcomes.most_common()))
+    counts = ", ".join(f"{count} {outcome}" for outcome, count in outcomes.most_common())
+    print(f"faults: {counts or 'none'}")
     return 0
 
 
@@ -66,7 +71,11 @@ def _options() -> argparse.Namespace:
 def _modules(options: argparse.Namespace) -> dict[str, set[int]]:
     """Map the modules to examine to their changed lines. All lines of a named module count."""
     if not options.modules:
-        return changes.changed_lines(ROOT, options.since or changes.latest_release(ROOT))
+        since = options.since or changes.latest_release(ROOT)
+        try:
+            return changes.changed_lines(ROOT, since)
+        except subprocess.CalledProcessError:
+            sys.exit(f"cannot compare with {since}; fetch it, or name another commit with --since")
     return {str(file): set(range(file.read_text().count("\n") + 1)) for file in options.modules}
 
 
