@@ -14,6 +14,9 @@ from kit.damage import MIB, Brick, Vandal
 from kit.pool import Pool
 from kit.waiting import until
 
+from gd2raft.brick.marks import EC_VERSION
+from gd2raft.core.volumes.brick_layout import INDEX
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 
@@ -106,3 +109,31 @@ def test_a_majority_that_self_heal_overwrote_is_reported_and_can_be_restored(poo
     assert found["big"][1] != data
     assert found["big.restored"][1] == data
     assert listed(run(pool, "check", "v", "--deep")) == []
+
+
+@pytest.mark.long
+def test_a_repair_heals_a_marked_file_that_its_bricks_no_longer_list(pool: Pool) -> None:
+    """Self-heal can drop the entry of a file that is still marked, while a client changes it."""
+    vandal = make(pool, "disperse21", "v")
+    pool[0].gd2_done("volume", "heal", "v", "disable")
+    without_heals = ("disperse.background-heals", "0", "disperse.heal-wait-qlength", "0")
+    pool[0].gd2_done("volume", "set", "v", *without_heals)
+    mount = pool.mount("v")
+    *sources, stale = vandal.sets[0]
+    with (mount.path / "f").open("wb", buffering=0) as file:
+        file.write(b"first")
+        gfid = damage.gfid_of(sources[0] / "f")
+        entries = [brick / INDEX / gfid for brick in sources]
+        until(lambda: not any(entry.exists() for entry in entries), "the write has ended")
+        os.setxattr(stale / "f", EC_VERSION, bytes(16))
+        file.write(b" second")
+        os.fsync(file.fileno())
+        for entry in entries:
+            entry.unlink()
+        file.write(b" third")
+    mount.detach()
+    assert not any(entry.exists() for entry in entries), "GlusterFS now lists such a file again"
+    pool[0].gd2_done("volume", "heal", "v", "enable")
+    assert listed(run(pool, "repair", "v")) == []
+    assert len({os.getxattr(brick / "f", EC_VERSION) for brick in vandal.sets[0]}) == 1
+    assert through_fresh_mount(pool, "v")["f"][1] == b"first second third"
