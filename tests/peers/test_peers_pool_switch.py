@@ -78,8 +78,9 @@ async def test_the_stored_commit_index_follows_the_log_and_never_passes_it(site:
     store = learner.member.log
     await voter.change("written lazily")
     await until(learner.changes)
-    assert hint.read(store.pool)[0] <= store.kept_index < store.last_applied[0]
+    assert store.kept_index < store.last_applied[0]
     await until(lambda: hint.read(store.pool) == store.last_applied)
+    assert store.kept_index == store.last_applied[0]
 
 
 @virtual
