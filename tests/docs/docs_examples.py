@@ -1,7 +1,7 @@
 """Runs the examples of the task pages on real servers, and compares their output with the pages.
 
 The servers are called node1, node2 and so on, and use the default paths. They share the root file
-system, so /bricks stands for a private directory whose name has the same length.
+system, so /bricks stands for the private directory machine.BRICKS.
 """
 
 from __future__ import annotations
@@ -22,7 +22,6 @@ from bench.rig.namespaces import Host, Rig
 from bench.rig.pool import GD2RAFT, Pool
 
 PAGES = ROOT / "docs" / "operate"
-BRICKS = "/srv/br"
 QUESTION = "Continue? (y/n) "
 GD2 = """
 from gd2cli.main import main
@@ -46,11 +45,11 @@ MASKS = {
 
 
 def on_page(text: str) -> str:
-    return text.replace(BRICKS, "/bricks")
+    return text.replace(machine.BRICKS, "/bricks")
 
 
 def on_server(text: str) -> str:
-    return text.replace("/bricks", BRICKS)
+    return text.replace("/bricks", machine.BRICKS)
 
 
 def examples_of(page: Path) -> list[tuple[Step, ...]]:
@@ -148,7 +147,6 @@ def sites(*sizes: int, spare: int = 0) -> Iterator[list[Site]]:
         for pool in pools:
             for at, host in enumerate(pool.hosts):
                 machine.furnish(host)
-                host.run(["mount", "-t", "tmpfs", "tmpfs", str(Path(BRICKS).parent)])
                 pool.start_daemon(at)
         for pool, size in zip(pools, sizes, strict=True):
             pool.assemble(size)

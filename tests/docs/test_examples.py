@@ -13,7 +13,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from docs_console import blocks
 from docs_examples import PAGES, Site, examples_of, on_server, page, sites
+from kit.waiting import until
 
 from bench.rig import machine
 
@@ -73,6 +75,21 @@ def test_a_dead_disk_is_replaced(site: Site) -> None:
 
 @pytest.mark.real
 @pytest.mark.timeout(400)
+def test_a_dead_disk_is_replaced_at_the_same_path(site: Site) -> None:
+    files = write_reports(site.create_volume(), 5, 1000)
+    site.run("xfs_io -x -c shutdown /bricks/b1", node=2)
+    until(lambda: "DISK_FAILED" in site.run("gd2 health"), "health reports the disk", every=1.0)
+    site.run("umount --lazy /bricks/b1", node=2)
+    site.add_disk("/bricks/b1", 2)
+    for step in blocks(PAGES / "replace.md", "### Variations")[0].steps:
+        site.run(f"yes | {step.command}")
+    site.run("gd2 volume heal data --wait; gd2 health --check")
+    new_brick = site.pool.hosts[1].path(on_server("/bricks/b1/data"))
+    assert {name: (new_brick / name).read_bytes() for name in files} == files
+
+
+@pytest.mark.real
+@pytest.mark.timeout(400)
 def test_a_volume_grows_and_shrinks(site: Site) -> None:
     mount = site.create_volume(disk_size="320M")
     files = write_reports(mount, 40, 5 * MIB)
@@ -98,9 +115,9 @@ def test_a_stopped_brick_is_reported_guarded_and_healed(site: Site) -> None:
         site.run("kill $(cat /run/gluster/vols/data/*.pid)", node=2)
         site.run("while gd2 health --check; do sleep 0.5; done")
         write_reports(mount, 2, 1000)
-        monitoring.next_example()
+        monitoring.next_example({r"from node[13]": "from PEER"})  # Random ids order these.
         monitoring.next_example(NUMBERS)
-        monitoring.next_example(ROLES | NUMBERS | {r"Leader: node\d": "Leader: PEER"})
+        monitoring.next_example(ROLES | NUMBERS | {r"node\d": "PEER"})
         maintenance.next_example()
         heal.next_example()
         heal.next_example()
