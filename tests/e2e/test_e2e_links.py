@@ -84,6 +84,26 @@ def a_blocked_peer_port_is_no_reason_for_a_recovery(pool: Pool) -> None:
         assert "not advised" in shown and ":24008" in shown and "Offline:   none" in shown
 
 
+def test_a_learner_is_not_assured_by_a_firewall_that_rejects_its_connections(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(2, "namespaces").start().form()
+    voter, learner = by_role(pool)
+    voter.gd2_done("volume", "create", "v", voter.brick("v"), "force")
+    new_connections = "tcp dport { 24007, 24008 } tcp flags & (syn | ack) == syn"
+
+    def may_lack_changes() -> bool:
+        return learner.get("/v1/cluster/recovery")["changes-may-be-missing"]
+
+    rule = f"ip saddr {learner.address} {new_connections} reject with tcp reset"
+    with firewall(voter.machine, rule):
+        voter.kill(signal.SIGTERM)
+        until(lambda: not may_lack_changes(), "the learner has seen the voter exit")
+        voter.start().ready()
+        voter.gd2_done("volume", "set", "v", "user.alone", "1")
+        assert may_lack_changes()
+
+
 def test_a_switch_port_without_jumbo_frames_is_named_and_stops_no_brick(
     make_pool: MakePool,
 ) -> None:

@@ -130,6 +130,21 @@ def test_the_learner_has_every_change_only_until_the_voter_runs_again() -> None:
     asyncio.run(main())
 
 
+def test_a_voter_that_connects_has_not_exited_although_its_port_refuses_connections() -> None:
+    async def main() -> None:
+        async with learning() as (learner, _):
+            await learner.confirms(1)
+            learner.lose_connection()
+            await until(lambda: learner.copy.voter_exited)
+            learner.copy.note_greeting("a program that is no peer")
+            assert learner.copy.voter_exited
+            learner.copy.note_greeting(learner.copy.other())
+            await learner.copy.watch_voter()
+            assert not learner.copy.voter_exited
+
+    asyncio.run(main())
+
+
 def test_a_learner_that_was_never_complete_claims_nothing_when_the_voter_exits() -> None:
     async def main() -> None:
         async with learning() as (learner, _):

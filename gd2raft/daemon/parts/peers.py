@@ -119,6 +119,8 @@ class PeerParts:
 
         A program that is not a peer has no feature level, so it is never too old.
         """
+        if second_copy := self.pool.member.second_copy:
+            second_copy.note_greeting(hello.peer_id)
         for old in self.rpc.connections_from(hello.peer_id):
             # A restarted peer gives up after a fixed time, whatever our timeoutmultiplier is.
             if old.peer.instance != hello.instance and old.silent_s >= RpcLimits().dead_after_s:

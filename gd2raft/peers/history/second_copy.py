@@ -153,8 +153,13 @@ class SecondCopy(Worker):
             if reply.complete:
                 self._promised_at, self.complete_at = sent_at, sent_at.wall
 
+    def note_greeting(self, peer_id: str) -> None:
+        """Note that a peer has connected. A firewall can refuse connections to a running voter."""
+        if peer_id == self.other() and self._member.follower.following is None:
+            self._end_promise()
+
     async def watch_voter(self) -> None:
-        """Update `voter_exited`. Only a refused connection proves that a daemon is not running.
+        """Update `voter_exited`. Only a refused connection shows that a daemon is not running.
 
         A daemon that starts makes the same promise as one that confirms, so each refusal renews it.
         Once the promise has expired, for example while this process was paused, nothing renews it.
