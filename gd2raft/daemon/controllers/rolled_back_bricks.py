@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import structlog
 
 from gd2raft.commands import volume_reset_brick_refill
@@ -28,7 +30,7 @@ async def reconcile(context: FeatureContext) -> float | None:
     bricks, view = context.instance(Gate).bricks, context.view()
     before = suspect_copies.stored(view, context.peer_id)
     claims = view.brick_claims(context.peer_id)
-    old_files = _old_files(bricks, before, {claim.brick for claim in claims.values()})
+    old_files = _old_files(bricks, before, (claim.brick for claim in claims.values()))
     is_quiet = not before.bricks and old_files == before.old_files
     if is_quiet and not any(
         local.rollback or (claim := claims.get(local.brick.path)) is None or claim.brick != id
@@ -49,11 +51,17 @@ async def reconcile(context: FeatureContext) -> float | None:
     return None if all(refilled) else RETRY_S
 
 
-def _old_files(bricks: LocalBricks, before: Suspects, own: set[str]) -> dict[str, OldFiles]:
+def _old_files(
+    bricks: LocalBricks, before: Suspects, own_ids: Iterable[str]
+) -> dict[str, OldFiles]:
     """Return what was measured, and what is stored for the bricks that have not been measured yet."""
     measured = {id: b.old_files for id, b in bricks.known.items() if b.old_files is not None}
-    found = before.old_files | measured
-    return {id: files for id, files in found.items() if id in own and files != OldFiles()}
+    found = {
+        id: files for id, files in (before.old_files | measured).items() if files != OldFiles()
+    }
+    if not found:  # The usual case must not cost more on a peer with thousands of bricks.
+        return {}
+    return {id: found[id] for id in own_ids if id in found}
 
 
 def _suspect_at(bricks: LocalBricks, path: str) -> Suspect | None:
