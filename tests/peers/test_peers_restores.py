@@ -228,6 +228,14 @@ async def test_a_fork_with_changes_on_both_sides_stops_changes_and_loses_none(si
 
 
 @virtual
+async def test_an_adoption_that_nobody_chose_checks_again_that_it_loses_nothing(site: Site) -> None:
+    voter, learner = await diverged(site)
+    other = Other(learner.id, learner.address)
+    adopt = voter.member.continuity._adopt(other, learner.member.log.history(), discard=False)
+    assert not await voter.do(adopt) and not voter.archives()
+
+
+@virtual
 async def test_a_divergence_outlasts_a_restart_while_the_other_side_is_offline(site: Site) -> None:
     voter, learner = await diverged(site)
     learner.isolate()

@@ -215,6 +215,27 @@ async def test_only_the_survivor_with_the_newest_log_may_recover(site: Site) -> 
 
 
 @virtual
+async def test_a_long_log_of_an_old_term_is_not_the_newest(site: Site) -> None:
+    deposed, *others = await site.pool(4)
+    learner, *voters = sorted(others, key=lambda peer: peer.member.votes())
+    deposed.isolate()
+    uncommitted = []
+    for number in range(20):
+        uncommitted.append(asyncio.create_task(deposed.change(f"uncommitted {number}")))
+        await asyncio.sleep(0.01)
+    await until(lambda: any(voter.member.leads() for voter in voters))
+    await voters[0].change("committed")
+    await until(learner.changes)
+    for voter in voters:
+        await voter.stop()
+    await asyncio.gather(*uncommitted, return_exceptions=True)
+    deposed.reconnect()
+    assert deposed.pool.store.status().log_index > learner.pool.store.status().log_index
+    await assert_cannot_recover(deposed, f"peer {learner.host} is online and has a newer log")
+    assert not (await learner.recover("assess")).refusal
+
+
+@virtual
 async def test_a_pool_of_an_old_level_has_no_second_copy_and_no_online_recovery(site: Site) -> None:
     voter, learner = await site.pool(2)
     old = msgspec.structs.replace(voter.pool.view().cluster(), feature_level=3)
