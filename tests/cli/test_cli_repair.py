@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from cli_kit import Cli, Peer, volume_info
 
 from gd2cli.commands import inspect_commands, repair_commands
 from gd2cli.commands.heal_commands import entries_text, summary_text
@@ -145,3 +146,16 @@ def test_log_rotate_is_understood_in_both_orders(
         [{"info": info, "log": "/l", "kept": "/l.7", "error": ""}],
     )
     assert "/l.7" in gd2("volume", "log", *line, peers=peer).out
+
+
+@pytest.mark.parametrize(
+    ("kind", "force", "is_filled"),
+    [("Replicate", [], True), ("Replicate", ["force"], False), ("Distribute", [], False)],
+)
+def test_committing_an_empty_brick_says_that_self_heal_must_still_fill_it(
+    gd2: Cli, peer: Peer, kind: str, force: list[str], is_filled: bool
+) -> None:
+    peer.answers["POST /v1/volumes/v1/resetbrick/commit"] = (200, volume_info(kind))
+    result = gd2("volume", "reset-brick", "v1", "n1:/b", "n1:/b", "commit", *force, peers=peer)
+    assert result.out.startswith("volume reset-brick: v1: success\n"), result.err
+    assert ("gd2 volume heal v1 --wait" in result.out) == is_filled

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from gd2cli.commands.maintenance_commands import confirm_outage
 from gd2cli.commands.volume_words import brick_problem
@@ -151,7 +151,7 @@ def reset_brick(session: Session, words: Parsed) -> None:
             answer,
             lambda _: (
                 f"volume reset-brick: {name}: the brick is stopped; bring it back with commit, or "
-                "with commit force to keep its data"
+                "with commit force if its disk still has its data"
             ),
         )
         return
@@ -159,7 +159,14 @@ def reset_brick(session: Session, words: Parsed) -> None:
     if new_peer != peer:
         body["hostname"] = new_peer
     answer = session.write("POST", "volumes", name, "resetbrick", "commit", body=body)
-    session.show(answer, lambda _: f"volume reset-brick: {name}: success")
+
+    def committed_text(volume: dict[str, Any]) -> str:
+        text = f"volume reset-brick: {name}: success"
+        if words.flag("force") or volume["type"] == "Distribute":
+            return text
+        return f"{text}\n{_filling(session, name, words.name(2) or words.name(1))}"
+
+    session.show(answer, committed_text)
 
 
 def _trust(session: Session, name: str, brick: str) -> None:
