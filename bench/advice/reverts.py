@@ -11,6 +11,7 @@ from bench.advice.follower import DeadEnd, Harmful
 from bench.advice.lab import Lab
 from bench.advice.scenes import Dispersed, Plain
 from bench.integrity.disks import BRICKS, STATE
+from bench.rig import machine
 from bench.rig.sides import wait_for
 
 MIB = 1 << 20
@@ -81,6 +82,13 @@ class FullDispersed(FilledDispersed):
 
 
 def _snapshot(lab: Lab, at: int) -> None:
+    # After a lazy unmount, the file system could still be writing to the image that is copied.
+    machine.kill_everything(lab.hosts[at])
+    wait_for(
+        "the data disk is unmounted",
+        lambda: not lab.run("umount", BRICKS, at=at, check=False).returncode,
+        every=0.1,
+    )
     lab.power_off(at)
     image = lab.disk(at).image
     lab.run("cp", "--sparse=always", image, f"{image}.snapshot", at=at)
