@@ -54,6 +54,7 @@ CHANGES = {
     "append": lambda top: (top / "f").write_bytes(DATA * 2),
     "chmod": lambda top: (top / "f").chmod(0o700),
     "deletion": delete,
+    "lost name": lambda top: (top / "f").unlink(),
 }
 
 

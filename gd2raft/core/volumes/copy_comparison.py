@@ -91,12 +91,14 @@ class Entry(msgspec.Struct, frozen=True, array_like=True):
 class Reading(msgspec.Struct, frozen=True):
     """The digests of consecutive ranges of a copy, and where the next data after them begins.
 
-    `entry` is None if the brick lacks the file.
+    `entry` is None if the brick lacks the file. `is_named` is False if only its link in .glusterfs
+    is left.
     """
 
     entry: Entry | None = None
     digests: list[str] = []
     next_data: int = 0
+    is_named: bool = True
 
 
 class Listing(msgspec.Struct, frozen=True, kw_only=True):

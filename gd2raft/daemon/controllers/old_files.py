@@ -132,7 +132,8 @@ def is_equal(readings: Readings, own: Member, fragments: int) -> bool:
     """Return whether all other bricks have the same file, with the same bytes in a span."""
     files = set()
     for reading in readings.values():
-        if (entry := reading.entry) is None:
+        # Self-heal does not copy a file that has lost its name.
+        if (entry := reading.entry) is None or not reading.is_named:
             return False
         files.add((entry.gfid, entry.size, entry.version, entry.attributes))
     if len(files) > 1:

@@ -116,7 +116,8 @@ def read_span(brick: str, span: Span) -> Reading:
                 offsets = range(span.offset, span.end, RANGE_BYTES)
                 digests = [ranges.digest_range(opened, at, fragment=is_fragment) for at in offsets]
                 next_data = hole_end(opened, span.end)
-                return Reading(_entry(brick, file, digest=False), digests, next_data)
+                has_name = bool(is_named) or os.fstat(opened).st_nlink > 1
+                return Reading(_entry(brick, file, digest=False), digests, next_data, has_name)
     return Reading()
 
 
