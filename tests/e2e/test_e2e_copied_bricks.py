@@ -96,6 +96,10 @@ def test_a_brick_without_hard_links_is_an_error_until_it_is_linked_again(
     assert pool[0].gd2("volume", "heal", name, "--wait").code == 1
     assert [each["since"] for each in findings(pool)] == [finding["since"]]
 
+    until(
+        lambda: not any(b.get("uncompared") for b in pool[0].get(f"/v1/volumes/{name}/heal-count")),
+        "the check that the brick's comparison starts has ended",
+    )
     pool[0].gd2_done("-y", *finding["command"].split()[1:])
     until(lambda: not findings(pool), "the finding clears", 10)
     pool[0].gd2_done("volume", "heal", name, "--wait")
