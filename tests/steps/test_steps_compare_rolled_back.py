@@ -159,14 +159,27 @@ def test_the_mark_of_a_dead_client_explains_nothing_without_a_higher_version(bri
     assert difference(bricks, dispersed=True) == ""
 
 
-def test_beside_a_stale_fragment_only_a_settled_version_counts(bricks) -> None:
+def test_beside_a_stale_fragment_the_version_and_the_time_of_the_last_write_decide(bricks) -> None:
     for brick, version in zip(bricks, (2, 1, 2), strict=True):
         set_version(brick, version)
     overwrite(bricks[1])
     assert difference(bricks, dispersed=True, rolled_back=2) == ""
     assert difference([bricks[1], bricks[0], bricks[2]], dispersed=True, rolled_back=2) == "/f"
     os.setxattr(bricks[0] / "f", marks.EC_DIRTY, struct.pack(">QQ", 1, 1))
+    assert difference(bricks, dispersed=True, rolled_back=2) == ""
+    record_write(bricks[2] / "f", 1001)
     assert difference(bricks, dispersed=True, rolled_back=2) == "/f"
+    os.removexattr(bricks[0] / "f", RECORDED_TIMES)
+    assert difference(bricks, dispersed=True, rolled_back=2) == "/f"
+
+
+def test_a_stale_fragment_with_the_same_version_does_not_hold_a_current_one(bricks) -> None:
+    for brick in bricks:
+        set_version(brick, 1)
+    overwrite(bricks[1])
+    record_write(bricks[1] / "f", 999)
+    assert difference(bricks, dispersed=True, rolled_back=2) == ""
+    assert difference([bricks[1], bricks[0], bricks[2]], dispersed=True, rolled_back=2) == "/f"
 
 
 def test_only_the_marks_against_the_compared_bricks_are_withdrawn(bricks) -> None:

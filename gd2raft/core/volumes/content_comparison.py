@@ -119,8 +119,11 @@ def differ(readings: Readings, one: Member, other: Member, fragments: int) -> bo
     if one.fragment is not None and (fits := fragment_fits(readings, one, fragments)) is not None:
         return not fits
     if one.fragment is not None:
-        # Too few fragments are left to verify this one. Its version, which is compared with the
-        # attributes, counts every write except one that was under way.
+        # Too few fragments are left to verify this one. Its version is compared with the attributes,
+        # but a client that dies does not raise the version. Each write does record its time.
+        current = readings[other].entry
+        if current is not None and one.records_times and own.recorded and current.recorded:
+            return own.modified != current.modified
         return DIRTY in own.marks
     return not are_equal(readings[one], readings[other])
 
@@ -139,7 +142,11 @@ def fragment_fits(readings: Readings, one: Member, fragments: int) -> bool | Non
     assert own is not None
     others = []
     for member, reading in readings.items():
-        if member != one and reading.entry and reading.entry.versions[DATA] == own.versions[DATA]:
+        entry = reading.entry
+        if member == one or entry is None or entry.versions[DATA] != own.versions[DATA]:
+            continue
+        is_stale = member.rolled_back and entry.recorded and entry.modified != own.modified
+        if not is_stale:
             others.append(member)
     if len(others) < fragments:
         return None
