@@ -13,6 +13,7 @@ from bench.advice.scenes import Dispersed, Plain
 from bench.integrity.disks import BRICKS, STATE
 from bench.rig import machine
 from bench.rig.sides import wait_for
+from gd2raft.brick import interrupted_writes
 
 MIB = 1 << 20
 SYSTEM_DIRECTORIES = (STATE, "/var/lib/glusterd")
@@ -46,10 +47,17 @@ class Filled(Plain):
         files = self.wanted["v"]
         name = max(files, key=lambda each: len(files[each]))
         files[name] = files[name][:-1] + bytes([files[name][-1] ^ 1])
-        with self.mounted("v", self.lab) as root, (root / name).open("r+b") as file:
-            file.seek(-1, os.SEEK_END)
-            file.write(files[name][-1:])
-            os.fsync(file.fileno())
+        with self.mounted("v", self.lab) as root:
+            with (root / name).open("r+b") as file:
+                file.seek(-1, os.SEEK_END)
+                file.write(files[name][-1:])
+                os.fsync(file.fileno())
+            # A mark that an unmounted client leaves would let self-heal repair a stale brick.
+            wait_for("the client has removed its marks", self._is_unmarked, every=0.3)
+
+    def _is_unmarked(self) -> bool:
+        bricks = (host.path(f"{BRICKS}/v{at}") for at, host in enumerate(self.lab.peers))
+        return not any(any(interrupted_writes.listed(str(brick))) for brick in bricks)
 
     def _is_filled(self) -> bool:
         return abs(self._used_bytes() / self._capacity() - self.share) < FILLED_TOLERANCE
