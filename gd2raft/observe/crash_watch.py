@@ -5,7 +5,7 @@ The counts are stored conditions, so they outlast a restart of the daemon and of
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from datetime import UTC, datetime
 
 from gd2raft.core.monitoring.checks.crashes import PROCESS_CRASHED
@@ -22,13 +22,12 @@ def updated(
     new: Iterable[Crash],
     volumes: Mapping[str, str],
     now: float,
-    *,
-    is_complete: bool,
+    awaited: Container[str] = (),
 ) -> list[Condition]:
     """Return the series of crashes that have not ended.
 
     `volumes` maps the key of each process that should run to its volume, or to "" for a service.
-    `is_complete` is False while a daemon that has just started may not know all of its services.
+    `awaited` has the services that a daemon which has just started may still be about to run.
     """
     series = {each.name: each for each in stored if each.code == PROCESS_CRASHED.name}
     for crash in new:
@@ -53,7 +52,7 @@ def updated(
         )
     lasting = []
     for each in series.values():
-        is_wanted = volumes.get(each.name) == each.volume or not (is_complete or each.volume)
+        is_wanted = volumes.get(each.name) == each.volume or each.name in awaited
         if is_wanted and _left_s(each, now) > 0:
             lasting.append(each)
     return sorted(lasting, key=lambda each: -_left_s(each, now))[:KEPT_MAX]

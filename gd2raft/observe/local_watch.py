@@ -82,6 +82,7 @@ class LocalWatch:
         self._reported: dict[str, frozenset[str]] = {}
         self._first_look_at = 0.0
         self._has_crashes = False
+        self._awaited: set[str] = set()  # Crashed services that this daemon has not run yet.
         self._unchecked: dict[str, Condition] = {}  # Recorded before this daemon started.
         self._wake = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
@@ -169,9 +170,11 @@ class LocalWatch:
         stored = self._notebook.found(self._membership.peer_id).found
         volumes = dict.fromkeys(self._processes.keys(), "")
         volumes |= {brick.path: volume.name for volume, brick in bricks}
-        is_complete = time.monotonic() - self._first_look_at >= SERVICE_START_S
+        self._awaited -= volumes.keys()
+        if time.monotonic() - self._first_look_at >= SERVICE_START_S:
+            self._awaited.clear()
         new = self._processes.take_crashes()
-        found = crash_watch.updated(stored, new, volumes, time.time(), is_complete=is_complete)
+        found = crash_watch.updated(stored, new, volumes, time.time(), self._awaited)
         self._has_crashes = bool(found)
         return found
 
@@ -197,7 +200,10 @@ class LocalWatch:
         disks = self._files.disks
         for known in self._notebook.found(self._membership.peer_id).found:
             disk = disks.get(known.name, Disk())
-            if not known.brick and known.crashes is None:
+            if known.crashes is not None:
+                if not known.volume:
+                    self._awaited.add(known.name)
+            elif not known.brick:
                 self._unchecked[known.key] = known
             elif known.name in paths and known.code == "HEAL_PENDING":
                 disks[known.name] = disk._replace(heals=True)

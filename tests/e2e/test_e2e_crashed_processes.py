@@ -117,3 +117,5 @@ def test_stops_and_reboots_are_no_crashes_but_a_service_can_crash_too(make_pool:
 
     peer.kill_process(pool.online("v")[bricks[1]])
     assert reported(peer, "SIGKILL")["severity"] == "info"
+    pool.remove("v")
+    until(lambda: not crashes(peer), "the findings have gone with their volume", 20)

@@ -35,7 +35,7 @@ class Peer:
 
     def look(self, hour: float, *new: Crash) -> list[Finding]:
         now = hour * HOUR_S
-        self.stored = crash_watch.updated(self.stored, new, self.volumes, now, is_complete=True)
+        self.stored = crash_watch.updated(self.stored, new, self.volumes, now)
         self.pool.store(conditions.key_of(peer_id(1)), Conditions(found=tuple(self.stored)))
         seen = PoolObservation(quorum=True, leader=peer_id(1), voters=1, online=self.pool.online)
         found = health_checks.findings(model.View(self.pool.state), seen)
@@ -70,6 +70,7 @@ def test_a_shared_process_gives_one_finding_which_ends_with_its_services() -> No
     (found,) = peer.look(1, crash(1), crash(1, "shd/b"))
     assert found.what.startswith("the shared process of shd/a")
     peer.volumes = {}
+    assert len(crash_watch.updated(peer.stored, [], {}, HOUR_S, awaited={"shd/a"})) == 1
     assert peer.look(1) == []
 
 
