@@ -26,7 +26,8 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 NEWER = "9.0.0"
 INSTALL = "apt-get install --yes --no-install-recommends"
 """Without a terminal, so a question would end it."""
-GLUSTERD_STATE = "find /var/lib/glusterd -type f | sort | xargs sha256sum"
+MARKER = "/var/lib/glusterd/snaps/gd2raft-manages-this-server-so-glusterd-must-not-start"
+GLUSTERD_STATE = f"find /var/lib/glusterd -type f ! -path {MARKER} | sort | xargs sha256sum"
 SERVES = "still serves these volumes: v"
 AT_SHUTDOWN = "systemctl is-active gd2raft-shutdown"
 
@@ -179,3 +180,4 @@ def beside_glusterd(machine: SystemdMachine) -> None:
     assert machine.done("find /etc/systemd/system -lname '*gd2raft*'") == ""
     machine.done("apt-get purge --yes gd2raft")
     assert (machine.done(GLUSTERD_STATE), machine.done(LINKS)) == (state, "")
+    assert "gd2raft was removed" in machine.done(f"cat {MARKER}")
