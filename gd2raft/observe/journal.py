@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import time
 import uuid
 
@@ -15,6 +17,9 @@ from gd2raft.store.interface import StoreError
 from gd2raft.tasks import Tasks
 
 COMMIT_S = 3.0
+BACKGROUND_ATTEMPTS = 10
+"""An event about a dead leader must outlast the election of the next one."""
+RETRY_S = 1.0
 
 log = structlog.get_logger("events")
 _recording = Tasks()
@@ -24,18 +29,21 @@ def put(event: Event) -> Put:
     return Put(f"{model.EVENTS}journal.{uuid.uuid4().hex}", events.encoded(event))
 
 
-async def record(context: FeatureContext, event: Event) -> dict[str, bool]:
+async def record(context: FeatureContext, event: Event, attempts: int = 1) -> dict[str, bool]:
     """Store an event if the pool can. Space must be freed even without a quorum or a state disk."""
     log.info(events.text_of(event), user=event.user)
-    try:
-        await context.store.commit(Commit((), (put(event),)), timeout_s=COMMIT_S)
-    except StoreError:
-        return {"stored": False}
-    return {"stored": True}
+    change = put(event)  # All attempts use one key, so the event cannot appear twice.
+    for attempt in range(attempts):
+        if attempt:
+            await asyncio.sleep(RETRY_S)
+        with contextlib.suppress(StoreError):
+            await context.store.commit(Commit((), (change,)), timeout_s=COMMIT_S)
+            return {"stored": True}
+    return {"stored": False}
 
 
 def record_soon(context: FeatureContext, name: str, volume: str, **data: str) -> None:
     """Record an event of this peer in the background, for a caller that clients are waiting for."""
     data |= {"volume": volume, "peer": context.view().host(context.peer_id)}
     event = Event(name=name, at=time.time(), peer_id=context.peer_id, volume=volume, data=data)
-    _recording.spawn(record(context, event))
+    _recording.spawn(record(context, event, BACKGROUND_ATTEMPTS))
