@@ -137,8 +137,8 @@ class Links:
     async def survey(self, *, of_voters: bool = False) -> Survey:
         """Test the links to missing peers, those that were broken, and some of the others.
 
-        The others are all links between voters if `of_voters` is set, and otherwise a sample at a
-        limited rate. Concurrent callers share one survey.
+        The others are a sample at a limited rate. With `of_voters`, they are all links between
+        voters, and no other missing peer is tested. Concurrent callers share one survey.
         """
         running = self._surveys.get(of_voters)
         if running is None or running.done():
@@ -152,7 +152,7 @@ class Links:
         is_informed = member.log_traffic.knows_who_is_online()
         present = (member.online() & members if is_informed else frozenset()) | {me}
         missing = members - present
-        sought = self._most_wanted(missing, voters)
+        sought = self._most_wanted(missing.intersection(voters) if of_voters else missing, voters)
         # In a large pool, further witnesses would need new connections for every request.
         witnesses = members if len(members) <= GROUP_MAX else {me, *voters}
         leader = member.store.status().leader
