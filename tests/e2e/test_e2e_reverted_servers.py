@@ -190,12 +190,16 @@ def test_a_fingerprint_starts_a_brick_at_once_unless_its_daemon_has_missed_a_wri
     pool = make_pool(3)
     good, peer = pool[0], pool[2]
     image = peer.directory / "disk"
+    # Another test's namespace may have inherited the mount. The same file would get that file
+    # system again, with its cached contents.
+    revert = f"cp --remove-destination {image}.snapshot {image}"
 
     def shell(line: str) -> None:
         run_well(peer.machine, ["sh", "-ec", line])
 
     def boot_with_disk(line: str) -> None:
         power_off(peer)
+        shell(f"sync -f {peer.bricks}")
         until(lambda: not peer.machine.run(["umount", peer.bricks]).returncode, "it is unmounted")
         shell(f"{line}; mount -o loop,nouuid {image} {peer.bricks}")
         peer.start().ready()
@@ -207,7 +211,7 @@ def test_a_fingerprint_starts_a_brick_at_once_unless_its_daemon_has_missed_a_wri
         pool.mounts[0].detach()
         until(lambda: is_settled(pool), "all bricks have their fingerprints")
         state = back_up(peer)
-        for line in (f"cp {image} {image}.snapshot", f"cp {image}.snapshot {image}"):
+        for line in (f"cp {image} {image}.snapshot", revert):
             boot_with_disk(line)
             await_health(pool)
             await_witnesses(pool, peer, stamp_of(peer).runs[-1][1] - 1)
@@ -220,7 +224,7 @@ def test_a_fingerprint_starts_a_brick_at_once_unless_its_daemon_has_missed_a_wri
         (root / "kept").write_text("SAME")
         pool.mounts[-1].detach()
         restore(peer, state)
-        boot_with_disk(f"cp {image}.snapshot {image}")
+        boot_with_disk(revert)
         found = until(lambda: findings(good).get("BRICK_STALE"), "health reports the brick", 60)
         assert "'/kept' differs" in found["what"]
     finally:
