@@ -28,7 +28,7 @@ from gd2raft.core.transactions import walks
 from gd2raft.core.transactions.phases import Phase, Transaction
 from gd2raft.core.transactions.requests import digest, encoded
 from gd2raft.core.volumes.open_files import Consent
-from gd2raft.store.interface import Store, StoreStatus
+from gd2raft.store.interface import Store, StoreError, StoreStatus
 from gd2raft.timeouts import scaled
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader
 from gd2raft.transaction.results import check_key, remembered, result_of, stuck
@@ -36,6 +36,7 @@ from gd2raft.transaction.results import check_key, remembered, result_of, stuck
 ELECTION_WAIT_S = 3.0
 QUORUM_GRACE_S = 1.5
 RETRY_EVERY_S = 0.1
+CATCH_UP_S = 2.0
 LEADER_CHECK_S = 0.2
 DISK_CHECK_S = 0.5
 IDEMPOTENCY_KEY_MAX = 256
@@ -64,8 +65,10 @@ class Initiator:
         *,
         peer_id: str,
         is_cut_off: Callable[[], bool] = lambda: False,
+        was_just_cut_off: Callable[[], bool] = lambda: False,
     ) -> None:
         self._is_cut_off = is_cut_off
+        self._was_just_cut_off = was_just_cut_off
         self._store = store
         self._engine = engine
         self._forward = forward
@@ -210,11 +213,24 @@ class Initiator:
         if status.role == "leader":
             async with asyncio.timeout(max(0.05, deadline - time.monotonic())):
                 return await self._engine.run(call)
+        if self._was_just_cut_off():
+            await self._catch_up()
         try:
             return await self._forward_while_leading(status.leader, call, deadline)
         except Refused as error:
             leader = model.View(self._store).peer(status.leader)
             raise explain_old_leader(leader, call.command, error) from error
+
+    async def _catch_up(self) -> None:
+        """Raise NotLeader unless the leader's entries arrive.
+
+        If large packets are lost, each new connection delivers one heartbeat before it blocks. A
+        call would then take effect, but this peer would never receive the change.
+        """
+        try:
+            await self._store.linearizable(timeout_s=scaled(CATCH_UP_S))
+        except StoreError as error:
+            raise NotLeader("the leader's changes do not arrive") from error
 
     async def _forward_while_leading(self, leader: str, call: CommandCall, deadline: float) -> Done:
         """Forward the call and wait until the leader replies or is replaced.

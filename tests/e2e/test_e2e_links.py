@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import random
 import signal
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -123,8 +124,11 @@ def test_a_switch_port_without_jumbo_frames_is_named_and_stops_no_brick(
     health_says(other, "PEER_UNREACHABLE", narrow.address, "MTU of 9000")
     leader.gd2_done("volume", "set", "v", "user.note", "x" * 1000, "user.more", "y" * 1000)
     health_says(other, "PEER_BEHIND", narrow.address)
-    refused = narrow.call("POST", "/v1/volumes/v/options", {"options": {"user.a": "1"}})
-    assert refused.status == 503 and "user.a" not in leader.volumes()["v"]["options"]
+    ends_at = time.monotonic() + 20  # Every 15 seconds, a new connection delivers a heartbeat.
+    while time.monotonic() < ends_at:
+        refused = narrow.call("POST", "/v1/volumes/v/options", {"options": {"user.a": "1"}})
+        assert refused.status == 503 and "user.a" not in leader.volumes()["v"]["options"]
+        pause(0.2)
     for peer in pool.peers:
         assert "MTU of 9000" in careful_findings(peer)[0]["what"]
     assert narrow.get("/v1/cluster/recovery")["warning"]

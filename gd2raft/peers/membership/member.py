@@ -176,6 +176,7 @@ class Member:
             dependencies.peers.forward_command,
             peer_id=identity.peer_id,
             is_cut_off=self.log_traffic.is_cut_off,
+            was_just_cut_off=lambda: log is not None and log.was_just_cut_off(),
         )
         self._resumer = Resumer(store, self.engine.resume_all, self.feed.tell_all)
         # PoolSwitch sets these two if there is a log.

@@ -72,6 +72,8 @@ class Election:
         self.due = now
         self.heard: dict[str, float] = {}
         self.leader_heard = -1e9
+        self._heard_term = 0
+        self._unsteady_until = -1e9
         self.removed = False
         self._leader_lost = False  # The leader's connection broke after its last message.
         self._leader_has_quorum = False
@@ -125,8 +127,16 @@ class Election:
             and now - self.leader_heard < self._settings.election_min_s
         )
 
+    def was_just_cut_off(self, now: float) -> bool:
+        """Return whether this term's leader was silent for an election timeout until just now."""
+        return now < self._unsteady_until
+
     def hear_leader(self, quorum: bool, now: float) -> None:
         """Record a message from this term's leader. `quorum` is true if it reaches a majority."""
+        is_same_leader = self._heard_term == self._kernel.term
+        if is_same_leader and now - self.leader_heard > self._settings.election_min_s:
+            self._unsteady_until = now + self._settings.election_max_s
+        self._heard_term = self._kernel.term
         self.leader_heard = now
         self._leader_has_quorum = quorum
         self._leader_lost = False

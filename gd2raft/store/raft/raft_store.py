@@ -384,6 +384,10 @@ class RaftStore:
             return self._mode.hint[2]
         return self._voter.core.has_quorum(self.now())
 
+    def was_just_cut_off(self) -> bool:
+        """Return whether this voter has only just heard from its leader again."""
+        return self._voter is not None and self._voter.core.election.was_just_cut_off(self.now())
+
     def is_full(self) -> bool:
         """Return whether the local disk is full and no other peer leads.
 
