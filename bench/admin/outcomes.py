@@ -35,7 +35,7 @@ OWN_FIELDS = {
     "devices": ("short", "note"),
     "features": ("check", "checked", "check_error", "hosts", "stand_ins", "position"),
 }
-"""The fields that the daemon changes by itself, by the first part of their record's key."""
+"""The fields that the daemon changes unasked, by the first part of their record's key."""
 SEVERAL_STEPS = (
     *("volume tls", "peer detach", "peer maintenance", "peer drain", "peer join", "apply"),
     *("georep create", "georep start", "georep failover", "georep failback", "snapshot delete"),

@@ -66,7 +66,7 @@ class Holds:
                 await hold.coordinator.settle("lock")
         except (CommandError, QueryFailed, TimeoutError):
             return [
-                f"the writers of the dispersed volume {name} could not be held up first, so what "
+                f"the writers of the dispersed volume {name} could not be paused first, so what "
                 f"they were changing may be unreadable; run `gd2 volume check {name} --wait`"
             ]
         finally:
@@ -81,7 +81,7 @@ class Holds:
         wanted = volfile_delivery.DeliveryQuery(context.store.revision)
         peers = sorted(context.online().intersection(hold.volume.peer_ids()))
         await volfile_delivery.QUERY.send(context, hold.volume, wanted, peers=peers)
-        with contextlib.suppress(QueryFailed):  # The locks also end by themselves.
+        with contextlib.suppress(QueryFailed):  # The locks also expire.
             await hold.coordinator.order_all("release")
         with contextlib.suppress(CommandError):  # The other setting is only slower.
             await self._restore_option(hold.volume)

@@ -57,7 +57,8 @@ class Coordinator:
     def __init__(
         self, context: FeatureContext, volume: model.Volume, sets: Sequence[Sequence[DrainedBrick]]
     ) -> None:
-        self._context, self._volume = context, volume
+        self._context = context
+        self._volume = volume
         self._bricks = [brick for bricks in sets for brick in bricks]
         self._ranks = [list(filter(None, rank)) for rank in itertools.zip_longest(*sets)]
         self._patience_s = PATIENCE_S

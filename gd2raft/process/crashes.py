@@ -22,7 +22,7 @@ from gd2raft.process.specs import Crash
 
 FATAL_SIGNALS = (signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)
 STARTING_S = 10.0
-"""A process that exits by itself within this time has failed to start, which is no crash."""
+"""A process that exits within this time has failed to start, which is not a crash."""
 VMSTAT = Path("/proc/vmstat")
 _TRACE_BYTES = 16 * 1024
 _TRACE = re.compile(r"signal received: (\d+)\ntime of crash: \n([-\d]{10} [:\d]{8})")

@@ -209,7 +209,8 @@ def copies_at(found: Listings, path: str) -> dict[Member, Entry]:
 
 def _look_alike(found: Listings, path: str, one: Member, other: Member) -> bool:
     copies = copies_at(found, path)
-    a, b = copies.get(one), copies.get(other)
+    a = copies.get(one)
+    b = copies.get(other)
     if a is None or b is None or not same_file(a, b):
         return a is b
     if one.rolled_back and (b.marks or not _is_intact(a, b)):
@@ -265,7 +266,8 @@ def _changes_between(
     copies: Mapping[Member, Entry], one: Member, other: Member
 ) -> list[tuple[int, ...]]:
     """Return for each difference between two copies the kinds of mark that would repair it."""
-    a, b = copies[one], copies[other]
+    a = copies[one]
+    b = copies[other]
     changes: list[tuple[int, ...]] = []
     if a.attributes and b.attributes and a.attributes != b.attributes:
         changes.append((METADATA,))

@@ -48,13 +48,15 @@ def _of_process(view: model.View, peer_id: str, members: Sequence[Condition]) ->
     assert crashes is not None
     host = view.host(peer_id)
     volumes = tuple(dict.fromkeys(each.volume for each in members if each.volume))
-    about, name = About.SERVICE, first.name
+    about = About.SERVICE
+    name = first.name
     subject = f"{name} on peer {host}"
     if len(members) > 1:
         keys = listed([each.name for each in members], NAMED_MAX)
         subject = f"the shared process of {keys} on peer {host}"
     elif brick := _brick_of(view, peer_id, first):
-        about, name = About.BRICK, brick_name(view, brick)
+        about = About.BRICK
+        name = brick_name(view, brick)
         subject = f"volume {first.volume}: brick {name}"
     what = f"{subject} has crashed {first.why}; see {crashes.log_file}"
     is_serious = crashes.is_proven or crashes.count >= KILLS_MIN

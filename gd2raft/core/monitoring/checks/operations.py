@@ -71,7 +71,7 @@ WEBHOOK_FAILING = Code(
     "A webhook has rejected an event or failed to answer for at least 30 seconds. The leader "
     "retries every minute and sends the waiting events once the receiver is back. Events that "
     "the receiver rejected with a 4xx status (except 407, 408, 425 and 429) are skipped and "
-    "are not sent again. The leader offers their number every minute instead.",
+    "are not sent again. The leader reports their number every minute instead.",
     "Restore the receiver and check with `gd2 webhook test URL` that the voters can reach it. "
     "If it is no longer needed, run `gd2 webhook remove URL`.",
     "gd2 webhook list",

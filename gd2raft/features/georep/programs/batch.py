@@ -132,7 +132,8 @@ class Batch:
         self._give_up(crawler, [each for each in failures if names.has_lost_source(each[0])])
         for operation, _number, facts in failures:
             if old := facts.get("secondary_entry"):
-                gfid, new = operation["gfid"], operation["entry"]
+                gfid = operation["gfid"]
+                new = operation["entry"]
                 names.swap_directories(self.delivery, self._notes, gfid, old, new)
         time.sleep(CACHE_S if failures else 0)
         failed = [names.failed(self._brick, each[0]) for each in failures]
