@@ -94,10 +94,11 @@ def faults_of_undisturbed(outcome: Outcome, before: State, after: State) -> Iter
     has_passed = outcome.preview or "sets" in outcome.announced
     if code not in (0, FAILED, USAGE, NOT_FOUND, CONFLICT):
         yield f"it did not end with an answer (exit {code}): {outcome.message}"
-    elif code and has_passed and not has_steps and not LATE_REFUSALS.search(outcome.message):
-        yield f"its dry run passed, but it failed: {outcome.message}"
     if has_standing_orders(before):
-        return
+        return  # The daemon's own commands can run between the dry run and this one.
+    is_refused = code in (FAILED, NOT_FOUND, CONFLICT)
+    if is_refused and has_passed and not has_steps and not LATE_REFUSALS.search(outcome.message):
+        yield f"its dry run passed, but it failed: {outcome.message}"
     changed = changed_keys(before, after)
     was_refused = code and (outcome.dry_run.returncode or not has_steps)
     if was_refused and changed:
