@@ -13,7 +13,6 @@ import pytest
 from kit import damage
 from kit.checks import make, run, settle, through_fresh_mount
 from kit.damage import Brick
-from kit.peer import Ran
 from kit.pool import Pool
 from kit.waiting import until
 
@@ -97,12 +96,7 @@ def test_a_brick_without_hard_links_is_an_error_until_it_is_linked_again(
     assert pool[0].gd2("volume", "heal", name, "--wait").code == 1
     assert [each["since"] for each in findings(pool)] == [finding["since"]]
 
-    def repair_once_no_check_runs() -> Ran | None:
-        """The comparison of the new brick starts a check, and again after the restart."""
-        ran = pool[0].gd2("-y", *finding["command"].split()[1:])
-        return None if "is already running" in ran.prose else ran
-
-    repaired = until(repair_once_no_check_runs, "the repair is accepted")
+    repaired = pool[0].gd2("-y", *finding["command"].split()[1:])
     assert repaired.code == 0, repaired
     until(lambda: not findings(pool), "the finding clears", 10)
     pool[0].gd2_done("volume", "heal", name, "--wait")

@@ -13,7 +13,14 @@ from gd2raft.core.volumes import jobs, new_copies, removal, second_set
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, SHARDS_GFID
 from gd2raft.daemon.registry import registry
-from gd2raft.features.check import after_upgrade, first_heals, new_brick_comparison, records
+from gd2raft.features.check import (
+    after_upgrade,
+    due_checks,
+    first_heals,
+    new_brick_comparison,
+    records,
+    rest,
+)
 from gd2raft.features.check.new_brick_walk import Stretch
 
 pytestmark = pytest.mark.fast
@@ -104,6 +111,26 @@ def test_many_disputes_become_a_check_of_the_whole_volume():
     many = new_brick_comparison.advanced(few, Stretch("", 3, 0, True, set(map(str, range(200)))))
     assert (many.files, many.walked, many.disputed) == (10, True, (ROOT_GFID,))
     assert not many.has_passed
+
+
+def test_the_check_of_disputes_gives_way_to_an_administrator(healed):
+    healed.pool.do("volume-check", volume="v", for_new_brick=True)
+    assert rest.report(healed.view(), "v").cause == "refill"
+    healed.pool.do("volume-check", volume="v", deep=True)
+    run = records.run_of(healed.view(), "v")
+    assert run.progress.deep and not run.is_unasked
+
+
+def test_the_check_of_disputes_does_not_get_between_a_check_and_its_repair(healed):
+    healed.pool.do("volume-check", volume="v")
+    run = records.run_of(healed.view(), "v")
+    wait = new_brick_comparison.reason_to_wait
+    assert wait(run, "", 0.0) == "another check is running"
+    ended = replace(run, progress=replace(run.progress, ended=100.0, counts={"contents": 1}))
+    assert wait(ended, "", 101.0)
+    assert not wait(ended, "", 100.0 + due_checks.DECIDE_S)
+    assert not wait(ended, ended.id, 101.0)
+    assert not wait(replace(ended, for_new_brick=True), "", 101.0)
 
 
 def pool_at(level: int, raised_from: int = 0) -> Pool:

@@ -138,7 +138,9 @@ def _status_text(session: Session, subject: str, report: Report) -> str:
         f"Last complete {what}: {ago(report[key], time.time()) + ' ago' if report[key] else 'never'}"
         for what, key in (("check", "checked"), ("deep check", "deep-checked"))
     ]
-    if report["paths"] and report.get("cause"):
+    if report["paths"] and report.get("cause") == "refill":
+        lines.insert(0, "It examined only the files on which the older bricks differ.")
+    elif report["paths"] and report.get("cause"):
         lines.insert(0, "It examined only the files that had been waiting for self-heal.")
     elif report["paths"] and subject.startswith("volume "):
         lines.insert(0, clean(f"This run was limited to {', '.join(report['paths'])}."))

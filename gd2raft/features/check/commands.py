@@ -36,7 +36,7 @@ class VolumeCheck(Request, frozen=True, kw_only=True):
 
     `paths` limits the check to these files and directories. `rate-limit` is in bytes per second for
     each brick, where 0 means no limit. The daemon sets `automatic` to start the check that is due
-    after a crash, an outage or a rebalance.
+    after a crash, an outage or a rebalance, and `for-new-brick` if the sources of a new brick differ.
     """
 
     volume: str
@@ -44,6 +44,7 @@ class VolumeCheck(Request, frozen=True, kw_only=True):
     paths: tuple[VolumeText, ...] = ()
     rate_limit: int = DEFAULT_RATE
     automatic: Annotated[bool, ADDED] = False
+    for_new_brick: Annotated[bool, ADDED] = False
 
 
 class VolumeRepair(Request, frozen=True, kw_only=True):
@@ -91,7 +92,7 @@ class CheckUnschedule(Request, frozen=True, kw_only=True):
 
 def plan_check(view: View, request: VolumeCheck, ids: Ids) -> Plan:
     volume = _idle_volume(view, request.volume)
-    run = _new_run(view, volume, request, ids)
+    run = replace(_new_run(view, volume, request, ids), for_new_brick=request.for_new_brick)
     if request.automatic:
         run = _as_automatic(view, volume, run)
     return _stored(view, replace(run, progress=replace(run.progress, deep=request.deep)))
@@ -187,7 +188,8 @@ def _knows_problems(run: Run) -> bool:
 def _idle_volume(view: View, name: str) -> model.Volume:
     feature_levels.require(view, "volume-check", "some peers run a daemon that cannot check bricks")
     volume = lookup.started_volume(view, name)
-    if (run := records.run_of(view, volume.name)) is not None and run.is_running and not run.cause:
+    run = records.run_of(view, volume.name)
+    if run is not None and run.is_running and not run.is_unasked:
         raise Refused(
             f"a {run.progress.action} of volume {volume.name} is already running",
             hint=f"wait for it with `gd2 volume check {volume.name} status --wait`, or stop it "
@@ -400,7 +402,7 @@ CHECK = Command(
     request=VolumeCheck,
     role="operator",
     plan=plan_check,
-    route=Route("POST", PATH, 202, "volume-check"),
+    route=Route("POST", PATH, 202, "volume-check", internal=("for_new_brick",)),
     summary="Start comparing the bricks of a volume. A check changes nothing.",
     event="CHECK_STARTED",
     audited=("deep", "paths", "automatic"),

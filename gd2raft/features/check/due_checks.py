@@ -120,6 +120,11 @@ def urgent_cause(view: model.View, volume: model.Volume, due: Due) -> str:
     return counted(failures, "failed move") if failures else ""
 
 
+def pause_after(asked: Run) -> float:
+    """Return how long the daemon starts no run of its own after an administrator's has ended."""
+    return DECIDE_S if asked.progress.counts else READ_S
+
+
 def start_time(due: Due, last: Run | None, quiet_since: float, *, urgent: bool) -> float:
     """Return the earliest start in epoch seconds. `last` is the volume's run, which has ended."""
     is_undisturbed = due.cause == "upgrade"
@@ -127,8 +132,8 @@ def start_time(due: Due, last: Run | None, quiet_since: float, *, urgent: bool) 
     if last is None:
         return earliest
     progress = last.progress
-    if not last.cause:
-        pause_s = DECIDE_S if progress.counts else READ_S
+    if not last.is_unasked:
+        pause_s = pause_after(last)
     elif urgent:
         # While all bricks are online, a fragment that waits for self-heal looks like a write for up
         # to 20 s. The rounds must outlast that, or health would be "healthy" without redundancy.

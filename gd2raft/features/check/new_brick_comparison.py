@@ -48,11 +48,16 @@ OBSTACLE_CHARS_MAX = 500
 
 @dataclass
 class Work:
-    """The comparison of one brick. `check` is the id of the run that examines its disputes."""
+    """The comparison of one brick.
+
+    `check` is the id of the run that examines its disputes, and `old_run` that of the volume's
+    latest run when the comparison began.
+    """
 
     volume: str
     brick: model.Brick
     progress: Comparison
+    old_run: str
     began_at: float = field(default_factory=time.monotonic)
     saved_at: float = field(default_factory=time.monotonic)
     actions: Counter[str] = field(default_factory=Counter)
@@ -78,7 +83,8 @@ class Comparer:
         if key not in self._work:
             brick = _own_bricks(self._context, key.subject)[key]
             progress = new_copies.comparison_of(view, volume.name, brick)
-            self._work[key] = Work(volume.name, brick, progress)
+            run = records.run_of(view, volume.name)
+            self._work[key] = Work(volume.name, brick, progress, run.id if run else "")
         work = self._work[key]
         work.progress = replace(work.progress, obstacle="")
         pause_s = work.pause_s
@@ -164,9 +170,12 @@ class Comparer:
                 raise Impossible(f"the older bricks differ, and their check ended: {run.stopping}")
             work.progress = replace(work.progress, disputed=())
             return
+        if run is not None and (why := reason_to_wait(run, work.old_run, time.time())):
+            work.progress = _held_up(work.progress, f"the older bricks differ, and {why}")
+            return
         gfids = () if ROOT_GFID in work.progress.disputed else work.progress.disputed
         paths = tuple(f"<gfid:{gfid}>" for gfid in gfids)
-        request = commands.VolumeCheck(volume=work.volume, paths=paths)
+        request = commands.VolumeCheck(volume=work.volume, paths=paths, for_new_brick=True)
         try:
             await self._context.run_command(commands.CHECK.name, request, COMMAND_S)
         except CommandError as error:
@@ -193,6 +202,16 @@ class Comparer:
         commit = plan.make_commit(view.reader, view.expectations, changes)
         await self._context.store.commit(commit, timeout_s=COMMIT_S)
         work.saved_at = time.monotonic()
+
+
+def reason_to_wait(run: records.Run, old_run: str, now: float) -> str:
+    """Return why a check must not replace this run yet. `gd2 volume repair` needs several runs."""
+    if run.is_running:
+        return "" if run.cause else f"another {run.progress.action} is running"
+    is_recent = run.id != old_run and now < run.progress.ended + due_checks.pause_after(run)
+    if is_recent and not run.is_unasked:
+        return "their check waits, because an administrator may be reading the last result"
+    return ""
 
 
 def advanced(progress: Comparison, stretch: Stretch) -> Comparison:

@@ -70,7 +70,8 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     whole: A repair comes from a check of the whole volume.
     rate: The limit in bytes per second for each brick, or 0.
     then_repair: A repair begins when this check ends.
-    cause: Why the daemon has started it. Such a run gives way to any other.
+    cause: Why the daemon has started it as an automatic check.
+    for_new_brick: The comparison of a new brick has started it, because the older bricks differ.
     due, crashed: The id and the crashed peers of the Due that it serves.
     changed_since, missed_since: Those of the Due.
     noted: How many pending files that Due had when the run began.
@@ -99,6 +100,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     rate: int = 0
     then_repair: bool = False
     cause: Cause = ""
+    for_new_brick: bool = False
     due: str = ""
     crashed: tuple[str, ...] = ()
     changed_since: float = 0.0
@@ -127,6 +129,11 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     @property
     def is_running(self) -> bool:
         return not self.progress.ended
+
+    @property
+    def is_unasked(self) -> bool:
+        """Such a run gives way to any other."""
+        return bool(self.cause) or self.for_new_brick
 
     @property
     def kept_directory(self) -> str:

@@ -57,9 +57,9 @@ class VolumeCheckReport(CheckReport, frozen=True, kw_only=True):
     `result` is never-checked, running, consistent, inconsistent or incomplete. `incomplete` gives
     the reasons why something was not compared. `paths` is empty unless the run was limited to them.
     `checked` and `deep-checked` are the ends of the last complete checks of the whole volume. A
-    repair keeps what it replaces for `kept-days`. `cause` is crash, outage, rebalance or upgrade if
-    the run is automatic, and `due` is the cause of an automatic check that has yet to finish. `warnings`
-    names dangers that are not damage.
+    repair keeps what it replaces for `kept-days`. `cause` is crash, outage, rebalance, upgrade or
+    refill if the run is automatic, and `due` is the cause of an automatic check that has yet to finish.
+    `warnings` names dangers that are not damage.
     """
 
     volume: str
@@ -95,9 +95,13 @@ def report(
         warnings=[run.unfillable] if run and run.unfillable else [],
         kept_days=KEPT_DAYS,
         schedule=schedule_info(schedule) if schedule else None,
-        cause=run.cause if run else "",
+        cause=_cause_of(run) if run else "",
         due=due.cause if (due := records.due_of(view, name)) else "",
     )
+
+
+def _cause_of(run: records.Run) -> str:
+    return "refill" if run.for_new_brick else run.cause
 
 
 def schedule_info(schedule: Schedule) -> CheckScheduleInfo:

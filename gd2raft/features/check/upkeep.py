@@ -22,7 +22,7 @@ async def _start(context: FeatureContext, schedule: Schedule, due: dict[str, flo
     view = context.view()
     run = records.run_of(view, name)
     volume = view.volume(name)
-    if run and run.is_running and not (run.paths or run.cause) and run.progress.deep >= deep:
+    if run and run.is_running and not (run.paths or run.is_unasked) and run.progress.deep >= deep:
         return  # The running check serves this period too.
     if (
         schedule.repair
