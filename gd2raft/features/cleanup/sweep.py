@@ -18,7 +18,7 @@ from gd2raft.core.security import volume_authority
 from gd2raft.extension import expiry
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.hooks import MARKER, VOLS
+from gd2raft.gluster.hooks import VOLS
 from gd2raft.process.command_line import GLUSTER_RUN, brick_log_name
 
 SETTLE_S, LOOK_S, LOGS_KEPT_S = 2.0, 3600.0, 28 * 86400.0
@@ -53,17 +53,24 @@ def _remove_run_directories(context: FeatureContext) -> None:
 
 
 async def remove_notes(state: Path, view: Callable[[], model.View]) -> None:
-    """Remove the job note and the marker of geo-replication of each volume that is gone."""
+    """Remove the job note, the files for hook scripts and the marker of each volume that is gone."""
     notes = await asyncio.to_thread(_notes, state)
     for note, volume in notes.items():
         if view().volume(volume) is None:
             with contextlib.suppress(OSError):
-                await asyncio.to_thread(note.unlink)
+                await asyncio.to_thread(_remove_note, note)
+
+
+def _remove_note(note: Path) -> None:
+    if note.is_dir():
+        shutil.rmtree(note)
+    else:
+        note.unlink()
 
 
 def _notes(state: Path) -> dict[Path, str]:
     of_jobs = {note: note.name.partition(".")[0] for note in state.glob("jobs/*.json")}
-    return of_jobs | {note: note.parent.name for note in state.glob(f"{VOLS}/*/{MARKER}")}
+    return of_jobs | {directory: directory.name for directory in state.glob(f"{VOLS}/*")}
 
 
 async def remove_former_certificates(state: Path, view: Callable[[], model.View]) -> None:
