@@ -90,6 +90,8 @@ def test_unsuitable_disks_are_named_and_copies_without_a_record_are_reported(
     assert peer.brick("memory") in output and "(tmpfs on none) cannot make snapshots" in output
     output = peer.gd2_done("snapshot", "schedule", "memory", "--daily", "1").err
     assert peer.brick("memory") in output and "will fail" in output and "(tmpfs on none)" in output
+    output = peer.gd2_done("volume", "add-brick", "memory", peer.brick("more"), "force").err
+    assert peer.brick("more") in output and "will fail" in output
     peer.gd2_done("snapshot", "schedule", "memory", "off")
 
     shell(peer, f"fallocate -l 7000M {disk}/big; sync -f {disk}")

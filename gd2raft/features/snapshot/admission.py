@@ -10,6 +10,8 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.volume_clone import VolumeClone
+from gd2raft.commands.volume_expand import VolumeExpand
+from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import NotFound
@@ -95,16 +97,20 @@ async def _after_create(context: FeatureContext, request: SnapshotCreate) -> lis
     return warnings
 
 
-async def _after_schedule(context: FeatureContext, request: SnapshotSchedule) -> list[str]:
+async def _schedule_warnings(
+    context: FeatureContext, request: SnapshotSchedule | VolumeExpand | VolumeReplaceBrick
+) -> list[str]:
     view = context.view()
     volume = lookup.volume(view, request.volume)
+    if records.schedule_of(view, volume.name) is None:
+        return []
     reasons = (await UNSUITABLE_BRICKS.send(context, volume, {}, timeout_s=QUERY_S)).merged()
     if not (unsuitable := [brick for brick in volume.bricks() if brick.id in reasons]):
         return []
     names = [brick_name(view, brick) for brick in unsuitable]
     return [
-        f"the schedule is stored, but its snapshots will fail until these bricks can be copied: "
-        f"{some(names)}. Brick {names[0]}: {reasons[unsuitable[0].id]}"
+        f"the scheduled snapshots of volume {volume.name} will fail until these bricks can be "
+        f"copied: {some(names)}. Brick {names[0]}: {reasons[unsuitable[0].id]}"
     ]
 
 
@@ -170,5 +176,7 @@ ENTRIES = (
     Admission(requests=(SnapshotActivate,), prepare=_with_lost, warnings=_after_activate),
     Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
     Admission(requests=(SnapshotActivate, SnapshotClone), cautions=_may_be_corrupt),
-    Admission(requests=(SnapshotSchedule,), warnings=_after_schedule),
+    Admission(
+        requests=(SnapshotSchedule, VolumeExpand, VolumeReplaceBrick), warnings=_schedule_warnings
+    ),
 )
