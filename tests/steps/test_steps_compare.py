@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from gd2raft.brick.marks import EC_VERSION
 from gd2raft.brick.pending_marks import PENDING
 from gd2raft.brick.shared_attributes import RECORDED_TIMES
 from gd2raft.commands.step_kinds import CompareBricks
@@ -72,6 +73,19 @@ def compare(good: Path, back: Path) -> list[Progress]:
         return [progress async for progress in pieces(good, back)]
 
     return asyncio.run(whole())
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("version", [0, 1])
+def test_an_empty_fragment_that_self_heal_has_created_needs_no_version(bricks, version) -> None:
+    for brick in bricks:
+        (brick / "empty").touch()
+    os.setxattr(bricks[0] / "empty", EC_VERSION, struct.pack(">QQ", version, version))
+    if version:
+        with pytest.raises(StepFailed, match="stale copy"):
+            compare(*bricks)
+    else:
+        assert compare(*bricks)[-1].ended
 
 
 def test_a_comparison_continues_from_every_position(bricks: tuple[Path, Path]) -> None:

@@ -296,7 +296,14 @@ def _unsettled_changes(copies: Mapping[Member, Entry]) -> list[tuple[int, ...]]:
     return [(kind,) for kind in sorted(kinds)]
 
 
+def _is_unwritten(entry: Entry) -> bool:
+    """A client gives a new fragment the version 0, but self-heal gives its copy no version."""
+    return not entry.size and not entry.version.strip("0")
+
+
 def _may_have_same_data(a: Entry, b: Entry) -> bool:
+    if (a.version or b.version) and _is_unwritten(a) and _is_unwritten(b):
+        return True
     if a.version or b.version or a.size != b.size:
         return (a.size, a.version) == (b.size, b.version)
     if a.attributes and b.attributes:
