@@ -22,7 +22,7 @@ from gd2raft.core.security.inputs import VolumeText, reaches
 from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.volumes import generations
 
-REMEDY = "move the directory away and commit the reset again, so that self-heal fills the brick"
+REMEDY = "run `gd2 volume reset-brick {volume} {brick} refill`, so that self-heal fills the brick"
 
 
 class VolumeResetBrickCommit(Request, frozen=True, kw_only=True):
@@ -76,7 +76,8 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
         if request.force and enabled(view, "brick-generations"):
             kept = HoldBrick(volume=volume.name, path=brick.path)
             before.append((BRICK_CURRENT.at(brick.peer_id, kept),))
-        if request.force and (compare := stale_copies.comparisons(view, volume, [brick], REMEDY)):
+        remedy = REMEDY.format(volume=volume.name, brick=brick_name(view, brick))
+        if request.force and (compare := stale_copies.comparisons(view, volume, [brick], remedy)):
             before.append(compare)
         before.append((brick_change.mark_pending(volume, position, brick.peer_id, brick.path),))
         after.append(brick_change.heal(changed))

@@ -29,7 +29,7 @@ def check_empty(path: str, *, strict: bool, reset: bool = False) -> None:
             found = next((name for name in _names(path) if name != "lost+found"), "")
     if found:
         other = (
-            "; if the brick still has its own data, use commit force"
+            "; if the brick still has its own data, add `force`"
             if reset
             else ", or specify another directory"
         )

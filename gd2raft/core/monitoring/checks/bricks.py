@@ -264,7 +264,9 @@ def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.B
         return advice_for_running(transaction)
     if brick.reset:
         commit = ("volume", "reset-brick", volume.name, name, "commit")
-        return Advice.to_run("When its disk is ready, run", *commit)
+        return Advice.to_run(
+            "When its disk is ready, run this, with `force` if it has kept its files", *commit
+        )
     if peer is not None and peer.bricks_suspended:
         leave = ("peer", "maintenance", peer.name, "exit", "--wait")
         return Advice.to_run("When the work on its peer is done, end the maintenance", *leave)
