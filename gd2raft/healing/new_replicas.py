@@ -26,7 +26,7 @@ from gd2raft.brick.inside_volume import inside
 from gd2raft.core import model
 from gd2raft.core.copies.entries import DIRTY
 from gd2raft.core.unknown import at_least
-from gd2raft.core.volumes import heal_blockers
+from gd2raft.core.volumes import heal_blockers, new_copies
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
@@ -39,6 +39,7 @@ CLIENT_PID = -4
 """Root squashing does not apply to this client."""
 HEALS_NAMES = "--xlator-option=*-replicate-*.quorum-type=none"
 """Without this option of a mount, a lookup heals no name."""
+CLOSED_PORT = 1
 DISK_S = 1.0
 MARKS_S = 5.0
 PREPARE_S = 20.0
@@ -101,11 +102,14 @@ async def _root_marks(context: FeatureContext, brick: model.Brick) -> tuple[str,
 async def _create(
     context: FeatureContext, volume: model.Volume, brick: model.Brick, paths: list[str]
 ) -> None:
-    port = context.processes.port_of(brick.path)
-    options = (
-        f"--xlator-option={volume.name}-client-{brick.index}.remote-port={port}",
-        HEALS_NAMES,
-    )
+    # The other new bricks withhold their ports until their own mounts have reached this one.
+    ports = dict.fromkeys(new_copies.unfilled(context.view(), volume.name), CLOSED_PORT)
+    ports[brick.index] = context.processes.port_of(brick.path)
+    options = [
+        f"--xlator-option={volume.name}-client-{index}.remote-port={port}"
+        for index, port in ports.items()
+    ]
+    options.append(HEALS_NAMES)
     async with context.mounts.mounted(
         volume.name, client_pid=CLIENT_PID, timeout_s=PREPARE_S, options=options
     ) as root:

@@ -135,6 +135,12 @@ class Procedures:
                     await self.backend.await_bricks(args.key, connection.info)
             async with asyncio.timeout(self._limits.backend_s):
                 return encode_success(call.xid, await procedure.perform(self, connection, args))
+        except TimeoutError:  # A new brick's port can be held back that long. Clients ask again.
+            self._log.warning(
+                "a GlusterFS RPC request was not answered in time",
+                procedure=procedure.name,
+                **connection.log_fields,
+            )
         except Exception as error:  # The connection survives any backend error.
             self._log.error(
                 "internal error: a GlusterFS RPC request failed; please report this bug (see `gd2 support-bundle --help`)",
