@@ -50,6 +50,23 @@ def test_new_copies_are_filled_under_a_writer_and_nothing_is_lost(
     one.check()
 
 
+def test_new_replicas_of_two_sets_do_not_wait_for_each_others_ports(make_pool: MakePool) -> None:
+    pool = make_pool(3).start().form()
+    pool.made("v", peers=[0, 1, 2, 0], replica=2)
+    pool.online("v")
+    hosts = pool[2], pool[1]
+    with (pool.mount("v").path / "open").open("wb", buffering=0) as file:
+        file.write(b"data")
+        bricks = [peer.brick("new") for peer in hosts]
+        pool[0].must(
+            "POST", "/v1/volumes/v/expand", {"bricks": bricks, "force": True, "replica": 3}
+        )
+        until(
+            lambda: all("prepared the names" in p.log.read_text() for p in hosts), "they are ready"
+        )
+    assert not any("not answered in time" in peer.log.read_text() for peer in hosts)
+
+
 def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
     make_pool: MakePool,
 ) -> None:
@@ -151,7 +168,7 @@ def test_a_brick_that_was_removed_by_force_stops_when_its_daemon_returns(
     pool = make_pool(3).start().form()
     pool.made("v", replica=3)
     pids = pool.online("v")
-    third = pool[2].brick("v")
+    hosts = pool[2], pool[1].brick("v")
     pool[2].kill()
     until(lambda: [p["online"] for p in pool[0].peers()].count(True) == 2, "its absence is noticed")
     refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": [third]})
