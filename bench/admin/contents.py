@@ -56,6 +56,7 @@ class Contents(Cell):
         """A judgement has failed, so the model no longer knows the files."""
         self.damaged = False
         self.had_moves = False
+        self._must_reconnect = False
         self._seed = seed
         self._generations = 0
         self._mark: Mark = []
@@ -79,6 +80,9 @@ class Contents(Cell):
             self.mount = self.pool.fresh_mount(self.volume)
             if self.has_writers:
                 self.workload.move_to(self.mount)
+        if self._must_reconnect and mode is not Mode.PAUSED:
+            self.pool.clients.until_connected(self.mount)
+            self._must_reconnect = False
         if not self.has_writers:
             self._start_generation(None)
         self.workload.set_mode(mode, busy)
@@ -117,6 +121,8 @@ class Contents(Cell):
             self.limits.append(limits.rebalance(self.workload.renamed_while_moving))
 
     def expect_offline_brick(self) -> None:
+        """Without redundancy, the writers continue only when their mount has all bricks again."""
+        self._must_reconnect = not self.kind.redundant
         if not self.has_writers:
             return
         if self.kind.data_bricks:

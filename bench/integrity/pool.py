@@ -99,8 +99,11 @@ class Mounter:
         script = 'grep -h "^connected" "$0"/.meta/graphs/active/*-client-*/private'
 
         def is_connected() -> bool:
-            lines = self.host.run(["sh", "-c", script, path]).stdout.splitlines()
-            return sum(not line.endswith("1") for line in lines) <= but
+            done = self.host.run(
+                ["sh", "-c", script, path], check=False
+            )  # It fails without bricks.
+            lacking = sum(not line.endswith("1") for line in done.stdout.splitlines())
+            return not done.returncode and lacking <= but
 
         wait_for(f"{path} has reached all its bricks", is_connected, every=POLL_S)
 
