@@ -34,6 +34,8 @@ FILES_PER_BRICK = 400
 _POLL_S = 0.02
 _CLOSING_S = 2.0
 """A detached brick usually closes its files well within this time."""
+_FREEING_S = 2.0
+"""The self-heal daemon frees a detached volume's graph well within this time."""
 
 
 class Attacher(Protocol):
@@ -117,6 +119,7 @@ class SharedProcess:
         self._requesting = asyncio.Lock()
         self._tasks = Tasks()
         self._checking: asyncio.Task[None] | None = None
+        self._fragile_until = 0.0
         self._save()
 
     async def close(self) -> None:
@@ -283,6 +286,9 @@ class SharedProcess:
 
     async def _detach(self, member: Member) -> bool:
         timing = self._resources.timing
+        is_service = not member.line.brick_name
+        if is_service:
+            self._fragile_until = loop_time() + timing.request_s
         try:
             async with asyncio.timeout(timing.request_s):
                 await self._attacher.detach(member.line)
@@ -290,6 +296,8 @@ class SharedProcess:
             if not await self.handle.wait(timing.terminate_s):
                 await self._kill(f"it did not detach {member.key}: {error or 'no answer'}")
             return False
+        if is_service:
+            self._fragile_until = loop_time() + _FREEING_S
         return True
 
     def signed_out(self, member: Member) -> None:
@@ -370,15 +378,28 @@ class SharedProcess:
         self._changed.set()
 
     def _exited(self) -> None:
+        failed_in_detach = self._has_crashed_in_detach()
         self._close()
         self._on_end(self.pid)
+        if failed_in_detach:
+            self._resources.log.warning(
+                "the shared self-heal daemon crashed while it detached a volume, which is a known "
+                "fault of GlusterFS; it starts again",
+                pid=self.pid,
+            )
         for member in list(self.members.values()):
+            member.displaced |= failed_in_detach
             member.exit_code = self.handle.exit_code
             self._end(member)
         members.remove_pid_file(self.handle.line.pid_file, self.pid)
         for path in self._file, self.handle.line.socket:
             with contextlib.suppress(OSError):
                 os.unlink(path)
+
+    def _has_crashed_in_detach(self) -> bool:
+        """gluster/heal_detach.py prevents that, except for a volume that only gets a new graph."""
+        may_have_crashed = self.handle.exit_code in (None, -signal.SIGSEGV, -signal.SIGABRT)
+        return may_have_crashed and not self._closed and loop_time() < self._fragile_until
 
     def _end(self, member: Member) -> None:
         member.ended = True
