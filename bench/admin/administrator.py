@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.admin import faults, outcomes, precautions
+from bench.admin import failures, faults, outcomes, precautions
 from bench.admin.contents import Model
 from bench.admin.events import SECOND_SITE, Event, Kind, gd2, server_index
 from bench.admin.failures import Check, Failure
@@ -65,6 +65,10 @@ class Administrator:
     @property
     def state(self) -> State:
         return self.servers.state
+
+    @property
+    def has_used_bitrot(self) -> bool:
+        return "volume bitrot" in self.accepted
 
     def observe(self, effects: Sequence[str] = ()) -> State:
         state = self.model.observe()
@@ -268,6 +272,9 @@ class Administrator:
     def _judge(self, outcome: Outcome, before: State, after: State, *, is_alone: bool) -> None:
         event = outcome.event
         found = list(outcomes.faults_of_any(outcome))
+        if self.has_used_bitrot and failures.HOLDS_DISK.search(outcome.message):
+            self.model.excuse(failures.BUSY_DISK, outcome.message[:300])
+            return  # The command is committed, and health advises the rest.
         is_undisturbed = is_alone and not self.is_disturbed and event.at != SECOND_SITE
         if is_undisturbed and not found:
             found += outcomes.faults_of_undisturbed(outcome, before, after)

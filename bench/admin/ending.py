@@ -10,7 +10,7 @@ from pathlib import Path
 
 from bench.admin.administrator import Administrator
 from bench.admin.events import SECOND_SITE
-from bench.admin.failures import Check, Failure
+from bench.admin.failures import HOLDS_DISK, Check, Failure
 from bench.admin.servers import BTRFS_BRICKS, DEVICE, Servers
 from bench.admin.state import SHARED_STORAGE, is_started
 from bench.integrity.disks import STATE
@@ -33,6 +33,9 @@ KEPT = {
     rf"file {STATE}/(raft|wal|store)": "the store",
     rf"file {STATE}/check-after-crash": "it tells the peer whether it has crashed",
     rf"file {STATE}/alerts.json": "the peer's own record of alerts, which is empty now",
+    rf"file {STATE}/checks/": "lists of problems, which are deleted by age",
+    r"file /run/gluster/(changelog-|\.)[0-9a-f]+\.sock ": "GlusterFS leaves these until a reboot",
+    r"file /var/lib/glusterd/geo-replication/gsyncd_template": "gsyncd creates this empty file",
     r"file /run/gluster/.*\.dump\.": "the administrator has asked for these statedumps",
     r"mount /proc/sys/kernel/random/boot_id": "the rig gives a server a new boot id in this way",
     r"file /var/lib/glusterd/ss_brick": "shared storage keeps the files on its bricks",
@@ -123,7 +126,7 @@ class Ending:
 
     def _require(self, command: str, *arguments: str, at: int = 0) -> None:
         done = self._administrator.type(command, *arguments, at=at)
-        if done and done.returncode:
+        if done and done.returncode and not HOLDS_DISK.search(done.stderr):
             text = f"gd2 {command} fails at the end: {' '.join(done.stderr.split())[:300]}"
             self._administrator.report(Failure(Check.LEFTOVERS, text))
 

@@ -26,7 +26,11 @@ def gives_up_data(event: Event, state: State) -> bool:
     if _LOSS.intersection(event.words):
         return True
     if event.is_one_of(
-        *CHANGES_OF_ROLE, "peer maintenance", "volume isolate-brick", having="force"
+        *CHANGES_OF_ROLE,
+        "peer maintenance",
+        "volume isolate-brick",
+        "device remove",
+        having="force",
     ):
         return True
     if not event.is_one_of("volume remove-brick", having="force") or "start" in event.words:

@@ -8,12 +8,13 @@ import time
 
 from bench.admin import failures
 from bench.admin.administrator import Administrator
-from bench.admin.events import Event, Kind
+from bench.admin.events import Event, Kind, server_index
 from bench.admin.failures import Check, Failure
 from bench.admin.servers import has_snapshots
 from bench.admin.state import is_started
 from bench.advice.follower import DeadEnd, Follower
 from bench.integrity.cell import OPEN_FILES, STUCK
+from bench.rig import machine
 from bench.rig.ours import Json
 from bench.rig.pool import Done
 from bench.rig.sides import NotDone, wait_for
@@ -24,6 +25,7 @@ from gd2raft.features.snapshot.records import SCHEDULES
 
 JOB_S, DRAIN_S, DEVICE_S, OPEN_FILES_S = 240.0, 240.0, 40.0, 20.0
 CRASHED = "PROCESS_CRASHED"
+NOT_FREED = "SPACE_NOT_FREED"
 HEAL_OPTIONS = ("cluster.self-heal-daemon", "cluster.disperse-self-heal-daemon")
 
 
@@ -99,6 +101,20 @@ class Recovery:
             contents = self._administrator.model.named(finding["about"]["volume"])
             if finding["code"] == STUCK and contents and contents.kind.data_bricks:
                 contents.unblock_heal()
+            if finding["code"] == NOT_FREED and self._administrator.has_used_bitrot:
+                self._kill_holders(finding)
+
+    def _kill_holders(self, finding: Json) -> None:
+        """Kill the shared processes that the finding names. All writers are paused."""
+        administrator = self._administrator
+        if not (pids := set(failures.HOLDS_DISK.findall(finding["what"]))):
+            return
+        administrator.model.excuse(failures.BUSY_DISK, finding["what"][:300])
+        name = finding["about"]["name"]
+        administrator.say(f"health advises to kill {', '.join(pids)} on {name}")
+        for contents in administrator.model.volumes.values():
+            contents.unmount()
+        machine.kill(self._servers.hosts[server_index(name)], [int(pid) for pid in pids])
 
     def _await_jobs(self) -> None:
         administrator = self._administrator
