@@ -168,7 +168,7 @@ def test_a_brick_that_was_removed_by_force_stops_when_its_daemon_returns(
     pool = make_pool(3).start().form()
     pool.made("v", replica=3)
     pids = pool.online("v")
-    hosts = pool[2], pool[1].brick("v")
+    third = pool[2].brick("v")
     pool[2].kill()
     until(lambda: [p["online"] for p in pool[0].peers()].count(True) == 2, "its absence is noticed")
     refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": [third]})
