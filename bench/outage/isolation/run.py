@@ -14,7 +14,7 @@ from typing import NamedTuple, TypeVar
 from bench.common import arguments as common
 from bench.common import report
 from bench.outage.isolation import trials
-from bench.outage.isolation.site import HOSTS, WITH_OPTION, Site
+from bench.outage.isolation.site import HOSTS, LAYOUTS, WITH_OPTION, Site
 from bench.outage.isolation.trials import CASES, Outcome, Outcomes
 from bench.outage.isolation.workload import Call
 from bench.outage.pools import PEERS, VOLUMES
@@ -72,6 +72,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument(
         "--cases", nargs="+", choices=CASES, default=list(CASES), help="only these breaks"
     )
+    group.add_argument("--mounts", choices=LAYOUTS, default="everywhere", help="for the breaks")
     group.add_argument(
         "--pools", type=common.count, default=2, help="of each side for the breaks (default: 2)"
     )
@@ -102,6 +103,7 @@ def _on_each_side(
     pools: int,
     *,
     keep: bool,
+    layout: str = "everywhere",
 ) -> dict[str, dict[T, R]]:
     """Run every job once on each side. The pools of a side share its jobs."""
     found: dict[str, dict[T, R]] = {side: {} for side in sides}
@@ -116,7 +118,8 @@ def _on_each_side(
     # After an error, the rigs close first, which also stops the threads.
     with ThreadPoolExecutor(len(sides) * pools) as threads, contextlib.ExitStack() as stack:
         sites = [
-            Site(side, stack.enter_context(Rig(HOSTS, keep=keep))) for side in [*sides] * pools
+            Site(side, stack.enter_context(Rig(HOSTS, keep=keep)), layout)
+            for side in [*sides] * pools
         ]
         list(threads.map(work, sites))
     return found
@@ -202,7 +205,14 @@ def _breaks(options: argparse.Namespace) -> list[Report]:
 
     jobs = [(seconds, case) for seconds in options.breaks for case in options.cases]
     jobs.sort(key=lambda job: -len(CASES[job[1]].breaks) * (job[0] + CASES[job[1]].gap_s))
-    found = _on_each_side((WITH_OPTION, GLUSTERD), jobs, trial, options.pools, keep=options.keep)
+    found = _on_each_side(
+        (WITH_OPTION, GLUSTERD),
+        jobs,
+        trial,
+        options.pools,
+        keep=options.keep,
+        layout=options.mounts,
+    )
     reports = []
     for seconds in options.breaks:
         mine = {case: found[WITH_OPTION][seconds, case] for case in options.cases}

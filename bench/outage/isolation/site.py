@@ -19,6 +19,8 @@ from gd2raft.process import procfs
 
 WITH_OPTION = f"{GD2RAFT} with the option"
 HOSTS = PEERS + 2
+LAYOUTS = {"everywhere": (1, 2, 3, 4), "peer": (4,), "peer-and-outsider": (4, 5)}
+"""The machines that mount the volumes. Host 4 is the peer without bricks, and 5 is no peer."""
 HEAL_S, HEAL_AGAIN_S = 120.0, 6.0
 _ESTABLISHED = "01"
 _DAEMON_PORTS = {f"{port:04X}" for port in (ours.CLIENT_PORT, ours.CLIENT_PORT + 1)}
@@ -31,12 +33,14 @@ class Mount(NamedTuple):
 
 
 class Site(OutagePool):
-    """`side` is GLUSTERD, GD2RAFT or WITH_OPTION. The client machine only judges the results."""
+    """`side` is GLUSTERD, GD2RAFT or WITH_OPTION. The `judge` has no other mounts."""
 
-    def __init__(self, side: str, rig: Rig) -> None:
+    def __init__(self, side: str, rig: Rig, layout: str = "everywhere") -> None:
         super().__init__(GLUSTERD if side == GLUSTERD else GD2RAFT, rig, VOLUMES, PEERS + 1)
         self.label = side
         self.servers = self.hosts[:PEERS]
+        self.users = [host for host in rig.hosts if host.number in LAYOUTS[layout]]
+        self.judge = self.servers[0] if self.client in self.users else self.client
 
     def start(self) -> None:
         self.form()

@@ -91,7 +91,7 @@ def dead_server(site: Site, victim: Host) -> Outcomes:
         breaks = _schedule(site, Case([_alone(victim.number)]), FOREVER_S)
         with faults.scheduled(breaks):
             time.sleep(breaks[0].start - time.time())
-            workload.wait_for_progress([host for host in site.hosts if host is not victim])
+            workload.wait_for_progress([host for host in site.users if host is not victim])
 
     return _under_load(site, Workload(site, qemu=True), fault)
 
@@ -111,23 +111,23 @@ def _schedule(site: Site, case: Case, seconds: int) -> list[faults.Break]:
 def _under_load(site: Site, workload: Workload, fault: Callable[[Workload], None]) -> Outcomes:
     known = {volume: site.unhealed(volume) for volume in site.volumes}
     disconnects = dict.fromkeys(site.volumes, 0)
-    with site.mounted(site.hosts) as mounts:
+    with site.mounted(site.users) as mounts:
         with workload.running():
             before = {mount: site.connections_of(mount) for mount in mounts}
             fault(workload)
-            workload.wait_for_progress(site.hosts)
+            workload.wait_for_progress(site.users)
             site.wait_until_connected(mounts)
-            workload.wait_for_progress(site.hosts)
+            workload.wait_for_progress(site.users)
             for mount in mounts:
                 disconnects[mount.volume] += len(before[mount] - site.connections_of(mount))
             if workload.hung:
                 site.dump_states()
             # The judge itself could hang on a volume on which a program hangs.
             judged = site.volumes.keys() - {program.volume for program in workload.hung}
-            with site.mounted([site.client]):
+            with site.mounted([site.judge]):
                 lost = {volume: workload.lost_locks(volume) for volume in judged}
         unhealed = site.heal(known)
-    with site.mounted([site.client]):
+    with site.mounted([site.judge]):
         wrong = {volume: workload.wrong_data(volume) for volume in judged}
     return {
         volume: Outcome(

@@ -56,7 +56,7 @@ class Workload:
         self._site = site
         self._directory = uuid.uuid4().hex
         self.programs: list[Program] = []
-        everybody = tuple(site.hosts)
+        everybody = tuple(site.users)
         guest = site.hosts[-1]
         for volume in site.volumes:
             if qemu:
@@ -65,10 +65,10 @@ class Workload:
                     Program(guest, volume, "qemu", "qemu-libgfapi", through_libgfapi=True),
                 )
             self.programs.append(Program(guest, volume, "image", FOLLOWED, everybody))
-            for host in site.servers:
+            for host in (each for each in site.users if each is not guest):
                 self.programs.append(Program(host, volume, "follower", FOLLOWED, everybody))
-            for at, host in enumerate(site.hosts):
-                pair = (host, site.hosts[at ^ 1])
+            for at, host in enumerate(site.users):
+                pair = (host, site.users[(at ^ 1) % len(site.users)])
                 turn = "second" if at % 2 else "first"
                 self.programs += (
                     Program(host, volume, "image", f"image-{host.name}"),
@@ -89,7 +89,7 @@ class Workload:
 
     def _create_files(self) -> None:
         for program in self.programs:
-            top = self._site.seen_by(self._site.hosts[0], program.volume) / self._directory
+            top = self._site.seen_by(self._site.users[0], program.volume) / self._directory
             top.mkdir(exist_ok=True)
             if program.kind == "directory":
                 (top / program.name).mkdir(exist_ok=True)
@@ -102,12 +102,12 @@ class Workload:
         self._create_files()
         processes = []
         try:
-            for host in self._site.hosts:
+            for host in self._site.users:
                 own = [word for word, each in self._by_argument.items() if each.host is host]
                 with self._log(host).open("ab") as log:
                     command = [sys.executable, "-I", "-S", programs.__file__, *own]
                     processes.append(host.popen(command, stdout=log, log="programs.log"))
-            self.wait_for_progress(self._site.hosts)
+            self.wait_for_progress(self._site.users)
             if self.hung or any(call.error for call in self.calls()):
                 raise NotDone(f"a program on {self._site.label} has failed before any fault")
             yield
@@ -132,7 +132,7 @@ class Workload:
 
     def calls(self, volume: str = "") -> list[Call]:
         found = []
-        for host in self._site.hosts:
+        for host in self._site.users:
             for line in self._log(host).read_text().split("\n")[:-1]:
                 argument, number, began, took_s, error, effect = json.loads(line)
                 program = self._by_argument[argument]
@@ -142,7 +142,7 @@ class Workload:
 
     def lost_locks(self, volume: str) -> list[str]:
         """Return the locked images that a program on the client machine can lock too."""
-        top = self._site.seen_by(self._site.client, volume) / self._directory
+        top = self._site.seen_by(self._site.judge, volume) / self._directory
         lost = []
         for program in self.programs:
             if (program.volume, program.kind) == (volume, "image"):
@@ -155,7 +155,7 @@ class Workload:
         """Compare the acknowledged calls with the client's new mount, and with each whole copy."""
         site = self._site
         calls = self.calls(volume)
-        roots = [site.seen_by(site.client, volume)]
+        roots = [site.seen_by(site.judge, volume)]
         roots += (site.brick_directory(h, volume) for h in site.servers[: COPIES.get(volume, 0)])
         wrong = {f"{c.program.name}: misread {c.number}" for c in calls if c.effect.is_misread}
         for root in reversed(roots):  # A look through the mount could heal the bricks.
