@@ -43,10 +43,14 @@ DAMAGED_SNAPSHOT = "a snapshot keeps the damage that its volume had"
 FAILED_MOVE_CALL = "a rename or a link can fail once while its file moves"
 BUSY_DISK = "a shared process keeps the files of a removed brick open after bitrot detection"
 HOLDS_DISK = re.compile(r"target is busy\.\s+\(the brick process (\d+) still has its files open")
+SIGNER_CRASH = "the bitrot signer can crash if a brick stops while the signer connects to it"
+KNOWN_CRASHES = {"gf_changelog_reborp_rpcsvc_notify": SIGNER_CRASH}
+"""The reason for a crash, by a function in its backtrace."""
 IDLE_MOUNT = "health reports open files for ten minutes after their bricks have gone"
 
 EXCUSES = {
     DAMAGED_SNAPSHOT: "operate/snapshots.md#restore-a-volume",
+    SIGNER_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
     BUSY_DISK: "reference/details/processes.md#managing-a-shared-process",
     FAILED_MOVE_CALL: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
     IDLE_MOUNT: "reference/details/graph-changes.md#finding-open-files",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import subprocess
 import time
 
@@ -26,6 +27,7 @@ from gd2raft.features.snapshot.records import SCHEDULES
 JOB_S, DRAIN_S, DEVICE_S, OPEN_FILES_S = 240.0, 240.0, 40.0, 20.0
 CRASHED = "PROCESS_CRASHED"
 NOT_FREED = "SPACE_NOT_FREED"
+_ONE_CRASH = re.compile(r"(peer\d+)\S* has crashed once.*; see (/\S+)$")
 HEAL_OPTIONS = ("cluster.self-heal-daemon", "cluster.disperse-self-heal-daemon")
 
 
@@ -97,12 +99,25 @@ class Recovery:
         """Follow the advice that is not a command of `gd2`, and keep a crash from being dismissed."""
         for finding in health["findings"]:
             if finding["code"] == CRASHED and finding["severity"] != "info":
-                self._administrator.report(Failure(Check.HEALTH, f"{CRASHED}: {finding['what']}"))
+                self._judge_crash(finding)
             contents = self._administrator.model.named(finding["about"]["volume"])
             if finding["code"] == STUCK and contents and contents.kind.data_bricks:
                 contents.unblock_heal()
             if finding["code"] == NOT_FREED and self._administrator.has_used_bitrot:
                 self._kill_holders(finding)
+
+    def _judge_crash(self, finding: Json) -> None:
+        """Excuse a single crash whose backtrace is that of a known fault."""
+        what = finding["what"]
+        if found := _ONE_CRASH.search(what):
+            log = self._servers.hosts[server_index(found[1])].path(found[2])
+            text = log.read_text(errors="replace").rpartition("signal received:")[2]
+            backtrace = text.partition("---------")[0]
+            for function, reason in failures.KNOWN_CRASHES.items():
+                if function in backtrace:
+                    self._administrator.model.excuse(reason, what)
+                    return
+        self._administrator.report(Failure(Check.HEALTH, f"{CRASHED}: {what}"))
 
     def _kill_holders(self, finding: Json) -> None:
         """Kill the shared processes that the finding names. All writers are paused."""
