@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -55,18 +54,9 @@ def test_less_harm_elsewhere_makes_up_for_nothing() -> None:
     assert run.compare(8, mine, mine).problems == []
 
 
-def test_only_the_dead_servers_own_programs_and_shared_files_are_left_out() -> None:
-    alive, dead = SimpleNamespace(number=1), SimpleNamespace(number=2)
-
-    def took(seconds: float, host: Any, name: str, *users: Any, error: str = "") -> Call:
-        return Call(Program(host, "v", "", name, users), 0, 0.0, seconds, error, Effect())
-
-    calls = [
-        took(5, alive, "qemu-mount"),
-        took(6, alive, "qemu-libgfapi"),
-        took(7, alive, "file", alive, alive),
-        took(40, alive, "file", alive, dead, error="EIO"),
-        took(80, dead, "image", error="ENOTCONN"),
-    ]
-    found = {"v": Outcome(calls, ["image-peer1", "image-peer2"], (), 0, 0)}
-    assert run.survivors_view(found, 2) == ([7, 5, 6], 40, run.Harm(1, 1, 0, 0, 0))
+def test_an_old_read_is_harm() -> None:
+    write = call("image", 3, name=FOLLOWED)
+    fine = Outcome([write, call("follower", 4, followed=4)], (), (), 0, 0)
+    old = fine._replace(calls=[write, call("follower", 4, followed=3)])
+    found = run.compare(8, {"switch": {"a": old}}, {"switch": {"a": fine}})
+    assert found.problems == ["switch, a: 1 old reads instead of 0"]

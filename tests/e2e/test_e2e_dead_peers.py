@@ -1,4 +1,4 @@
-"""With `user.isolate-dead-peers`, the mounts on peers do not wait for a server that has died.
+"""With `user.isolate-dead-peers`, the mounts on peers without bricks do not wait for a server that has died.
 
 All timeouts of the clients are longer than the tests, so only a reset lets a write continue.
 """
@@ -21,6 +21,8 @@ from gd2raft.features.dead_peers.rules import OPTION
 
 pytestmark = pytest.mark.real
 
+SERVERS = (0, 1, 2)
+GUEST = 3
 PATIENT = {OPTION: "on", "network.ping-timeout": "1000", "client.keepalive-time": "1000"}
 
 
@@ -61,15 +63,14 @@ def test_mounts_continue_without_the_dead_leader_but_give_up_no_second_server(
     server, other, guest = (number for number in range(4) if number != dead)
     pool.made("v", peers=[dead, server, other], replica=3, options=PATIENT)
     pool.made("w", peers=[dead, server, other], disperse=3, options=PATIENT)
-    mounts = [pool.mount("v", server), pool.mount("v", guest), pool.mount("w", guest)]
-    known_connections(pool[server], 3)
+    mounts = [pool.mount("w", guest), pool.mount("v", guest)]
     known_connections(pool[guest], 6)
     until(lambda: not pool[server].gd2("peer", "ok-to-stop", pool[dead].id).code, "all is well")
 
     pool[dead].machine.unplug()
     for number, mount in enumerate(mounts):
         write(mount, f"file{number}", "during")
-    until(lambda: len(isolations(pool[server])) == 3, "each reset is an event")
+    until(lambda: len(isolations(pool[server])) == 2, "each reset is an event")
     assert {each["server"] for each in isolations(pool[server])} == {pool[dead].address}
     pool[dead].machine.plug()
     returned = pool[dead].brick_directory("v") / "file1"
@@ -89,11 +90,12 @@ def test_the_writes_to_an_open_image_are_marked_before_the_silent_server_returns
     make_pool: MakePool,
 ) -> None:
     """The client itself would mark nothing, because it never pauses for its post-op delay."""
-    pool = make_pool(3, "namespaces").start().form()
-    pool.made("v", replica=3, options=PATIENT | {"cluster.post-op-delay-secs": "1000"})
-    mount = pool.mount("v")
+    pool = make_pool(4, "namespaces").start().form()
+    options = PATIENT | {"cluster.post-op-delay-secs": "1000"}
+    pool.made("v", peers=SERVERS, replica=3, options=options)
+    mount = pool.mount("v", GUEST)
     (mount.path / "image").touch()
-    known_connections(pool[0], 3)
+    known_connections(pool[GUEST], 3)
     until(lambda: not pool[0].gd2("peer", "ok-to-stop", pool[2].id).code, "all is well")
     pool[2].machine.unplug()
     write(mount, "other", "during")
@@ -110,38 +112,56 @@ def test_the_writes_to_an_open_image_are_marked_before_the_silent_server_returns
 
 
 def test_a_machine_that_answers_anybody_keeps_its_clients(make_pool: MakePool) -> None:
-    pool = make_pool(3, "namespaces").start().form()
-    pool.made("v", replica=3, options=PATIENT)
-    mount = pool.mount("v")
-    before = known_connections(pool[0], 3)
+    pool = make_pool(4, "namespaces").start().form()
+    pool.made("v", peers=SERVERS, replica=3, options=PATIENT)
+    mount = pool.mount("v", GUEST)
+    before = known_connections(pool[GUEST], 3)
     reason = "its machine answers a peer of the set"
     until(lambda: not pool[0].gd2("peer", "ok-to-stop", pool[2].id).code, "all is well")
     rule = f"tcp sport {PEER_PORT} drop; tcp dport {PEER_PORT} drop"
     with firewall(pool[2].machine, rule):
-        declines(pool[0], reason)
+        declines(pool[GUEST], reason)
         write(mount, "file", "blocked")
     pool.whole()
     pool[2].kill(signal.SIGTERM)
     write(mount, "file", "stopped")
     assert (pool[2].brick_directory("v") / "file").read_text() == "stopped\n"
-    assert (known_connections(pool[0], 3), isolations(pool[0])) == (before, [])
+    assert (known_connections(pool[GUEST], 3), isolations(pool[0])) == (before, [])
+
+
+@pytest.mark.parametrize("server", [0, 2])
+def test_nothing_is_reset_while_a_server_of_the_set_has_a_mount(
+    make_pool: MakePool, server: int
+) -> None:
+    """A mount on the silent server would read old data from its own brick."""
+    pool = make_pool(4, "namespaces").start().form()
+    pool.made("v", peers=SERVERS, replica=3, options=PATIENT)
+    for number in (GUEST, server):
+        pool.mount("v", number)
+    before = known_connections(pool[GUEST], 3)
+    known_connections(pool[server], 3)
+    until(lambda: not pool[0].gd2("peer", "ok-to-stop", pool[2].id).code, "all is well")
+    pool[2].machine.unplug()
+    declines(pool[GUEST], "is no peer, or is a server of the set")
+    assert (known_connections(pool[GUEST], 3), isolations(pool[0])) == (before, [])
+    pool[2].machine.plug()
 
 
 def test_a_volume_without_the_option_keeps_its_connection_to_a_shared_process(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(3, "namespaces").start().form()
+    pool = make_pool(4, "namespaces").start().form()
     pool[0].gd2_done("volume", "set", "all", "cluster.brick-multiplex", "on")
-    pool.made("v", replica=3, options=PATIENT)
-    pool.made("plain", replica=3, options=PATIENT | {OPTION: "off"})
+    pool.made("v", peers=SERVERS, replica=3, options=PATIENT)
+    pool.made("plain", peers=SERVERS, replica=3, options=PATIENT | {OPTION: "off"})
     assert len(pool[2].brick_pids()) == 1
-    mount = pool.mount("v")
-    pool.mount("plain")
-    of_mount = known_connections(pool[0], 3)
+    mount = pool.mount("v", GUEST)
+    pool.mount("plain", GUEST)
+    of_mount = known_connections(pool[GUEST], 3)
     until(lambda: not pool[0].gd2("peer", "ok-to-stop", pool[2].id).code, "all is well")
-    before = connections_to_bricks(pool[0], pool[2])
+    before = connections_to_bricks(pool[GUEST], pool[2])
     pool[2].machine.unplug()
     write(mount, "file", "during")
-    after = connections_to_bricks(pool[0], pool[2])
-    assert after == before - of_mount and len(before) > len(after) >= 2, "self-heal stays too"
+    after = connections_to_bricks(pool[GUEST], pool[2])
+    assert after == before - of_mount and (len(before), len(after)) == (2, 1)
     pool[2].machine.plug()

@@ -22,7 +22,7 @@ WIDE = shaped("disperse", 6, options=ON)
 EVERYBODY = {peer_id(number) for number in range(1, 8)}
 
 
-def suspicion(volume: model.Volume = REPLICA_3, silent: int = 3, observer: int = 1) -> Suspicion:
+def suspicion(volume: model.Volume = REPLICA_3, silent: int = 3, observer: int = 7) -> Suspicion:
     return Suspicion(volume, volume.subvols[0], peer_id(silent), peer_id(observer))
 
 
@@ -52,7 +52,7 @@ def moved(volume: model.Volume, **peers: int) -> model.Volume:
         ),
         (moved(REPLICA_3, b2=3), "cannot spare"),
         (moved(WIDE, b4=3, b5=3), "cannot spare"),
-        (moved(REPLICA_3, b2=1), "no other peer"),
+        (moved(REPLICA_3, b2=7), "this peer is a server of the set"),
     ],
 )
 def test_the_set_must_keep_its_quorum_and_a_witness(volume: model.Volume, obstacle: str) -> None:
@@ -67,7 +67,7 @@ def test_a_machine_that_answers_or_is_not_watched_is_left_alone(silent_s: float 
 
 @pytest.mark.parametrize(
     ("observer", "steady", "is_cut_off"),
-    [(1, [2], False), (1, [4], True), (4, [1, 2], False), (4, [1], True), (4, [], True)],
+    [(4, [1, 2], False), (4, [1], True), (4, [], True)],
 )
 def test_a_peer_must_hear_all_other_peers_of_the_set(
     observer: int, steady: list[int], is_cut_off: bool
@@ -93,6 +93,7 @@ def test_any_fault_of_another_copy_forbids_a_reset_even_if_two_could_be_spared(c
         ({4: rules.Testimony(False)}, "its machine answers"),
         ({2: rules.Testimony(True)}, "does not respond"),
         ({2: rules.Testimony(True, {"b2": 3})}, "some client is not connected"),
+        ({2: rules.Testimony(True, {"b2": 4}, "192.0.2.9")}, "192.0.2.9 is no peer"),
     ],
 )
 def test_every_witness_must_confirm(
@@ -102,6 +103,21 @@ def test_every_witness_must_confirm(
     answers = {peer_id(number): each for number, each in (usual | changed).items() if each}
     found = rules.witness_obstacle(suspicion(observer=4), answers)
     assert obstacle in found and bool(found) == bool(obstacle)
+
+
+@pytest.mark.parametrize(
+    ("clients", "unfit"), [([], None), ([4, 5], None), ([4, 3], 3), ([1], 1), ([4, 9], 9)]
+)
+def test_all_clients_must_run_on_peers_outside_the_set(
+    clients: list[int], unfit: int | None
+) -> None:
+    pool = Pool(5)
+    for number in range(1, 6):
+        peer = replace(pool.view().peer(peer_id(number)), own_names=(f"192.0.2.{number}",))
+        pool.store(model.PEERS + peer.id, peer)
+    addresses = {f"192.0.2.{number}" for number in clients}
+    found = rules.unfit_client(pool.view(), REPLICA_3.subvols[0], addresses)
+    assert found == (f"192.0.2.{unfit}" if unfit else "")
 
 
 def client(*bricks: str, **seen_at: float) -> Client:

@@ -14,7 +14,7 @@ from typing import NamedTuple, TypeVar
 from bench.common import arguments as common
 from bench.common import report
 from bench.outage.isolation import trials
-from bench.outage.isolation.site import HOSTS, LAYOUTS, WITH_OPTION, Site
+from bench.outage.isolation.site import HOSTS, WITH_OPTION, Site
 from bench.outage.isolation.trials import CASES, Outcome, Outcomes
 from bench.outage.isolation.workload import Call
 from bench.outage.pools import PEERS, VOLUMES
@@ -26,9 +26,9 @@ T = TypeVar("T")
 R = TypeVar("R")
 GOAL_S = 10.0
 SETTING = (
-    "Each pool has three servers and a peer without bricks, and a replica 3, an arbiter and a "
-    "dispersed volume. Every peer mounts each volume again for each fault. It writes to a locked "
-    "image, and shares a file and a directory with one other peer. Data is judged after self-heal, "
+    "Each pool has three servers and two peers without bricks, and a replica 3, an arbiter and a "
+    "dispersed volume. Those two peers mount each volume again for each fault. Each writes to a locked "
+    "image, and both write to one file and one directory. Data is judged after self-heal, "
     "through a new mount and on each replica."
 )
 
@@ -39,11 +39,13 @@ class Harm(NamedTuple):
     wrong_data: int
     unhealed_files: int
     hung_programs: int
+    old_reads: int
 
     @classmethod
     def of(cls, *found: Outcome) -> Harm:
         counts = [
-            (len(o.failed), len(o.lost_locks), len(o.wrong), o.unhealed, len(o.hung)) for o in found
+            (len(o.failed), len(o.lost_locks), len(o.wrong), o.unhealed, len(o.hung), o.old_reads)
+            for o in found
         ]
         return cls(*map(sum, zip(*counts, strict=True)))
 
@@ -72,7 +74,6 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument(
         "--cases", nargs="+", choices=CASES, default=list(CASES), help="only these breaks"
     )
-    group.add_argument("--mounts", choices=LAYOUTS, default="everywhere", help="for the breaks")
     group.add_argument(
         "--pools", type=common.count, default=2, help="of each side for the breaks (default: 2)"
     )
@@ -103,7 +104,6 @@ def _on_each_side(
     pools: int,
     *,
     keep: bool,
-    layout: str = "everywhere",
 ) -> dict[str, dict[T, R]]:
     """Run every job once on each side. The pools of a side share its jobs."""
     found: dict[str, dict[T, R]] = {side: {} for side in sides}
@@ -118,8 +118,7 @@ def _on_each_side(
     # After an error, the rigs close first, which also stops the threads.
     with ThreadPoolExecutor(len(sides) * pools) as threads, contextlib.ExitStack() as stack:
         sites = [
-            Site(side, stack.enter_context(Rig(HOSTS, keep=keep)), layout)
-            for side in [*sides] * pools
+            Site(side, stack.enter_context(Rig(HOSTS, keep=keep))) for side in [*sides] * pools
         ]
         list(threads.map(work, sites))
     return found
@@ -132,7 +131,7 @@ def _print(site: Site, fault: str, found: Outcomes) -> None:
         )
         print(
             f"{site.label}: {fault}: {volume}: {_longest_s(each.calls):.1f} s, {Harm.of(each)},",
-            f"{each.disconnects} disconnects, {each.old_reads} old reads",
+            f"{each.disconnects} disconnects",
             *(f"\n    {count} times: {text}" for text, count in errors.items()),
             *(f"\n    {text}" for text in (*each.lost_locks, *each.wrong[:5])),
             *(f"\n    hangs: {p.host.name} {p.kind} {p.name}" for p in each.hung),
@@ -157,43 +156,33 @@ def _dead_peers(options: argparse.Namespace) -> Report:
     sides = (WITH_OPTION, GD2RAFT, GLUSTERD)
     found = _on_each_side(sides, range(1, PEERS + 1), trial, 1, keep=options.keep)
     heading = [f"{volume}, s" for volume in VOLUMES]
-    heading += ["QEMU on a mount, s", "QEMU on libgfapi, s", "shared with that server, s"]
+    heading += ["QEMU on a mount, s", "QEMU on libgfapi, s"]
     rows = [["dead server", "", *heading, "failed calls", "lost locks", "wrong data"]]
     problems = []
     for number in range(1, PEERS + 1):
         for side in sides:
-            pauses_s, shared_s, harm = survivors_view(found[side][number], number)
+            pauses_s = _pauses_s(found[side][number])
+            harm = Harm.of(*found[side][number].values())
             victim = f"{number}, the leader" if (side, number) in leaders else str(number)
-            times = (f"{each:.1f}" for each in (*pauses_s, shared_s))
+            times = (f"{each:.1f}" for each in pauses_s)
             rows.append([victim, side, *times, *map(str, harm[:3])])
             if side == WITH_OPTION and (max(pauses_s) > GOAL_S or any(harm)):
                 problems.append(
                     f"without server {number}, a call took {max(pauses_s):.1f} s: {harm}"
                 )
     text = (
-        "Times are the longest call on a surviving peer. The goal with the option is at most "
-        f"{GOAL_S:g} s and no harm. It leaves out the files that the dead server's own mount uses too."
+        f"Times are the longest call. The goal with the option is at most {GOAL_S:g} s and no harm."
     )
     return Report("outage-dead-peers", "Isolating a dead server", rows, text, problems)
 
 
-def survivors_view(found: Outcomes, dead: int) -> tuple[list[float], float, Harm]:
-    """Return the pauses of each volume and of both QEMUs, that on shared files, and the harm."""
-    survived = {}
-    for volume, each in found.items():
-        survived[volume] = each._replace(
-            calls=[call for call in each.calls if call.program.host.number != dead],
-            lost_locks=[name for name in each.lost_locks if name != f"image-peer{dead}"],
-        )
-    own: list[Call] = []
-    shared: list[Call] = []
-    for call in (call for each in survived.values() for call in each.calls):
-        is_shared = any(host.number == dead for host in call.program.users)
-        (shared if is_shared else own).append(call)
-    pauses_s = [_longest_s(c for c in own if c.program.volume == volume) for volume in found]
+def _pauses_s(found: Outcomes) -> list[float]:
+    """Return the longest call on each volume, and then that of each QEMU."""
+    calls = [call for each in found.values() for call in each.calls]
+    pauses_s = [_longest_s(each.calls) for each in found.values()]
     for name in ("qemu-mount", "qemu-libgfapi"):
-        pauses_s.append(_longest_s(call for call in own if call.program.name == name))
-    return pauses_s, _longest_s(shared), Harm.of(*survived.values())
+        pauses_s.append(_longest_s(call for call in calls if call.program.name == name))
+    return pauses_s
 
 
 def _breaks(options: argparse.Namespace) -> list[Report]:
@@ -205,14 +194,7 @@ def _breaks(options: argparse.Namespace) -> list[Report]:
 
     jobs = [(seconds, case) for seconds in options.breaks for case in options.cases]
     jobs.sort(key=lambda job: -len(CASES[job[1]].breaks) * (job[0] + CASES[job[1]].gap_s))
-    found = _on_each_side(
-        (WITH_OPTION, GLUSTERD),
-        jobs,
-        trial,
-        options.pools,
-        keep=options.keep,
-        layout=options.mounts,
-    )
+    found = _on_each_side((WITH_OPTION, GLUSTERD), jobs, trial, options.pools, keep=options.keep)
     reports = []
     for seconds in options.breaks:
         mine = {case: found[WITH_OPTION][seconds, case] for case in options.cases}
@@ -228,13 +210,12 @@ def compare(seconds: int, mine: Mapping[str, Outcomes], other: Mapping[str, Outc
         outcomes = found.values()
         return [
             *map(str, Harm.of(*outcomes)),
-            str(sum(each.old_reads for each in outcomes)),
             str(sum(each.disconnects for each in outcomes)),
             f"{max(_longest_s(each.calls) for each in outcomes):.0f}",
         ]
 
     kinds = [name.replace("_", " ") for name in Harm._fields]
-    rows = [["break", *kinds, "old reads", "disconnects", "longest call, s"]]
+    rows = [["break", *kinds, "disconnects", "longest call, s"]]
     problems = []
     for case in mine:
         pairs = zip(cells(mine[case]), cells(other[case]), strict=True)
@@ -246,7 +227,7 @@ def compare(seconds: int, mine: Mapping[str, Outcomes], other: Mapping[str, Outc
                     problems.append(f"{case}, {volume}: {ours} {kind} instead of {glusterds}")
     text = (
         "Each cell shows gd2raft with the option, and then glusterd. The goal is that none of the "
-        "first five counts is higher on any volume. An old read lacks a write that another machine "
+        "first six counts is higher on any volume. An old read lacks a write that another machine "
         "has completed, in a file that the reader keeps open without a lock or the page cache."
     )
     title = f"Network breaks of {seconds} s with `user.isolate-dead-peers`"

@@ -1,4 +1,4 @@
-"""A pool of three servers and a peer without bricks, in which every peer mounts every volume."""
+"""A pool of three servers and two peers without bricks, which mount every volume."""
 
 from __future__ import annotations
 
@@ -18,9 +18,8 @@ from gd2raft.features.dead_peers.rules import OPTION
 from gd2raft.process import procfs
 
 WITH_OPTION = f"{GD2RAFT} with the option"
-HOSTS = PEERS + 2
-LAYOUTS = {"everywhere": (1, 2, 3, 4), "peer": (4,), "peer-and-outsider": (4, 5)}
-"""The machines that mount the volumes. Host 4 is the peer without bricks, and 5 is no peer."""
+GUESTS = 2
+HOSTS = PEERS + GUESTS + 1
 HEAL_S, HEAL_AGAIN_S = 120.0, 6.0
 _ESTABLISHED = "01"
 _DAEMON_PORTS = {f"{port:04X}" for port in (ours.CLIENT_PORT, ours.CLIENT_PORT + 1)}
@@ -33,14 +32,13 @@ class Mount(NamedTuple):
 
 
 class Site(OutagePool):
-    """`side` is GLUSTERD, GD2RAFT or WITH_OPTION. The `judge` has no other mounts."""
+    """`side` is GLUSTERD, GD2RAFT or WITH_OPTION. The client machine only judges the results."""
 
-    def __init__(self, side: str, rig: Rig, layout: str = "everywhere") -> None:
-        super().__init__(GLUSTERD if side == GLUSTERD else GD2RAFT, rig, VOLUMES, PEERS + 1)
+    def __init__(self, side: str, rig: Rig) -> None:
+        super().__init__(GLUSTERD if side == GLUSTERD else GD2RAFT, rig, VOLUMES, PEERS + GUESTS)
         self.label = side
         self.servers = self.hosts[:PEERS]
-        self.users = [host for host in rig.hosts if host.number in LAYOUTS[layout]]
-        self.judge = self.servers[0] if self.client in self.users else self.client
+        self.guests = self.hosts[PEERS:]
 
     def start(self) -> None:
         self.form()

@@ -16,10 +16,10 @@ from bench.rig.namespaces import Host
 LEAD_S = 6
 """The time before the first break, in which the firewalls are prepared."""
 FOREVER_S = 3600
-EVERYBODY = (1, 2, 3, 4, 5)
+EVERYBODY = (1, 2, 3, 4, 5, 6)
 
 Links = Sequence[tuple[int, int]]
-"""Pairs of a sender's and a receiver's number. Host 4 is the peer without bricks."""
+"""Pairs of a sender's and a receiver's number. Hosts 4 and 5 are the peers without bricks."""
 
 
 class Case(NamedTuple):
@@ -44,10 +44,11 @@ def _alone(number: int) -> Links:
 CASES = {
     "switch": Case([list(itertools.permutations(EVERYBODY, 2))]),
     **{f"server-{n}": Case([_alone(n)]) for n in (1, 2, 3)},
-    **{f"pair-{a}-{b}": Case([[(a, b), (b, a)]]) for a, b in ((1, 2), (1, 3), (2, 3))},
+    "guest-4": Case([_alone(4)]),
+    **{f"pair-{a}-{b}": Case([[(a, b), (b, a)]]) for a, b in ((1, 2), (1, 3), (2, 3), (1, 4))},
     "nothing-from-1": Case([_from(1)]),
     "nothing-to-2": Case([_to(2)]),
-    "nothing-from-1-to-2": Case([[(1, 2)]]),
+    "nothing-from-1-to-4": Case([[(1, 4)]]),
     "in-turn-5-s-apart": Case([_alone(n) for n in (1, 2, 3)], gap_s=5),
     "in-turn-30-s-apart": Case([_alone(n) for n in (1, 2, 3)], gap_s=30),
 }
@@ -85,13 +86,13 @@ def network_break(site: Site, case: Case, seconds: int) -> Outcomes:
 
 
 def dead_server(site: Site, victim: Host) -> Outcomes:
-    """Keep a server silent until all programs on the other peers have continued without it."""
+    """Keep a server silent until all programs have continued without it."""
 
     def fault(workload: Workload) -> None:
         breaks = _schedule(site, Case([_alone(victim.number)]), FOREVER_S)
         with faults.scheduled(breaks):
             time.sleep(breaks[0].start - time.time())
-            workload.wait_for_progress([host for host in site.users if host is not victim])
+            workload.wait_for_progress(site.guests)
 
     return _under_load(site, Workload(site, qemu=True), fault)
 
@@ -111,23 +112,23 @@ def _schedule(site: Site, case: Case, seconds: int) -> list[faults.Break]:
 def _under_load(site: Site, workload: Workload, fault: Callable[[Workload], None]) -> Outcomes:
     known = {volume: site.unhealed(volume) for volume in site.volumes}
     disconnects = dict.fromkeys(site.volumes, 0)
-    with site.mounted(site.users) as mounts:
+    with site.mounted(site.guests) as mounts:
         with workload.running():
             before = {mount: site.connections_of(mount) for mount in mounts}
             fault(workload)
-            workload.wait_for_progress(site.users)
+            workload.wait_for_progress(site.guests)
             site.wait_until_connected(mounts)
-            workload.wait_for_progress(site.users)
+            workload.wait_for_progress(site.guests)
             for mount in mounts:
                 disconnects[mount.volume] += len(before[mount] - site.connections_of(mount))
             if workload.hung:
                 site.dump_states()
             # The judge itself could hang on a volume on which a program hangs.
             judged = site.volumes.keys() - {program.volume for program in workload.hung}
-            with site.mounted([site.judge]):
+            with site.mounted([site.client]):
                 lost = {volume: workload.lost_locks(volume) for volume in judged}
         unhealed = site.heal(known)
-    with site.mounted([site.judge]):
+    with site.mounted([site.client]):
         wrong = {volume: workload.wrong_data(volume) for volume in judged}
     return {
         volume: Outcome(

@@ -1,4 +1,4 @@
-"""Runs programs on all peers of a site, and judges what they and a new mount have seen."""
+"""Runs programs on the guests of a site, and judges what they and a new mount have seen."""
 
 from __future__ import annotations
 
@@ -27,13 +27,12 @@ COPIES = {"replicated": 3, "arbitrated": 2}
 
 
 class Program(NamedTuple):
-    """`name` is its file or directory. The `users` are all machines that use it, if several do."""
+    """`name` is its file or directory."""
 
     host: Host
     volume: str
     kind: str
     name: str
-    users: tuple[Host, ...] = ()
     through_libgfapi: bool = False
 
 
@@ -47,34 +46,31 @@ class Call(NamedTuple):
 
 
 class Workload:
-    """Each peer writes to its own locked image, and shares a file and a directory with a partner.
+    """Each guest writes to its own locked image, and both write to one file and one directory.
 
-    The peer without bricks has a second image, which the servers read. With `qemu`, it has two more.
+    The first also reads the second's image. With `qemu`, the second has two more images.
     """
 
     def __init__(self, site: Site, *, qemu: bool) -> None:
         self._site = site
         self._directory = uuid.uuid4().hex
         self.programs: list[Program] = []
-        everybody = tuple(site.users)
-        guest = site.hosts[-1]
+        first, second = site.guests
         for volume in site.volumes:
             if qemu:
                 self.programs += (
-                    Program(guest, volume, "qemu", "qemu-mount"),
-                    Program(guest, volume, "qemu", "qemu-libgfapi", through_libgfapi=True),
+                    Program(second, volume, "qemu", "qemu-mount"),
+                    Program(second, volume, "qemu", "qemu-libgfapi", through_libgfapi=True),
                 )
-            self.programs.append(Program(guest, volume, "image", FOLLOWED, everybody))
-            for host in (each for each in site.users if each is not guest):
-                self.programs.append(Program(host, volume, "follower", FOLLOWED, everybody))
-            for at, host in enumerate(site.users):
-                pair = (host, site.users[(at ^ 1) % len(site.users)])
-                turn = "second" if at % 2 else "first"
-                self.programs += (
-                    Program(host, volume, "image", f"image-{host.name}"),
-                    Program(host, volume, turn, f"file-{at // 2}", pair),
-                    Program(host, volume, "directory", f"directory-{at // 2}", pair),
-                )
+            self.programs += (
+                Program(first, volume, "image", "image"),
+                Program(second, volume, "image", FOLLOWED),
+                Program(first, volume, "follower", FOLLOWED),
+                Program(first, volume, "first", "file"),
+                Program(second, volume, "second", "file"),
+                Program(first, volume, "directory", "directory"),
+                Program(second, volume, "directory", "directory"),
+            )
         self.hung: set[Program] = set()
         self._by_argument = {self._argument(program): program for program in self.programs}
 
@@ -89,7 +85,7 @@ class Workload:
 
     def _create_files(self) -> None:
         for program in self.programs:
-            top = self._site.seen_by(self._site.users[0], program.volume) / self._directory
+            top = self._site.seen_by(self._site.guests[0], program.volume) / self._directory
             top.mkdir(exist_ok=True)
             if program.kind == "directory":
                 (top / program.name).mkdir(exist_ok=True)
@@ -102,12 +98,12 @@ class Workload:
         self._create_files()
         processes = []
         try:
-            for host in self._site.users:
+            for host in self._site.guests:
                 own = [word for word, each in self._by_argument.items() if each.host is host]
                 with self._log(host).open("ab") as log:
                     command = [sys.executable, "-I", "-S", programs.__file__, *own]
                     processes.append(host.popen(command, stdout=log, log="programs.log"))
-            self.wait_for_progress(self._site.users)
+            self.wait_for_progress(self._site.guests)
             if self.hung or any(call.error for call in self.calls()):
                 raise NotDone(f"a program on {self._site.label} has failed before any fault")
             yield
@@ -132,7 +128,7 @@ class Workload:
 
     def calls(self, volume: str = "") -> list[Call]:
         found = []
-        for host in self._site.users:
+        for host in self._site.guests:
             for line in self._log(host).read_text().split("\n")[:-1]:
                 argument, number, began, took_s, error, effect = json.loads(line)
                 program = self._by_argument[argument]
@@ -142,7 +138,7 @@ class Workload:
 
     def lost_locks(self, volume: str) -> list[str]:
         """Return the locked images that a program on the client machine can lock too."""
-        top = self._site.seen_by(self._site.judge, volume) / self._directory
+        top = self._site.seen_by(self._site.client, volume) / self._directory
         lost = []
         for program in self.programs:
             if (program.volume, program.kind) == (volume, "image"):
@@ -155,7 +151,7 @@ class Workload:
         """Compare the acknowledged calls with the client's new mount, and with each whole copy."""
         site = self._site
         calls = self.calls(volume)
-        roots = [site.seen_by(site.judge, volume)]
+        roots = [site.seen_by(site.client, volume)]
         roots += (site.brick_directory(h, volume) for h in site.servers[: COPIES.get(volume, 0)])
         wrong = {f"{c.program.name}: misread {c.number}" for c in calls if c.effect.is_misread}
         for root in reversed(roots):  # A look through the mount could heal the bricks.

@@ -35,8 +35,8 @@ OWN_OPTIONS = (
         name="user.isolate-dead-peers",
         type="bool",
         default="off",
-        help="Let clients that run on a peer continue after about 6 seconds without a server that "
-        "has died, if all other copies are good. This option is experimental.",
+        help="Let clients continue after about 6 seconds without a server that has died. All clients "
+        "must run on peers that have no brick of the set, and all other copies must be good.",
     ),
     Option(
         name="user.isolate-hung-bricks",

@@ -14,6 +14,7 @@ from typing import NamedTuple
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.security.peer_access import ip_addresses
 from gd2raft.core.volumes import availability, tcp_timeouts
 from gd2raft.core.volumes.multi_client import STRICT_LOCKS
 from gd2raft.core.volumes.option_values import truth
@@ -47,10 +48,14 @@ class Client(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Testimony(msgspec.Struct, frozen=True):
-    """One peer's view. `client_machines` counts the machines that use each of its bricks, by id."""
+    """One peer's view. `client_machines` counts the machines that use each of its bricks, by id.
+
+    `unfit_client` is the address of one of them that is no peer, or that is a server of the set.
+    """
 
     is_silent: bool
     client_machines: dict[str, int] = {}
+    unfit_client: str = ""
 
 
 class Suspicion(NamedTuple):
@@ -77,13 +82,27 @@ class Suspicion(NamedTuple):
     @property
     def witnesses(self) -> frozenset[str]:
         """The peers that must confirm the silence, including the observer."""
-        peers = {brick.peer_id for brick in self.subvol.bricks} - {self.silent}
-        return frozenset({self.observer, *peers})
+        return frozenset({self.observer, *servers_of(self.subvol)} - {self.silent})
 
     def connections_of(self, client: Client) -> list[BrickConnection]:
         """Return the connections that a reset of this client would end."""
         going = self.going
         return [each for each in client.connections if each.brick in going]
+
+
+def servers_of(subvol: model.Subvolume) -> set[str]:
+    return {brick.peer_id for brick in subvol.bricks}
+
+
+def unfit_client(view: model.View, subvol: model.Subvolume, addresses: AbstractSet[str]) -> str:
+    """Return a client's address that does not belong to a peer outside the set, or "".
+
+    Nobody resets a client outside the pool, or on the silent server, so it would read old data from
+    that server's brick. A client on another server loses two bricks if that one is cut off next.
+    """
+    servers = servers_of(subvol)
+    others = (peer for peer in view.peers() if peer.id not in servers)
+    return min(addresses.difference(*map(ip_addresses, others)), default="")
 
 
 def is_enabled(volume: model.Volume) -> bool:
@@ -118,13 +137,13 @@ def local_obstacle(suspicion: Suspicion, silent_s: float | None, steady: Abstrac
         return f"{OPTION} is off"
     if obstacle := volume_obstacle(suspicion.volume):
         return obstacle
+    if suspicion.observer in servers_of(suspicion.subvol):
+        return "this peer is a server of the set"
     if not _can_spare(suspicion):
         return "the set cannot spare that peer's bricks"
     if silent_s is None or silent_s < SILENT_S:
         return "its machine is not known to be silent"
     others = suspicion.witnesses - {suspicion.observer}
-    if not others:
-        return "no other peer can confirm the silence"
     # The ports of a switch that has rebooted do not all return at the same moment.
     if not others <= steady:
         return "another peer of the set is silent too, so this peer may be cut off"
@@ -148,6 +167,8 @@ def witness_obstacle(suspicion: Suspicion, testimonies: Mapping[str, Testimony])
         return "its machine answers a peer of the set"
     machines: dict[str, int] = {}
     for testimony in testimonies.values():
+        if testimony.unfit_client:
+            return f"the client at {testimony.unfit_client} is no peer, or is a server of the set"
         machines |= testimony.client_machines
     if not suspicion.staying <= machines.keys():
         return "another brick of the set does not respond"

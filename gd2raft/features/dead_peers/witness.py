@@ -10,7 +10,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.dead_peers.rules import SILENT_S, Testimony
+from gd2raft.features.dead_peers.rules import SILENT_S, Testimony, unfit_client
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.volume_clients import connected_clients
 
@@ -29,12 +29,14 @@ class Question(msgspec.Struct, frozen=True):
 
 async def _testify(context: FeatureContext, volume: model.Volume, question: Question) -> Testimony:
     machines = {}
+    unfit = set()
 
     async def count_machines(brick: model.Brick) -> None:
         clients = await connected_clients(volume, brick, context.processes)
         if clients is not None:
             hosts = {host for host, name in clients if not is_service(name, context.services)}
             machines[brick.id] = len(hosts)
+            unfit.add(unfit_client(context.view(), volume.subvol_of(brick), hosts))
 
     own = [brick for brick in context.bricks(volume) if brick.id in question.bricks]
     # The held connection alone would also be silent if a firewall blocked only the peer port.
@@ -42,7 +44,8 @@ async def _testify(context: FeatureContext, volume: model.Volume, question: Ques
         is_unanswered(question.address, question.port), asyncio.gather(*map(count_machines, own))
     )
     silent_s = context.links.silent_s(question.peer)
-    return Testimony(is_unreachable and silent_s is not None and silent_s >= SILENT_S, machines)
+    is_silent = is_unreachable and silent_s is not None and silent_s >= SILENT_S
+    return Testimony(is_silent, machines, max(unfit, default=""))
 
 
 async def is_unanswered(address: str, port: int) -> bool:
