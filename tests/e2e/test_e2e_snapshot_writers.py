@@ -103,6 +103,14 @@ def test_a_set_that_lacks_a_brick_is_drained_over_tls_from_a_privileged_port(poo
         assert writers.damage(root, appended) == []
 
 
+def test_a_dry_run_announces_the_option_that_the_first_snapshot_sets(pool: Pool) -> None:
+    volume(pool, "announced", THREE, {}, **DISPERSE).detach()
+    command = ("snapshot", "create", "s", "announced", "no-timestamp")
+    assert "first turns option" in pool[0].gd2_done("--dry-run", *command).prose
+    done = pool[0].gd2_done(*command).prose
+    assert "is now off" in done and "first turns option" not in done
+
+
 @contextlib.contextmanager
 def stuck_snapshot(pool: Pool, name: str) -> Iterator[tuple[Writers, Future[PeerResponse]]]:
     """Begin a snapshot that has stopped the writers, and that waits for a suspended client.

@@ -172,7 +172,11 @@ def _may_be_corrupt(view: model.View, request: SnapshotActivate | SnapshotClone)
 ENTRIES = (
     Admission(requests=(PeerReplace,), prepare=succession.check_leader),
     Admission(requests=(SnapshotCreate,), prepare=_surveyed, warnings=_after_create),
-    Admission(requests=(SnapshotCreate, VolumeClone), wait=dispersed.mark_all_changes),
+    Admission(
+        requests=(SnapshotCreate, VolumeClone),
+        wait=dispersed.mark_all_changes,
+        cautions=dispersed.cautions,
+    ),
     Admission(requests=(SnapshotActivate,), prepare=_with_lost, warnings=_after_activate),
     Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
     Admission(requests=(SnapshotActivate, SnapshotClone), cautions=_may_be_corrupt),

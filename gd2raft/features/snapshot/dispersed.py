@@ -7,10 +7,12 @@ it is in flight, so a drain (gluster/brick_drain.py) would miss it. The option s
 from __future__ import annotations
 
 import uuid
+from collections.abc import Iterator
 
 from gd2raft.commands import disk_copies, volume_clone
 from gd2raft.commands.disk_copies import OPTIMISTIC
 from gd2raft.commands.volume_clone import VolumeClone
+from gd2raft.core import model
 from gd2raft.core.plan import Ids, Refused, View
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, plan_create
@@ -23,17 +25,27 @@ async def mark_all_changes(
     context: FeatureContext, request: SnapshotCreate | VolumeClone, timeout_s: float = COMMAND_S
 ) -> list[str]:
     """Turn the option off if the request needs that, and return a notice for the user."""
-    name = request.volname if isinstance(request, SnapshotCreate) else request.volume
-    volume = context.view().volume(name)
-    if volume is None or not disk_copies.needs_drain(volume):
-        return []
-    if disk_copies.marks_all_changes(volume) or _is_refused(context, request):
+    volume = _unprepared(context.view(), request)
+    if volume is None or _is_refused(context, request):
         return []
     await volume_drain.mark_all_changes(context, volume, timeout_s)
     return [
         f"option {OPTIMISTIC} of volume {volume.name} is now off, because a safe copy of a "
         "dispersed volume needs that"
     ]
+
+
+def cautions(view: model.View, request: SnapshotCreate | VolumeClone) -> Iterator[str]:
+    """Announce the change in a dry run. After the real command, the option is already off."""
+    if volume := _unprepared(view, request):
+        yield f"the command first turns option {OPTIMISTIC} of volume {volume.name} off"
+
+
+def _unprepared(view: model.View, request: SnapshotCreate | VolumeClone) -> model.Volume | None:
+    volume = view.volume(request.volname if isinstance(request, SnapshotCreate) else request.volume)
+    if volume and disk_copies.needs_drain(volume) and not disk_copies.marks_all_changes(volume):
+        return volume
+    return None
 
 
 def _is_refused(context: FeatureContext, request: SnapshotCreate | VolumeClone) -> bool:
