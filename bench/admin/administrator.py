@@ -120,6 +120,9 @@ class Administrator:
         if event.kind in (Kind.KILL_DAEMON, Kind.POWER_LOSS):
             if not faults.can_lose(self.servers, event):
                 raise Declined("the pool cannot spare that server")
+            takes_brick = any(each.is_one_of(*precautions.TAKING_BRICKS) for each in group)
+            if takes_brick and event.kind is Kind.POWER_LOSS:
+                raise Declined("the command beside it takes a brick away too")
             return Planned(event, None)
         if event.kind is not Kind.COMMAND:
             if len(group) > 1:

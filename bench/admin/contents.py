@@ -11,7 +11,7 @@ from bench.admin import failures
 from bench.admin.servers import Servers, Sites
 from bench.admin.state import State, is_started, type_of
 from bench.admin.writers import Mark, Mode, Writers
-from bench.integrity import limits
+from bench.integrity import bricks, limits
 from bench.integrity.cell import Cell, Rendezvous, WrongBytes
 from bench.integrity.pool import Finding, Pool
 from bench.integrity.tree import Tree
@@ -31,6 +31,7 @@ class Promise(NamedTuple):
     recording: int
     limits: tuple[limits.Limit, ...]
     damaged: bool
+    times_can_differ: bool
 
 
 class Contents(Cell):
@@ -57,6 +58,7 @@ class Contents(Cell):
         self.damaged = False
         self.had_moves = False
         self._must_reconnect = False
+        self._times_can_differ = False
         self._seed = seed
         self._generations = 0
         self._mark: Mark = []
@@ -64,6 +66,7 @@ class Contents(Cell):
             self.workload = inherited.writers
             self.limits = list(inherited.limits)
             self.damaged = inherited.damaged
+            self._times_can_differ = inherited.times_can_differ
 
     def follow(self, record: model.Volume) -> None:
         self.record = record
@@ -151,7 +154,8 @@ class Contents(Cell):
         if self.inherited or not self.has_writers:
             return self.inherited
         recording = self.workload.record_since(self._mark)
-        return Promise(self.workload, recording, tuple(self.limits), self.damaged)
+        rules = tuple(self.limits)
+        return Promise(self.workload, recording, rules, self.damaged, self._times_can_differ)
 
     # Judging
 
@@ -189,6 +193,11 @@ class Contents(Cell):
             file.write(self.pool.dump(self.volume))
 
     def continue_from(self, found: Tree) -> None:
+        """An excused time stays on its fragment, so only that file's time is no longer promised."""
+        self._times_can_differ |= limits.DISPERSED_TIME in self.limits
+        if self._times_can_differ:
+            for path in bricks.with_split_times(self.pool.read_bricks(self.volume)) & found.keys():
+                found[path] = found[path]._replace(mtime_s=None)
         self._start_generation(found)
         self.damaged = False
         self.was_judged = True
@@ -239,8 +248,8 @@ class Model:
     def _add(self, record: model.Volume, state: State) -> None:
         if record.origin:
             self._inherit(record, self._promise_of(self.origins[record.name]))
-        elif (bricks := tuple(state.bricks_of(record))) in self._deleted:
-            self._inherit(record, self._deleted.pop(bricks))
+        elif (places := tuple(state.bricks_of(record))) in self._deleted:
+            self._inherit(record, self._deleted.pop(places))
         else:
             self.volumes[record.id] = Contents(self._sites, record, self._seed)
 

@@ -177,8 +177,18 @@ def _differences(preview: Json, changed: set[str], before: State, after: State) 
             how = "more" if surplus > 0 else "fewer"
             yield f"it created {abs(surplus)} {how} of the records {pattern} than its dry run said"
     for key in sorted(changed - announced.keys()):
-        if key in before.items:
+        if key in before.items and not _names_changed_options(preview, key, before, after):
             yield f"its dry run did not mention that it changes {_described(key, before, after)}"
+
+
+def _names_changed_options(preview: Json, key: str, before: State, after: State) -> bool:
+    """Return whether only options have changed, and the dry run's text names each of them."""
+    if _described(key, before, after) != f"options of {key}":
+        return False
+    old = _settings(before, key).get("options", {})
+    new = _settings(after, key).get("options", {})
+    text = " ".join(preview["effects"])
+    return all(name in text for name, _ in old.items() ^ new.items())
 
 
 def _wrong_places(placement: Json, after: State) -> Iterator[str]:

@@ -19,6 +19,11 @@ OPEN_FILES = re.compile(r"a new graph|user\.protect-open-files")
 OUTAGE = "clients may lose access"
 MIGRATIONS = ("volume rebalance", "volume remove-brick")
 CHANGES_OF_ROLE = ("georep failover", "georep failback")
+TAKING_BRICKS = (
+    *("volume replace-brick", "volume reset-brick", "volume isolate-brick", "volume remove-brick"),
+    *("volume tls", "peer maintenance", "peer drain", "device set"),
+)
+"""`ok-to-stop` cannot foresee these commands, so a power loss beside one may be a second fault."""
 _LOSS = frozenset({"accept-loss", "trust"})
 
 

@@ -100,6 +100,7 @@ class Recovery:
         for finding in health["findings"]:
             if finding["code"] == CRASHED and finding["severity"] != "info":
                 self._judge_crash(finding)
+                self._administrator.type("health acknowledge", CRASHED)
             contents = self._administrator.model.named(finding["about"]["volume"])
             if finding["code"] == STUCK and contents and contents.kind.data_bricks:
                 contents.unblock_heal()

@@ -23,6 +23,8 @@ LINK_FILE = stat.S_IFREG | stat.S_ISVTX
 """The mode of an empty file with which the distribute layer points to another set."""
 MOVING = stat.S_ISGID | stat.S_ISVTX
 """The bits with which a migration flags its source."""
+WRITE_TIME = slice(33, 41)
+"""The seconds of the last write in `Copy.times`."""
 
 
 class Copy(NamedTuple):
@@ -138,6 +140,13 @@ def without_agreed_times(kind: VolumeType, bricks: Sequence[Brick]) -> list[str]
     votes = Counter(each for each in copies if each[1])
     agreed = {path for (path, *_), count in votes.items() if count >= kind.data_bricks}
     return sorted({path for path, *_ in votes} - agreed)
+
+
+def with_split_times(bricks: Sequence[Brick]) -> set[str]:
+    """Return the files whose copies have recorded different times of the last write."""
+    copies = (each for brick in bricks for each in brick.copies.items())
+    times = {(path, copy.times[WRITE_TIME]) for path, copy in copies if copy.times}
+    return {path for path, count in Counter(path for path, _ in times).items() if count > 1}
 
 
 def _holders(sets: Sequence[Sequence[Brick]], path: str) -> list[Sequence[Brick]]:
