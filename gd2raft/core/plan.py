@@ -30,7 +30,7 @@ LOCK_WAIT_S = 5.0
 """How long a command waits for a held lock before it is refused (409), as GlusterD2 does."""
 REGAIN_QUORUM = (
     "bring the offline voters back (or etcd, if the pool is stored there). `gd2 cluster status` "
-    "lists them. If they cannot come back soon, run `gd2 cluster recover begin` on this peer to "
+    "lists them. If they are off and cannot come back soon, run `gd2 cluster recover begin` on this peer to "
     "continue without them"
 )
 

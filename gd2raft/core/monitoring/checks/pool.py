@@ -44,7 +44,8 @@ NO_QUORUM = Code(
     "No majority of the voters is reachable. Configuration changes are refused, but the "
     "configuration can still be read.",
     "Start gd2raft on more voters until a majority is online. With `store = etcd`, start more "
-    "etcd members instead. If the voters cannot come back soon, run "
+    "etcd members instead. A firewall can make running voters look stopped, so check on their "
+    "own machines. If they are off and cannot come back soon, run "
     "`gd2 cluster recover begin` on a surviving peer "
     "(see /usr/share/doc/gd2raft/docs/operate/recovery.md).",
     "gd2 cluster status",
