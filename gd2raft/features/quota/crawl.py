@@ -112,15 +112,18 @@ class Crawls:
             await walking.remove(self._context, self._record(volume, brick).key)
 
     def forget(self, key: Key) -> None:
-        """Remove the note of a brick whose volume was deleted. A stale state may lack a volume."""
+        """Remove the note of a brick that has left its volume. A stale state may lack a volume."""
         assert isinstance(key.version, _Goal)
-        if self._context.current and self._context.view().volume(key.subject) is None:
+        volume = self._context.view().volume(key.subject)
+        paths = [brick.path for brick in self._context.bricks(volume)] if volume else []
+        if self._context.current and key.part not in paths:
             self._remove((key.version.volume_id, key.part))
 
     async def remove_orphans(self) -> None:
-        """Remove the notes of volumes that were deleted while this daemon was not watching."""
-        existing = {volume.id for volume in self._context.view().volumes()} if self._notes else ()
-        for key in [key for key in self._notes if key[0] not in existing]:
+        """Remove the notes of bricks that have left while this daemon was not watching."""
+        volumes = self._context.view().volumes() if self._notes else ()
+        existing = {(v.id, brick.path) for v in volumes for brick in self._context.bricks(v)}
+        for key in self._notes.keys() - existing:
             self._remove(key)
 
     def counted(self, volume: model.Volume, brick: model.Brick) -> bool:
