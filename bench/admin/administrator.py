@@ -133,10 +133,8 @@ class Administrator:
         except Missing:
             raise Declined("an argument does not exist") from None
         self._check_care(event, group)
-        if self.servers.without_daemon or any(p.in_maintenance for p in self.state.peers()):
-            is_exit = event.is_one_of("peer maintenance", having="exit")
-            if self.servers.without_daemon or not is_exit:  # The wait could not end.
-                event = event._replace(words=tuple(w for w in event.words if w != "--wait"))
+        if not self._can_wait(event, group):
+            event = event._replace(words=tuple(w for w in event.words if w != "--wait"))
         for brick in filter(_BRICK_ON_BTRFS.fullmatch, event.words):
             self._prepare(brick)
         dry_run = self._gd2(event, "--dry-run", "--json")
@@ -146,6 +144,18 @@ class Administrator:
         if precautions.OUTAGE in dry_run.stderr:
             raise Declined("it warns of an outage")
         return Planned(event, dry_run)
+
+    def _can_wait(self, event: Event, group: Sequence[Event]) -> bool:
+        """Return False if `--wait` could wait for something that only a later event ends."""
+        if self.servers.without_daemon or any(each.kind is not Kind.COMMAND for each in group):
+            return False
+        others = (each for each in group if each.words != event.words)
+        if any(each.is_one_of(*precautions.TAKING_BRICKS) for each in others):
+            return False
+        if any(brick.reset for volume in self.state.volumes() for brick in volume.bricks()):
+            return False
+        is_exit = event.is_one_of("peer maintenance", having="exit")
+        return is_exit or not any(peer.in_maintenance for peer in self.state.peers())
 
     def _check_care(self, event: Event, group: Sequence[Event]) -> None:
         if precautions.gives_up_data(event, self.state):

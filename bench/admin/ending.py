@@ -17,6 +17,7 @@ from bench.integrity.disks import STATE
 from bench.rig.sides import NotDone, wait_for
 from gd2raft.core import model
 from gd2raft.core.security import volume_authority
+from gd2raft.core.volumes.suspect_copies import SUSPECTS
 from gd2raft.features.georep import records as georep
 from gd2raft.features.snapshot.records import SCHEDULES
 
@@ -29,12 +30,13 @@ KEPT = {
     r"key (events|results|secret-changes)/": "the pool's recent history",
     r"key (peers|options/global|cluster|secret-due|health/mutes/)": ("the pool and its settings"),
     r"key (volumes|devices|quota|(bricks|leftovers|space|copies|features)/[^/]+)$": "guard keys",
+    r"key invitations/": "they are deleted by age",
     r"key features/(snapshot/settings|smart/)": "settings, and the peers' disks",
     rf"file {STATE}/(raft|wal|store)": "the store",
     rf"file {STATE}/check-after-crash": "it tells the peer whether it has crashed",
     rf"file {STATE}/alerts.json": "the peer's own record of alerts, which is empty now",
     rf"file {STATE}/checks/": "lists of problems, which are deleted by age",
-    r"file /run/gluster/(changelog-|\.)[0-9a-f]+\.sock ": "GlusterFS leaves these until a reboot",
+    r"file /run/gluster/((changelog-|\.)[0-9a-f]+\.sock|quotad\.socket) ": "GlusterFS leaves these until a reboot",
     r"file /var/lib/glusterd/geo-replication/gsyncd_template": "gsyncd creates this empty file",
     r"file /run/gluster/.*\.dump\.": "the administrator has asked for these statedumps",
     r"mount /proc/sys/kernel/random/boot_id": "the rig gives a server a new boot id in this way",
@@ -49,7 +51,9 @@ _LOG_IN = "gd2geo-"
 def inventory(servers: Servers) -> set[str]:
     """Describe each key of the pool, and each process, mount, file and login of its servers."""
     state = servers.read_state()
-    found = {f"key {key}" for key in state.items}
+    empty = {key for key, item in state.items.items() if item.value == b"{}"}
+    unused = {key for key in empty if key.startswith(SUSPECTS)}  # Each peer keeps its record.
+    found = {f"key {key}" for key in state.items.keys() - unused}
     for at, host in enumerate(servers.hosts):
         own = [f"mount {mount.point}" for mount in servers.mounts(at)]
         own += [f"process {' '.join(argv)[:150]}" for argv in host.processes().values()]
