@@ -109,7 +109,7 @@ class Administrator:
         for outcome in results:
             self._follow_up(outcome, before)
             self._judge(outcome, before, after, is_alone=len(plans) == 1)
-        if any(precautions.OPEN_FILES.search(outcome.done.stderr) for outcome in results):
+        if any(precautions.warns_of_open_files(outcome.done) for outcome in results):
             self.adjust_writers(limit=Mode.NO_OPEN_FILES)
         self.adjust_writers()
         return results
@@ -138,10 +138,10 @@ class Administrator:
         for brick in filter(_BRICK_ON_BTRFS.fullmatch, event.words):
             self._prepare(brick)
         dry_run = self._gd2(event, "--dry-run", "--json")
-        if dry_run.returncode and precautions.OPEN_FILES.search(dry_run.stderr):
+        if dry_run.returncode and precautions.warns_of_open_files(dry_run):
             self.adjust_writers([Planned(event, dry_run)])
             dry_run = self._gd2(event, "--dry-run", "--json")
-        if precautions.OUTAGE in dry_run.stderr:
+        if precautions.warns_of_outage(dry_run):
             raise Declined("it warns of an outage")
         return Planned(event, dry_run)
 
@@ -193,7 +193,7 @@ class Administrator:
                 mode = min(mode, precautions.mode_during(event, record, state))
                 is_named = precautions.concerns(event, record)
                 is_affected = is_named or not event.names()
-                if is_affected and dry_run and precautions.OPEN_FILES.search(dry_run.stderr):
+                if is_affected and dry_run and precautions.warns_of_open_files(dry_run):
                     mode = min(mode, Mode.NO_OPEN_FILES)
                 mounted &= not precautions.needs_unmount(event, record)
                 busy |= is_named or event.kind is Kind.POWER_LOSS

@@ -12,6 +12,7 @@ from collections.abc import Collection
 from bench.admin.events import SECOND_SITE, Event, Kind
 from bench.admin.state import State, is_started, type_of
 from bench.admin.writers import Mode
+from bench.rig.pool import Done
 from gd2raft.core import model
 from gd2raft.core.volumes.stored_format import is_on
 
@@ -25,6 +26,15 @@ TAKING_BRICKS = (
 )
 """`ok-to-stop` cannot foresee these commands, so a power loss beside one may be a second fault."""
 _LOSS = frozenset({"accept-loss", "trust"})
+
+
+def warns_of_open_files(done: Done) -> bool:
+    """A dry run has its warnings among the effects on its standard output."""
+    return bool(OPEN_FILES.search(done.stdout + done.stderr))
+
+
+def warns_of_outage(done: Done) -> bool:
+    return OUTAGE in done.stdout + done.stderr
 
 
 def gives_up_data(event: Event, state: State) -> bool:

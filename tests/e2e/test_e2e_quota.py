@@ -314,13 +314,13 @@ def exceeded(path: Path, mib: int = 8) -> int:
 
 
 def test_the_note_of_a_crawl_leaves_with_its_brick(make_pool: MakePool) -> None:
-    pool = make_pool(1).start()
+    pool = make_pool(1, "namespaces").start()
     peer = pool[0]
     pool.made("v", peers=[0, 0])
     peer.gd2_done("volume", "quota", "v", "enable")
 
     def notes() -> int:
-        return len(list((peer.directory / "state/quota").glob("*.json")))
+        return len(list(peer.machine.seen(peer.state / "quota").glob("*.json")))
 
     until(lambda: notes() == 2, "both bricks have a note")
     peer.gd2_done("volume", "remove-brick", "v", peer.brick("v-1"), "force")
