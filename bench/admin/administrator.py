@@ -61,6 +61,7 @@ class Administrator:
         self.is_judging = False
         self._placeholders = Placeholders(sites)
         self._client_authority = ""
+        self._has_multiplexed = False
 
     @property
     def state(self) -> State:
@@ -73,6 +74,7 @@ class Administrator:
     def observe(self, effects: Sequence[str] = ()) -> State:
         state = self.model.observe()
         self.kept_files.observe(state, effects)
+        self._has_multiplexed |= state.is_multiplexed()
         return state
 
     def begin_burst(self) -> None:
@@ -170,6 +172,8 @@ class Administrator:
             authority = volume_authority.find(self.state.view)
             if authority is None or authority.name != self._client_authority:
                 raise Declined("the client has no certificate")
+        if event.is_one_of("volume statedump") and self._has_multiplexed:
+            raise Declined("the manual says that it can crash a shared process")
         if event.is_one_of("georep create"):
             contents = self.model.named(event.words[2])
             if contents and (contents.damaged or contents.is_wrong):

@@ -13,6 +13,7 @@ from gd2raft.features.georep import records as georep
 from gd2raft.features.snapshot import records as snapshots
 
 SHARED_STORAGE = "gluster_shared_storage"
+MULTIPLEX = "cluster.brick-multiplex"
 UNFINISHED = (model.LOCKS, model.TRANSACTIONS, model.LEFTOVERS)
 
 
@@ -29,6 +30,9 @@ class State:
         """Return the keys of locks, transactions and undos. A peer's guard key is none of them."""
         keys = (key for key in self.items if key.startswith(UNFINISHED))
         return sorted(k for k in keys if not k.startswith(model.LEFTOVERS) or k.count("/") > 1)
+
+    def is_multiplexed(self) -> bool:
+        return is_on(self.view.global_options(), MULTIPLEX)
 
     # Peers
 

@@ -365,6 +365,9 @@ class Cell:
             servers = self.pool.clients.servers_of(path)
             # A read creates a hole's shard. Without one peer, that would leave an incomplete copy.
             self.workload.read_at(path, bricks.holes(self.kind, copies))
+        if self.kind.width == 2 and self.kind.sets > 1:
+            # Lookups create link files. Without each peer in turn, two copies would accuse each other.
+            self.judge_mount(what, volume, recording, pool, WITHOUT_HEALS, names)
         for server, xlators in sorted(self._spare_bricks(servers).items()):
             self.judge_mount(
                 f"{what}, without {server}", volume, recording, pool, WITHOUT_HEALS, names, xlators

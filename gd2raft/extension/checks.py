@@ -13,7 +13,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import BadExtension
 from gd2raft.extension.feature import Feature
 
-BUILT_IN_VOLFILES = ("shd/", "rebalance/")
+BUILT_IN_VOLFILES = ("shd/", "rebalance/", "gd2-repair/")
 
 
 def check_feature(feature: Feature) -> None:

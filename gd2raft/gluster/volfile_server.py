@@ -28,7 +28,7 @@ from gd2raft.core.volumes import heal_tuning, jobs
 from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
-from gd2raft.gluster import caller_version, changelog_links, multiplexing
+from gd2raft.gluster import caller_version, changelog_links, multiplexing, partial_graphs
 from gd2raft.gluster.brick_names import BrickNames
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
@@ -135,11 +135,19 @@ class VolfileServer:
             return self._shd_reply(key[len("shd/") :])
         if key.startswith("rebalance/"):
             return self._rebalance_reply(key[len("rebalance/") :])
+        if key.startswith(partial_graphs.PREFIX):
+            return self._partial_reply(key)
         view = self._membership.view()
         describer = self._describer()
         if (volume := view.volume(volume_of(key))) is not None:
             return self._client_reply(request, volume, describer)
         return await self._brick_reply(request, view, key, describer)
+
+    def _partial_reply(self, key: str) -> GetspecReply | None:
+        name, _, top = key.removeprefix(partial_graphs.PREFIX).partition("/")
+        volume = self._membership.view().volume(name)
+        spec = partial_graphs.graph_below(self.client_volfile(volume), top) if volume else ""
+        return GetspecReply(spec, {}, key) if spec else None
 
     def _remote_reply(self, request: GetspecRequest, key: str) -> GetspecReply | None:
         volume = self._membership.view().volume(volume_of(key))

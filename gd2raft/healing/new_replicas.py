@@ -26,10 +26,11 @@ from gd2raft.brick.inside_volume import inside
 from gd2raft.core import model
 from gd2raft.core.copies.entries import DIRTY
 from gd2raft.core.unknown import at_least
-from gd2raft.core.volumes import heal_blockers, new_copies
+from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster import partial_graphs
 from gd2raft.gluster.evidence import brick_listing, open_files
 from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
@@ -39,7 +40,6 @@ CLIENT_PID = -4
 """Root squashing does not apply to this client."""
 HEALS_NAMES = "--xlator-option=*-replicate-*.quorum-type=none"
 """Without this option of a mount, a lookup heals no name."""
-CLOSED_PORT = 1
 DISK_S = 1.0
 MARKS_S = 5.0
 PREPARE_S = 20.0
@@ -99,19 +99,30 @@ async def _root_marks(context: FeatureContext, brick: model.Brick) -> tuple[str,
     return root.marks if root else None
 
 
+def graph_of_set(volume: model.Volume, brick: model.Brick) -> str:
+    """Return the volfile id for a mount with HEALS_NAMES, which must have only the brick's set.
+
+    DHT creates the directories that a set seems to lack. If the mount reached only the empty brick,
+    that brick would then accuse the full ones, and self-heal would delete the directory's files.
+    """
+    number = volume.subvols.index(volume.subvol_of(brick))
+    return partial_graphs.volfile_id(volume.name, f"{volume.name}-replicate-{number}")
+
+
 async def _create(
     context: FeatureContext, volume: model.Volume, brick: model.Brick, paths: list[str]
 ) -> None:
-    # The other new bricks withhold their ports until their own mounts have reached this one.
-    ports = dict.fromkeys(new_copies.unfilled(context.view(), volume.name), CLOSED_PORT)
-    ports[brick.index] = context.processes.port_of(brick.path)
-    options = [
-        f"--xlator-option={volume.name}-client-{index}.remote-port={port}"
-        for index, port in ports.items()
-    ]
-    options.append(HEALS_NAMES)
+    port = context.processes.port_of(brick.path)
+    options = (
+        f"--xlator-option={volume.name}-client-{brick.index}.remote-port={port}",
+        HEALS_NAMES,
+    )
     async with context.mounts.mounted(
-        volume.name, client_pid=CLIENT_PID, timeout_s=PREPARE_S, options=options
+        volume.name,
+        client_pid=CLIENT_PID,
+        timeout_s=PREPARE_S,
+        volfile_id=graph_of_set(volume, brick),
+        options=options,
     ) as root:
         await DISKS.run(root, look_up, root, paths)
     assistance.record(

@@ -274,6 +274,15 @@ class ProcessManager:
         supervisor.handle.signal(number)
         return True
 
+    def can_dump(self, key: str) -> bool:
+        """Return False for a shared process whose first brick has left.
+
+        GlusterFS keeps a pointer to that brick's freed graph, and a statedump can crash on it.
+        """
+        supervisor = self._supervisors.get(key)
+        handle = supervisor.handle if supervisor else None
+        return not isinstance(handle, Member) or handle.process.has_first_member()
+
     # Notifications from GlusterFS
 
     def signed_in(self, brick_path: str, port: int, pid: int) -> bool:

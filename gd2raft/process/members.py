@@ -44,12 +44,13 @@ class Notes(msgspec.Struct, kw_only=True):
     """The members of one process, by key.
 
     `settings` are those with which the process started. `stuck` lists the files of former members
-    that the process never closed.
+    that the process never closed. `first_has_left` is about the brick with which it started.
     """
 
     settings: str | None = None
     members: dict[str, Note] = {}
     stuck: list[str] = []
+    first_has_left: bool = False
 
 
 def note_of(launch: Launch, held: str, pid_file: str) -> Note:

@@ -351,9 +351,17 @@ class SharedProcess:
         if member.ended:
             return
         member.detached = True
+        self.notes.first_has_left |= self._is_first(member)
         self._end(member)
         self._save()
         self.kill_if_empty()
+
+    def _is_first(self, member: Member) -> bool:
+        return member.line.volfile_id == self.handle.line.volfile_id
+
+    def has_first_member(self) -> bool:
+        first = (member for member in self.members.values() if self._is_first(member))
+        return not self.notes.first_has_left and any(not member.leaving for member in first)
 
     def kill_if_empty(self) -> None:
         """Kill an unused process. After SIGTERM it would sign out bricks that now run elsewhere."""

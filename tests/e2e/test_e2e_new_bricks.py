@@ -11,8 +11,10 @@ from kit.new_bricks import IMAGE, SHAPES, SHARDS, lose_race, make_sharded, shard
 from kit.pool import MakePool, Pool
 from kit.traffic import writing
 from kit.waiting import until
+from shapes_kit import shaped
 
 from gd2raft.core.volumes.brick_layout import handle_of
+from gd2raft.healing import new_replicas
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -180,3 +182,36 @@ def test_old_damage_ends_the_comparison_with_a_finding(make_pool: MakePool) -> N
     pool[1].start().ready()
     heal(pool, "v")
     assert "/file" in findings(pool[0])["VOLUME_DAMAGED"]["what"]
+
+
+def test_the_mount_that_heals_names_is_harmless_if_it_reaches_only_the_empty_brick(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3, "namespaces").start().form()
+    peer = pool[0]
+    pool.made("v", peers=[0, 1, 2, 0, 1, 2], replica=3)
+    pool.online("v")
+    mount = pool.mount("v")
+    (mount.path / "d").mkdir()
+    names = {f"file{number}" for number in range(12)}
+    for name in names:
+        (mount.path / "d" / name).write_text(name)
+    own = min(os.listdir(pool[1].brick_directory("v") / "d"))
+    mount.detach()
+    peer.gd2_done("volume", "heal", "v", "disable")
+    peer.gd2_done("volume", "reset-brick", "v", peer.brick("v"), "refill", "accept-loss")
+    pool.online("v")
+    graph = new_replicas.graph_of_set(shaped(), next(shaped().bricks()))
+    options = (f"--volfile-id={graph}", new_replicas.HEALS_NAMES)
+
+    def look_up(*more: str) -> None:
+        script = f'glusterfs -s {peer.address} "$@" $0 && stat $0/d/{own}; umount $0'
+        peer.machine.run(["sh", "-c", script, mount.target, *options, *more])
+
+    look_up(*(f"--xlator-option=v-client-{index}.remote-port=1" for index in (1, 2)))
+    assert not (peer.brick_directory("v") / "d").exists()
+    look_up()
+    assert (peer.brick_directory("v") / "d" / own).exists()
+    peer.gd2_done("volume", "heal", "v", "enable")
+    peer.gd2_done("volume", "heal", "v", "--wait")
+    assert set(os.listdir(pool.mount("v").path / "d")) == names

@@ -124,3 +124,22 @@ def test_health_reports_a_mounted_subdirectory_of_a_sharded_volume(make_pool: Ma
     (late.path / "image").write_bytes(os.urandom(5 << 20))
     late.detach()
     health_says(peer, code, "a second .shard in the subdirectory /late")
+
+
+def test_a_shared_process_whose_first_brick_has_left_gets_no_statedump(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces").start()
+    peer = pool[0]
+    peer.gd2_done("volume", "set", "all", "cluster.brick-multiplex", "on")
+    pool.made("first")
+    pool.made("v")
+    pool.mount("v")
+
+    def warns_about_new_brick(name: str) -> bool:
+        done = peer.gd2_done("volume", "add-brick", "v", peer.brick(name), "force")
+        return "any subdirectories" in done.prose
+
+    assert not warns_about_new_brick("second")
+    peer.gd2_done("volume", "stop", "first")
+    peer.gd2_done("volume", "start", "first")
+    assert warns_about_new_brick("third")
+    assert "a statedump could crash" in peer.log.read_text()

@@ -5,11 +5,9 @@ from __future__ import annotations
 from bench.admin.draws.dice import Dice, Draws
 from bench.admin.events import Event, gd2
 from bench.admin.placeholders import API_TOKEN, RECEIVER
-from bench.admin.state import SHARED_STORAGE
-from gd2raft.core.volumes.stored_format import is_on
+from bench.admin.state import MULTIPLEX, SHARED_STORAGE
 
 DRAWS = Draws()
-MULTIPLEX = "cluster.brick-multiplex"
 USER = "ann"
 WEBHOOK = f"http://{RECEIVER}/events"
 ABSENT_FINDING = "ETCD_FULL"
@@ -18,8 +16,7 @@ ABSENT_FINDING = "ETCD_FULL"
 
 @DRAWS.add("cluster set", weight=1.5)
 def multiplex(dice: Dice) -> list[Event]:
-    is_multiplexed = is_on(dice.state.view.global_options(), MULTIPLEX)
-    return [gd2("cluster set", MULTIPLEX, "off" if is_multiplexed else "on")]
+    return [gd2("cluster set", MULTIPLEX, "off" if dice.state.is_multiplexed() else "on")]
 
 
 @DRAWS.add("cluster set", weight=0.7)

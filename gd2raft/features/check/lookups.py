@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
-import re
 import time
 from collections.abc import AsyncIterator, Iterable, Sequence
 
@@ -17,11 +16,10 @@ from gd2raft.brick.tree import is_hidden
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check.scan.requests import Impossible
-from gd2raft.gluster.services import Volfiles
+from gd2raft.gluster import partial_graphs
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
 
-PREFIX = "gd2-repair/"
 MOUNT_S = 20.0
 NAME_HEAL_S = 5.0
 PAUSE_S = 0.1
@@ -75,7 +73,7 @@ async def _mounted(
         volume.name,
         client_pid=TRUSTED_CLIENT,
         timeout_s=MOUNT_S,
-        volfile_id=f"{PREFIX}{volume.name}/{xlator}",
+        volfile_id=partial_graphs.volfile_id(volume.name, xlator),
         options=(*OPTIONS, *options),
     )
     try:
@@ -98,25 +96,3 @@ def _touch(file: bytes, dispersed: bool) -> None:
             if error.errno != errno.ENOTCONN or time.monotonic() > deadline:
                 return
         time.sleep(PAUSE_S)
-
-
-def _render(context: FeatureContext, key: str, is_local: bool) -> str | None:
-    name, _, top = key.removeprefix(PREFIX).partition("/")
-    if not is_local or (volume := context.view().volume(name)) is None:
-        return None
-    return graph_below(context.volfile(volume), top) or None
-
-
-def graph_below(volfile: str, top: str) -> str:
-    """Return the blocks of a volfile that `top` consists of."""
-    blocks = re.findall(r"^(volume (\S+)\n.*?^end-volume\n)", volfile, re.MULTILINE | re.DOTALL)
-    needed = {top}
-    kept = []
-    for block, name in reversed(blocks):
-        if name in needed:
-            kept.append(block)
-            needed.update(" ".join(re.findall(r"^\s*subvolumes (.*)", block, re.MULTILINE)).split())
-    return "\n".join(reversed(kept))
-
-
-VOLFILES = Volfiles(prefix=PREFIX, render=_render)

@@ -25,7 +25,6 @@ from gd2raft.features.check import (
     former_bricks,
     inherited,
     local_bricks,
-    lookups,
     monitoring,
     new_brick_comparison,
     pending_files,
@@ -84,7 +83,6 @@ FEATURE = Feature(
     routes=rest.ROUTES,
     replies=rest.REPLIES,
     queries=(local_bricks.QUERY, problem_lists.QUERY, *former_bricks.QUERIES),
-    volfiles=(lookups.VOLFILES,),
     controllers=(
         runner.CONTROLLER,
         upkeep.CHECKS.controller(),

@@ -25,6 +25,7 @@ from gd2raft.gluster.volfile_delivery import CATCH_UP_S, DeliveryQuery
 
 PEERS_MAX = 3
 """Every brick knows all mounts, so only the first few peers of a volume do this."""
+KNOWS_MOUNTS = "knows-mounts"
 
 Change = VolumeExpand | VolumeReplaceBrick | VolumeResetBrickCommit | VolumeResetBrickRefill
 
@@ -37,6 +38,7 @@ class _Seen:
 
     epochs: dict[str, int] = field(default_factory=dict)
     warning: str = ""
+    knows_mounts: bool = False
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
@@ -59,7 +61,9 @@ class NewBricks:
 
     async def _prepare(self, volume: model.Volume, new: list[model.Brick]) -> str:
         try:
+            self.seen[volume.name].knows_mounts = False
             paths = await lookups.mounted(self._context, volume)
+            self.seen[volume.name].knows_mounts = paths is not None
             if not paths or not (paths := await lookups.create(self._context, volume, new, paths)):
                 return ""
             which = listed(list(map(printable, paths)), 5)
@@ -84,7 +88,8 @@ async def _answer(
 ) -> dict[str, str]:
     await context.store.wait_revision(wanted.revision, timeout_s=CATCH_UP_S)
     await context.instance(NewBricks).reconcile(volume.name)
-    return {"warning": context.instance(NewBricks).seen[volume.name].warning}
+    seen = context.instance(NewBricks).seen[volume.name]
+    return {"warning": seen.warning, KNOWS_MOUNTS: "yes" if seen.knows_mounts else ""}
 
 
 async def _finish(context: FeatureContext, request: Change) -> set[str]:
@@ -92,7 +97,9 @@ async def _finish(context: FeatureContext, request: Change) -> set[str]:
     if volume is None or not (peers := [p for p in _peers(volume) if p in context.online()]):
         return set()
     replies = await QUERY.send(context, volume, wanted, peers=peers, timeout_s=lookups.CREATE_S + 5)
-    return {reply["warning"] for reply in replies.values.values()} - {""}
+    # Every brick knows all mounts, so it does not matter if another peer could not find them.
+    informed = [reply for reply in replies.values.values() if reply.get(KNOWS_MOUNTS)]
+    return {reply["warning"] for reply in informed or replies.values.values()} - {""}
 
 
 def _keys(context: FeatureContext, name: str) -> list[Key]:

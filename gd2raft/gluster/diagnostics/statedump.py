@@ -60,6 +60,8 @@ async def read(context: FeatureContext, key: str, section: str) -> str:
     """Return one section of a process's dump, and leave no file behind. Raises OSError."""
     options = _options_of(context.processes.status(key).pid)
     async with context.instance(_Turn), asyncio.timeout(DUMP_S):
+        if not context.processes.can_dump(key):
+            raise ConnectionError("a statedump could crash the brick's shared process")
         os.makedirs(DIRECTORY, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=DIRECTORY, ignore_cleanup_errors=True) as directory:
             try:
