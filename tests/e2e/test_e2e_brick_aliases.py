@@ -33,7 +33,10 @@ def graph_of(mount: Mount) -> str:
 
 def replace(peer: Peer, old: str, new: str) -> None:
     words = ("v", peer.brick(old), peer.brick(new), "commit", "force")
-    assert not peer.gd2_done("volume", "replace-brick", *words).err
+    warnings = peer.gd2_done("volume", "replace-brick", *words).err.splitlines()
+    if "a statedump could crash" in peer.log.read_text():
+        warnings = [each for each in warnings if "mounts of any subdirectories" not in each]
+    assert not warnings
 
 
 def exchange_for_an_empty_one(peer: Peer, brick: str, how: str) -> Path:

@@ -75,7 +75,10 @@ async def _look(context: FeatureContext, volume: model.Volume, earlier: set[str]
     """Also examine the `earlier` paths, because a short mount does the same harm. Raises OSError."""
     if not (uses := at_least(await open_files.look(context, volume, 0))):
         raise ConnectionError("no brick has answered")
-    mounted, brick = await lookups.mounted_on(context, uses), uses[0].path
+    brick = uses[0].path
+    # Without a statedump, the harm of a reported mount can still be found.
+    usable = [use for use in uses if context.processes.can_dump(use.path)]
+    mounted = await lookups.mounted_on(context, usable)
     paths = lookups.normalized(earlier.union(mounted))
     harmed = await context.disks.run(brick, _with_shards, brick, paths, timeout_s=DISK_S)
     return Mounted(
