@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from collections.abc import Set as AbstractSet
 from pathlib import Path
 from typing import Any, Protocol, TypeVar
 
@@ -26,16 +25,6 @@ T = TypeVar("T")
 Operation = Callable[[BrickOpClient], Awaitable[BrickOpReply]]
 
 
-class WatchedMachines(Protocol):
-    """Tells whether the kernels of other peers answer. peers/links describes the methods."""
-
-    def watch(self, peer_ids: AbstractSet[str], purpose: str) -> None: ...
-
-    def connected(self) -> frozenset[str]: ...
-
-    def silent_s(self, peer_id: str) -> float | None: ...
-
-
 class FeatureContext(Membership, Protocol):
     """The state of the pool (see `Membership`), and the ways to act on it."""
 
@@ -45,8 +34,6 @@ class FeatureContext(Membership, Protocol):
     """Mounts volumes for the daemon's own use."""
     disks: DiskCalls
     """Runs the blocking calls that touch a brick, a device or a mount."""
-    links: WatchedMachines
-    """Tells a dead machine from a slow daemon, even while the pool has no leader."""
     state_dir: Path
     """The state directory of this peer (`localstatedir`)."""
     glusterd_workdir: Path

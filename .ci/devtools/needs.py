@@ -78,8 +78,6 @@ def of_benchmark(words: list[str]) -> Needs:
     """Return what `./dev bench` needs for these arguments."""
     if "-h" in words or "--help" in words:
         return Needs({}, "test" if words[0] == "peers" else "dev")
-    if words[0] == "outage":  # That package has QEMU's driver for libgfapi.
-        return EVERYTHING._replace(packages=(*FOR_SERVERS, "qemu-block-extra"))
     if words[0] != "peers":
         return EVERYTHING
     # argparse also accepts the beginning of an option, and a value after an equals sign.

@@ -39,7 +39,7 @@ FILE_WORK = (
     "caches-",
 )
 """Sections whose names begin like this measure work on files, and have a page of their own."""
-ONLY_STORED = ("commands-basic",)
+ONLY_STORED = ("commands-basic", *(f"outage-breaks-{seconds}" for seconds in (3, 8, 21, 35)))
 """These sections would repeat another table, so they stay in the records."""
 _MEASURED = (".", ":(exclude)*.md", ":(exclude)docs/plots", ":(exclude)bench/results")
 

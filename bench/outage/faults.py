@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import os
-import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import NamedTuple
 
 from bench.rig.namespaces import Host, Rig
 from bench.rig.sides import NotDone
 
 CGROUPS = Path("/sys/fs/cgroup")
 DISK_BYTES = 4 << 30
-_TABLE = "table ip cut {{ chain in {{ type filter hook input priority 0; {} }}; }}"
+_DROP = "table ip cut {{ chain in {{ type filter hook input priority 0; {} drop; }}; }}"
 
 
 @contextlib.contextmanager
@@ -22,37 +20,12 @@ def packets_dropped(rig: Rig, victim: Host) -> Iterator[None]:
     """Drop all packets from and to a machine at the receiver, so that no sender gets an error."""
     for host in rig.hosts:
         match = "iifname eth0" if host is victim else f"ip saddr {victim.address}"
-        host.run(["nft", _TABLE.format(f"{match} drop;")])
+        host.run(["nft", _DROP.format(match)])
     try:
         yield
     finally:
         for host in rig.hosts:
             host.run(["nft", "delete table ip cut"])
-
-
-class Break(NamedTuple):
-    """The links from one host to another that are cut between two times of the system clock."""
-
-    links: Sequence[tuple[Host, Host]]
-    start: int
-    end: int
-
-
-@contextlib.contextmanager
-def scheduled(breaks: Sequence[Break]) -> Iterator[None]:
-    """Let the receivers' kernels time the breaks, so that the machine's load changes no length."""
-    rules: dict[Host, str] = {}
-    for links, start, end in breaks:
-        for sender, receiver in links:
-            rule = f"ip saddr {sender.address} meta time >= {start} meta time < {end} drop; "
-            rules[receiver] = rules.get(receiver, "") + rule
-    with contextlib.ExitStack() as installed:
-        for host, text in rules.items():
-            host.run(["nft", _TABLE.format(text)])
-            installed.callback(host.run, ["nft", "delete table ip cut"])
-        if time.time() > breaks[0].start:
-            raise NotDone("the machine is too busy to prepare a break before its start")
-        yield
 
 
 @contextlib.contextmanager

@@ -27,10 +27,8 @@ class OutagePool(BarePool):
     command_s = DEADLINE_S
     label: str
 
-    def __init__(
-        self, daemon: str, rig: Rig, volumes: Mapping[str, Sequence[str]], size: int = PEERS
-    ) -> None:
-        super().__init__(daemon, rig, size)
+    def __init__(self, daemon: str, rig: Rig, volumes: Mapping[str, Sequence[str]]) -> None:
+        super().__init__(daemon, rig, PEERS)
         self.volumes = volumes
         self.other_client = rig.hosts[-1]
 

@@ -4,8 +4,6 @@ Each side has one pool with a replica 3, an arbiter and a dispersed volume. Both
 default timeouts, and a third side is gd2raft with `group fast-failover`. A dead
 machine's packets are dropped. The sides run at the same time, because they mostly wait for timers.
 On the third side, one disk is then frozen, and later throttled under heavy writes.
-
-With --dead-peers or --breaks, it measures the option `user.isolate-dead-peers` instead.
 """
 
 from __future__ import annotations
@@ -22,7 +20,6 @@ from concurrent.futures import ThreadPoolExecutor
 from bench.common import arguments as common
 from bench.common import report
 from bench.outage import faults, trials
-from bench.outage.isolation import run as isolation
 from bench.outage.load import HEAVY, LIGHT
 from bench.outage.pools import (
     HOSTS,
@@ -81,8 +78,6 @@ def main(arguments: list[str]) -> int:
     if reason := namespaces.why_not() or ours.why_not() or theirs.why_not():
         raise NotDone(reason)
     try:
-        if options.dead_peers or options.breaks:
-            return isolation.main(options)
         mine, default, other = measure(options)
     except RigError as error:
         raise NotDone(str(error)) from error
@@ -110,7 +105,6 @@ def _parser() -> argparse.ArgumentParser:
         "--risks", action="store_true", help="also interrupt a client's network and suspend bricks"
     )
     parser.add_argument("--keep", action="store_true", help="keep the directories with all logs")
-    isolation.add_options(parser)
     return parser
 
 

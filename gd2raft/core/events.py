@@ -62,11 +62,6 @@ KINDS: Mapping[str, Kind] = {
     "BRICK_DISCONNECTED": Kind(_W, "brick {peer}:{brick} of volume {volume} is offline"),
     "BRICK_HANGS": Kind(_W, "brick {peer}:{brick} of volume {volume} hangs"),
     "BRICK_WORKS": Kind(_I, "brick {peer}:{brick} of volume {volume} works again"),
-    "DEAD_PEER_ISOLATED": Kind(
-        _W,
-        "peer {peer} has disconnected its clients (pid {pids}) from brick {server}:{brick} of "
-        "volume {volume}, because that machine does not answer",
-    ),
     "BRICK_LINKS_BROKEN": Kind(
         _E, "files on brick {peer}:{brick} of volume {volume} have lost their hard links"
     ),

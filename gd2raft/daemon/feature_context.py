@@ -16,7 +16,7 @@ from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.daemon.admission.gate import Gate
 from gd2raft.daemon.volume_queries import VolumeQueries
-from gd2raft.feature_context import FeatureContext, Operation, WatchedMachines
+from gd2raft.feature_context import FeatureContext, Operation
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.links.knowledge import Links
@@ -55,7 +55,6 @@ class DaemonFeatureContext:
         self.services = services
         self.has_glusterd_socket = False
         self._pool = pool
-        self.links: WatchedMachines = links
         self._links = links
         self._instances: dict[object, object] = {}
 

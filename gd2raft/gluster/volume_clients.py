@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
@@ -22,12 +21,6 @@ RETURNING_S = 12.0
 """Time after the daemon's start during which mounts may still be reconnecting."""
 CONNECTING_S = 3.0
 """Time after fetching its volfile during which a client may still be connecting to the bricks."""
-
-
-class ClientEnd(NamedTuple):
-    host: str
-    port: int
-    process_name: str
 
 
 async def volume_clients(
@@ -83,20 +76,12 @@ async def connected_clients(
     volume: model.Volume, brick: model.Brick, processes: ProcessManager
 ) -> list[tuple[str, str]] | None:
     """Return the address and the process name of a brick's clients, or None without an answer."""
-    ends = await connected_ends(volume, brick, processes)
-    return None if ends is None else [(end.host, end.process_name) for end in ends]
-
-
-async def connected_ends(
-    volume: model.Volume, brick: model.Brick, processes: ProcessManager
-) -> list[ClientEnd] | None:
-    """Return the other ends of a brick's connections, or None without an answer."""
     client = BrickOpClient(processes.socket_of(brick.path), timeout_s=ASK_S)
     try:
         reply = await client.status(volume.name, brick.served_as, StatusOf.CLIENTS)
     except BrickOpFailed:
         return None
-    return None if reply.op_ret else _ends_in(reply.output)
+    return None if reply.op_ret else clients_in(reply.output)
 
 
 async def _refused(
@@ -111,16 +96,9 @@ async def _refused(
 
 
 def clients_in(reported: Mapping[str, str]) -> list[tuple[str, str]]:
-    """Return each client's address and process name."""
-    return [(end.host, end.process_name) for end in _ends_in(reported)]
-
-
-def _ends_in(reported: Mapping[str, str]) -> list[ClientEnd]:
-    """Parse a brick's list of clients, in which IPv6 addresses have no brackets."""
-    found = []
-    for key, end in reported.items():
-        if key.endswith(".hostname"):
-            host, _, port = end.rpartition(":")
-            name = reported.get(key.replace(".hostname", ".name"), "")
-            found.append(ClientEnd(canonical(host), int(port) if port.isdecimal() else 0, name))
-    return found
+    """Return each client's address and process name. IPv6 addresses arrive without brackets."""
+    return [
+        (canonical(end.rpartition(":")[0]), reported.get(key.replace(".hostname", ".name"), ""))
+        for key, end in reported.items()
+        if key.endswith(".hostname")
+    ]

@@ -126,20 +126,6 @@ async def record(
             await partners.send(ACCUSE, missed)
 
 
-async def record_in_absence(
-    context: FeatureContext, volume: model.Volume, brick: model.Brick
-) -> None:
-    """Mark the files that are being written while a replica's machine is silent.
-
-    The replica cannot be asked whether it accuses the others, so they must be known to be complete.
-    """
-    peers = sorted({other.peer_id for other in _others(volume, brick.id)} - {brick.peer_id})
-    found = await WRITTEN.send(context, volume, Returning(brick.id), peers=peers, timeout_s=QUERY_S)
-    if unrecorded := _merged(list(found.values.values())).unrecorded:
-        wanted = Returning(brick.id, unrecorded)
-        await ACCUSE.send(context, volume, wanted, peers=peers, timeout_s=QUERY_S)
-
-
 async def _read_disk(read: Callable[..., T], brick: str, *arguments: object) -> T:
     return await DISKS.run(brick, read, brick, *arguments, timeout_s=QUERY_S)
 

@@ -8,7 +8,6 @@ is at the other end.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Set as AbstractSet
 
 from gd2raft.membership import Membership
@@ -28,7 +27,7 @@ class HeldConnections:
         self._connections = connections
         self._wanted: frozenset[str] = frozenset()
         self._open: dict[str, Connection] = {}
-        self._holding = KeyedQueue("connection to a watched peer", self._hold)
+        self._holding = KeyedQueue("connection for server quorum", self._hold)
 
     def watch(self, peer_ids: AbstractSet[str]) -> None:
         """Keep a connection to exactly these peers."""
@@ -45,14 +44,6 @@ class HeldConnections:
             for peer_id, connection in self._open.items()
             if connection.machine_silent_s < ACKNOWLEDGED_S
         )
-
-    def silent_s(self, peer_id: str) -> float | None:
-        """Return how long the peer's machine has not answered, or None without a connection."""
-        connection = self._open.get(peer_id)
-        if connection is None:
-            return None
-        silent_s = connection.machine_silent_s
-        return silent_s if math.isfinite(silent_s) else None
 
     async def close(self) -> None:
         self._wanted = frozenset()
@@ -72,5 +63,5 @@ class HeldConnections:
             await connection.wait_closed()
         finally:
             self._open.pop(peer_id, None)
-            connection.drop("the peer is no longer watched")
+            connection.drop("no longer needed for server quorum")
         return REDIAL_S

@@ -20,7 +20,7 @@ from gd2raft.core.addresses import canonical
 _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _SOCK_DESTROY = 4, 20, 21
 _REQUEST_DUMP, _REQUEST_ACK = 0x301, 0x005
 _NLMSG_ERROR, _NLMSG_DONE = 2, 3
-_ALL_STATES, _ESTABLISHED, _SYN_SENT = 0xFFFFFFFF, 1, 2
+_ALL_STATES, _ESTABLISHED = 0xFFFFFFFF, 1
 _INET_DIAG_INFO = 2
 _HEADER = struct.Struct("=IHH8x")  # nlmsghdr
 _REQUEST = struct.Struct("=BBBxI48s")  # inet_diag_req_v2
@@ -59,21 +59,12 @@ class Connection(NamedTuple):
 
 def established() -> dict[int, Connection]:
     """Return the established TCP connections by the inodes of their sockets. Raises OSError."""
-    return _in_state(_ESTABLISHED)
-
-
-def connecting() -> dict[int, Connection]:
-    """Return the attempts to connect that have had no answer yet, by inode. Raises OSError."""
-    return _in_state(_SYN_SENT)
-
-
-def _in_state(state: int) -> dict[int, Connection]:
     found: list[Connection] = []
     with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, _NETLINK_SOCK_DIAG) as kernel:
         kernel.settimeout(_REPLY_S)
         for family in (socket.AF_INET, socket.AF_INET6):
             listed = _request(
-                kernel, _SOCK_DIAG_BY_FAMILY, _REQUEST_DUMP, family, states=1 << state
+                kernel, _SOCK_DIAG_BY_FAMILY, _REQUEST_DUMP, family, states=1 << _ESTABLISHED
             )
             found += (_connection(family, reply) for reply in listed)
     return {each.inode: each for each in found if each.inode}

@@ -153,16 +153,6 @@ def sockets_of(pid: int) -> set[int]:
     return set()
 
 
-def owners_of(sockets: Container[int]) -> dict[int, list[int]]:
-    """Return the inodes of those sockets that each process has open, by pid."""
-    found = {}
-    for name in filter(str.isdecimal, os.listdir("/proc")):
-        inodes = {int(inode) for inode in _socket_inodes(int(name))}
-        if own := sorted(inode for inode in inodes if inode in sockets):
-            found[int(name)] = own
-    return found
-
-
 def started_at(pid: int) -> int | None:
     """Return the clock tick of a process's start, which tells it from others with the same pid."""
     fields = _read(f"/proc/{pid}/stat", 1024).rpartition(b") ")[2].split()

@@ -32,13 +32,6 @@ OWN_OPTIONS = (
         "it can, and GlusterFS's process takes what is left of a remove-brick.",
     ),
     Option(
-        name="user.isolate-dead-peers",
-        type="bool",
-        default="off",
-        help="Let clients continue after about 6 seconds without a server that has died. All clients "
-        "must run on peers that have no brick of the set, and all other copies must be good.",
-    ),
-    Option(
         name="user.isolate-hung-bricks",
         type="bool",
         default="off",

@@ -50,7 +50,6 @@ class Links:
         self._peers = peers
         self._probe = Probe(connections, names)
         self._held = HeldConnections(pool, connections)
-        self._watched: dict[str, AbstractSet[str]] = {}
         self._answered_at: dict[str, float] = {}
         self._doubted: list[Pair] = []  # Every survey tests these until they work.
         self._allowance = Allowance()
@@ -67,21 +66,13 @@ class Links:
 
     # Small round trips, which need no leader
 
-    def watch(self, peer_ids: AbstractSet[str], purpose: str = "server quorum") -> None:
-        """Let the kernel probe these peers' machines once a second. Each purpose has its own set."""
-        self._watched[purpose] = peer_ids
-        self._held.watch(frozenset[str]().union(*self._watched.values()))
+    def watch(self, peer_ids: AbstractSet[str]) -> None:
+        """Let the kernel probe the machines of exactly these peers, once a second."""
+        self._held.watch(peer_ids)
 
     def connected(self) -> frozenset[str]:
         """Return the watched peers whose machines have just answered, even if a daemon is frozen."""
         return self._held.connected()
-
-    def silent_s(self, peer_id: str) -> float | None:
-        """Return how long a watched peer's machine has not answered, for up to a minute.
-
-        None means unknown, as for a peer whose daemon has stopped or has never been reached.
-        """
-        return self._held.silent_s(peer_id)
 
     def answered_at(self, peer_id: str) -> float:
         """Return when the peer last answered a `ping`, on the event loop's clock."""
