@@ -22,8 +22,11 @@ from bench.admin.state import State, is_started
 from bench.admin.writers import Mode
 from bench.rig.pool import Done
 from gd2cli.problems import OUTCOME_UNKNOWN
+from gd2raft.core import model
 from gd2raft.core.security import volume_authority
+from gd2raft.features.bitrot.records import SIGNING, Signing
 
+BITROT = "features.bitrot"
 RESTORED = "/restored"
 """Kept copies are restored to this path, and then deleted."""
 _BRICK_ON_BTRFS = re.compile(rf"peer\d+:{BTRFS_BRICKS}/.*")
@@ -172,6 +175,10 @@ class Administrator:
             authority = volume_authority.find(self.state.view)
             if authority is None or authority.name != self._client_authority:
                 raise Declined("the client has no certificate")
+        if event.is_one_of("volume bitrot", having="ondemand"):
+            signing = model.read(self.state.view.reader, SIGNING + event.words[2], Signing)
+            if signing is None or signing.interrupted:
+                raise Declined("the scrubber would reject what was written while it was off")
         if event.is_one_of("volume statedump") and self._has_multiplexed:
             raise Declined("the manual says that it can crash a shared process")
         if event.is_one_of("georep create"):
@@ -190,6 +197,7 @@ class Administrator:
             record = contents.record
             mode = min(limit, precautions.mode_in(state, record, self.servers.without_power))
             mounted = is_started(record)
+            contents.has_signatures |= BITROT in record.options
             busy = False
             are_moving = bool(state.running_job(record))
             lacks_brick = precautions.lacks_a_brick(state, record, self.servers.without_power)
@@ -200,6 +208,7 @@ class Administrator:
                 if is_affected and dry_run and precautions.warns_of_open_files(dry_run):
                     mode = min(mode, Mode.NO_OPEN_FILES)
                 mounted &= not precautions.needs_unmount(event, record)
+                contents.has_signatures |= is_named and event.is_one_of("volume bitrot")
                 busy |= is_named or event.kind is Kind.POWER_LOSS
                 are_moving |= is_named and event.is_one_of(*precautions.MIGRATIONS, having="start")
                 lacks_brick |= is_named and event.is_one_of("volume isolate-brick", "volume tls")

@@ -57,6 +57,7 @@ class Contents(Cell):
         """A judgement has failed, so the model no longer knows the files."""
         self.damaged = False
         self.had_moves = False
+        self.has_signatures = False
         self._must_reconnect = False
         self._times_can_differ = False
         self._seed = seed
@@ -88,6 +89,8 @@ class Contents(Cell):
             self._must_reconnect = False
         if not self.has_writers:
             self._start_generation(None)
+        if self.has_signatures:
+            self.workload.avoid_fallocate()
         self.workload.set_mode(mode, busy)
         if not mounted:
             self.unmount()

@@ -87,6 +87,9 @@ class Writers(Workload):
             self._hot.wait()
             self._hot.close()
 
+    def avoid_fallocate(self) -> None:
+        self._mixed.changes.uses_fallocate = False
+
     def mark(self) -> Mark:
         """Return the latest moment whose changes are all synced."""
         return [writer.synced_position() for writer in self._writers]

@@ -69,6 +69,7 @@ class Changes:
         self.linked: set[int] = set()
         """The inodes that have ever had several names."""
         self.has_large_files = True
+        self.uses_fallocate = True
         self.hot_writes = 4
         """The number of writes between two fsync calls."""
         self.numbers = itertools.count(1)
@@ -153,7 +154,7 @@ class Changes:
             # GlusterFS mishandles a hole that reaches past the end. The shard xlator extends the
             # file, and the disperse xlator extends the fragments, which then cannot be healed.
             length = min(length, len(old) - start)
-        if not length:
+        if not (length and self.uses_fallocate):
             return
         new = (old[:start] + bytes(length) + old[start + length :])[: len(old)]
         after = self._with(path, content=new, mtime_s=None)
@@ -161,6 +162,8 @@ class Changes:
         yield self._on_file(what, path, after, lambda fd: _allocate(fd, PUNCH_HOLE, start, length))
 
     def preallocate(self, path: str) -> Steps:
+        if not self.uses_fallocate:
+            return
         size = self._size(path) + self._random.randint(1, 20_000)
         after = self._with(path, content=self.tree[path].content.ljust(size, b"\0"), mtime_s=None)
         yield self._on_file(f"allocate {size} for", path, after, lambda f: _allocate(f, 0, 0, size))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+import subprocess
 from typing import Any
 
 import pytest
@@ -13,6 +14,7 @@ from kit.pool import MakePool, Mount, Pool
 from kit.signatures import SIGNATURE, daemons, signed_file
 from kit.waiting import pause, until
 
+from gd2raft.brick.bitrot import BAD_FILE
 from gd2raft.features.bitrot.signing_thread import THREAD
 from gd2raft.process import procfs
 
@@ -223,3 +225,29 @@ def test_a_brick_that_signs_nothing_is_reported_until_the_advice_is_followed(
     signed_file(mount.path / "later", GOOD, {peer: brick / "later"})
     until(lambda: SIGNATURE in os.listxattr(brick / "new"), "the file is signed after all", 60)
     until(lambda: "BITROT_UNSIGNED" not in findings(peer), "the finding has ended")
+
+
+def test_a_punched_hole_makes_the_scrubber_reject_every_copy_until_one_is_chosen(
+    make_pool: MakePool,
+) -> None:
+    """The brick does not withdraw a signature for `fallocate`. This fails once GlusterFS does."""
+    pool = make_pool(2).start().form()
+    pool.made("v1", peers=(0, 1), replica=2)
+    pool.online("v1")
+    mount = pool.mount("v1")
+    assert "punches holes" in pool[0].gd2_done("volume", "bitrot", "v1", "enable").prose
+    pool[0].gd2_done("volume", "bitrot", "v1", "signing-time", "1")
+    name = signed_file(mount.path, GOOD, {peer: peer.brick_directory("v1") for peer in pool.peers})
+    subprocess.run(["fallocate", "--punch-hole", "--length=2", mount.path / name], check=True)
+
+    def are_all_rejected() -> bool:
+        pool[0].gd2("volume", "bitrot", "v1", "scrub", "ondemand")
+        return all(BAD_FILE in os.listxattr(p.brick_directory("v1") / name) for p in pool.peers)
+
+    until(are_all_rejected, "the scrubbers reject both copies", SCRUB_S, every=1.0)
+    with pytest.raises(OSError, match="Input/output error"):
+        (pool.mount("v1").path / name).read_bytes()
+    pool[0].gd2_done(
+        "volume", "repair", "v1", f"/{name}", "--source", pool[0].brick("v1"), "--wait"
+    )
+    assert (pool.mount("v1").path / name).read_bytes() == bytes(2) + GOOD[2:]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
 from gd2raft.features.bitrot import (
+    admission,
     gluster_cli,
     history,
     pool_file,
@@ -21,6 +22,7 @@ FEATURE = Feature(
     records=records.KEY_SPACES,
     commands=(enable.COMMAND, disable.COMMAND, edit.COMMAND),
     amend={"volume-reset": amendments.reset_scrub_state, "volume-delete": history.delete_volume},
+    admission=(admission.ADMISSION,),
     pool_file=(pool_file.SECTION,),
     routes=rest.ROUTES,
     gluster_cli={gluster_cli.NUMBER: gluster_cli.PROCEDURE},
