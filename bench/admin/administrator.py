@@ -196,7 +196,9 @@ class Administrator:
         for contents in self.model.volumes.values():
             record = contents.record
             mode = min(limit, precautions.mode_in(state, record, self.servers.without_power))
-            mounted = is_started(record)
+            # A new mount gets each brick's port from that brick's daemon.
+            can_mount = state.servers_of(record).isdisjoint(self.servers.without_daemon)
+            mounted = is_started(record) and (can_mount or bool(contents.mount))
             contents.has_signatures |= BITROT in record.options
             busy = False
             are_moving = bool(state.running_job(record))

@@ -147,6 +147,11 @@ def test_writers_pause_only_where_the_manual_says_so() -> None:
     assert precautions.mode_in(state, lone, {3}) is Mode.WRITING
 
 
+def test_a_warning_among_the_effects_of_a_dry_run_is_noticed() -> None:
+    dry_run = outcome(0, {}, ("warning: clients may lose access: volume v1",)).dry_run
+    assert precautions.warns_of_outage(dry_run) and not precautions.warns_of_open_files(dry_run)
+
+
 def outcome(code: int, changes: dict[str, str] | None, effects: tuple[str, ...] = ()) -> Outcome:
     """Without `changes`, the dry run is refused."""
     listed = [{"key": key, "action": action} for key, action in (changes or {}).items()]
