@@ -365,8 +365,8 @@ class Cell:
             servers = self.pool.clients.servers_of(path)
             # A read creates a hole's shard. Without one peer, that would leave an incomplete copy.
             self.workload.read_at(path, bricks.holes(self.kind, copies))
-        if self.kind.width == 2 and self.kind.sets > 1:
-            # Lookups create link files. Without each peer in turn, two copies would accuse each other.
+        if len(servers) > self.kind.width > 1:
+            # Lookups create link files, which mounts without each peer in turn would leave unequal.
             self.judge_mount(what, volume, recording, pool, WITHOUT_HEALS, names)
         for server, xlators in sorted(self._spare_bricks(servers).items()):
             self.judge_mount(
