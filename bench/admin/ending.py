@@ -30,6 +30,8 @@ KEPT = {
     r"key (events|results|secret-changes)/": "the pool's recent history",
     r"key (peers|options/global|cluster|secret-due|health/mutes/)": ("the pool and its settings"),
     r"key (volumes|devices|quota|(bricks|leftovers|space|copies|features)/[^/]+)$": "guard keys",
+    r"key former-peers/": "the addresses of the latest peers that have left",
+    rf"file {STATE}/former-connections.json": "it says whose connections have been ended",
     r"key invitations/": "they are deleted by age",
     r"key features/(snapshot/settings|smart/)": "settings, and the peers' disks",
     rf"file {STATE}/(raft|wal|store)": "the store",

@@ -54,6 +54,7 @@ EXCUSES = {
     BUSY_DISK: "reference/details/processes.md#managing-a-shared-process",
     FAILED_MOVE_CALL: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
     IDLE_MOUNT: "reference/details/graph-changes.md#finding-open-files",
+    limits.ADVISED_REPAIR: "operate/check.md#repair",
     limits.REBALANCE: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
     limits.DISPERSED_TIME.reason: "reference/details/rare-faults.md#dispersed-volumes",
     limits.SURPLUS_LINK: "reference/details/rare-faults.md#an-offline-replica",

@@ -6,6 +6,7 @@ import contextlib
 import re
 import subprocess
 import time
+from collections.abc import Iterator
 
 from bench.admin import failures
 from bench.admin.administrator import Administrator
@@ -14,19 +15,24 @@ from bench.admin.failures import Check, Failure
 from bench.admin.servers import has_snapshots
 from bench.admin.state import is_started
 from bench.advice.follower import DeadEnd, Follower
-from bench.integrity.cell import OPEN_FILES, STUCK
+from bench.integrity import limits
+from bench.integrity.cell import DAMAGED, OPEN_FILES, STUCK, named_repairs, printed_words
 from bench.rig import machine
 from bench.rig.ours import Json
 from bench.rig.pool import Done
 from bench.rig.sides import NotDone, wait_for
 from gd2raft.core import model
 from gd2raft.core.storage import devices
+from gd2raft.features.bitrot import unsigned
+from gd2raft.features.bitrot.commands.common import EXPIRY, option
 from gd2raft.features.georep import records as georep
 from gd2raft.features.snapshot.records import SCHEDULES
 
 JOB_S, DRAIN_S, DEVICE_S, OPEN_FILES_S = 240.0, 240.0, 40.0, 20.0
 CRASHED = "PROCESS_CRASHED"
 NOT_FREED = "SPACE_NOT_FREED"
+UNSIGNED = "BITROT_UNSIGNED"
+SIGNER_RESTARTS, SIGNING_GRACE_S = 3, 60.0
 _ONE_CRASH = re.compile(r"(peer\d+)\S* has crashed once.*; see (/\S+)$")
 HEAL_OPTIONS = ("cluster.self-heal-daemon", "cluster.disperse-self-heal-daemon")
 
@@ -106,6 +112,8 @@ class Recovery:
                 contents.unblock_heal()
             if finding["code"] == NOT_FREED and self._administrator.has_used_bitrot:
                 self._kill_holders(finding)
+            if finding["code"] == UNSIGNED and contents:
+                self._restart_signer(contents.record)
 
     def _judge_crash(self, finding: Json) -> None:
         """Excuse a single crash whose backtrace is that of a known fault."""
@@ -131,6 +139,35 @@ class Recovery:
         for contents in administrator.model.volumes.values():
             contents.unmount()
         machine.kill(self._servers.hosts[server_index(name)], [int(pid) for pid in pids])
+
+    def _restart_signer(self, volume: model.Volume) -> None:
+        """Follow all of the advice: type its command, write a new file, wait, and repeat."""
+
+        def has_ended() -> bool:
+            return (UNSIGNED, volume.name) not in self._codes_of_volumes()
+
+        patience_s = int(option(volume, EXPIRY)) + SIGNING_GRACE_S
+        for _ in range(SIGNER_RESTARTS):
+            if has_ended():
+                return
+            self.type(["volume", "start", volume.name, "force"])
+            time.sleep(2 * unsigned.RESTART_S)
+            with self._new_files(volume), contextlib.suppress(NotDone):
+                wait_for("a file is signed", has_ended, patience_s, every=2.0)
+
+    def _codes_of_volumes(self) -> set[tuple[str, str]]:
+        health = self._servers.rest("GET", "/v1/health") or {"findings": []}
+        return {(each["code"], each["about"]["volume"]) for each in health["findings"]}
+
+    @contextlib.contextmanager
+    def _new_files(self, volume: model.Volume) -> Iterator[None]:
+        """Keep enough new files in a volume that each set has some."""
+        mount = self._servers.fresh_mount(volume.name)
+        script = 'for n in $(seq 24); do echo $n > "$0/new-$n"; done'
+        self._servers.client.run(["sh", "-c", script, mount], check=False)  # It may be read-only.
+        yield
+        self._servers.client.run(["sh", "-c", 'rm -f "$0"/new-*', mount], check=False)
+        self._servers.clients.unmount(mount)
 
     def _await_jobs(self) -> None:
         administrator = self._administrator
@@ -201,7 +238,22 @@ class Recovery:
     def type(self, arguments: list[str]) -> Done:
         self._administrator.say("health advises:")
         found = self._administrator.perform([Event(Kind.COMMAND, tuple(arguments))])
-        return found[0].done if found else subprocess.CompletedProcess(arguments, 1, "", "")
+        if not found:
+            return subprocess.CompletedProcess(arguments, 1, "", "")
+        if arguments[:2] == ["volume", "repair"] and arguments[3:] == ["--wait"]:
+            self._repair_as_printed(arguments[2])
+        return found[0].done
+
+    def _repair_as_printed(self, volume: str) -> None:
+        """A repair names a command for each file that it will not change unasked."""
+        typed: list[str] = []
+        while (DAMAGED, volume) in self._codes_of_volumes():
+            named = (each for each in named_repairs(self._servers, volume) if each not in typed)
+            if (command := next(named, None)) is None:
+                return
+            typed.append(command)
+            self._administrator.model.excuse(limits.ADVISED_REPAIR, command)
+            self.type(printed_words(command)[1:])
 
     def filled(self, command: str) -> str:
         """No hardware is lost for good, so advice that needs new hardware is a dead end."""

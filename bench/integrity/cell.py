@@ -79,22 +79,22 @@ class Rendezvous:
             self._state.notify_all()
 
 
-def _words(command: str) -> list[str]:
+def printed_words(command: str) -> list[str]:
     r"""Split a printed command with bash, because shlex does not know its quoting of line breaks.
 
-    >>> _words(r"gd2 $'/new\x0aline' 'a b'")
+    >>> printed_words(r"gd2 $'/new\x0aline' 'a b'")
     ['gd2', '/new\nline', 'a b']
     """
     printed = subprocess.check_output(["bash", "-c", rf"printf '%s\0' {command}"])
     return os.fsdecode(printed).split("\0")[:-1]
 
 
-def _named_repairs(pool: Pool, finding: Finding, fragments: str) -> list[str]:
+def named_repairs(pool: Pool, volume: str, fragments: str = "") -> list[str]:
     """Return the commands that the problems name, except those that leave a choice to a person.
 
     `fragments` has the bricks to choose if the fragments of a file contradict each other.
     """
-    status = pool.rest("GET", f"/v1/volumes/{finding.subject}/check") or {"problems": []}
+    status = pool.rest("GET", f"/v1/volumes/{volume}/check") or {"problems": []}
     plans = " ".join(problem["plan"] for problem in status["problems"])
     plans = re.sub("BRICK(,BRICK)+", fragments or "BRICK", plans)
     named = re.findall("`(gd2 volume repair .*?)`", plans, re.DOTALL)
@@ -276,8 +276,8 @@ class Cell:
         fragments = ",".join(pool.bricks_of(finding.subject)[:count])
         while command:
             commands.append(command)
-            pool.gd2(*_words(command)[1:], check=False)  # Health shows what it has left.
-            named = _named_repairs(pool, finding, fragments)
+            pool.gd2(*printed_words(command)[1:], check=False)  # Health shows what it has left.
+            named = named_repairs(pool, finding.subject, fragments)
             command = next((c for c in named if c not in commands), "")
         self.limits_met[limits.ADVISED_REPAIR] = f"{finding.what}; ran {'; '.join(commands)}"
         return True

@@ -13,12 +13,25 @@ from gd2raft.features.cleanup.sweep import remove_notes
 pytestmark = pytest.mark.fast
 
 
+def remaining(pool, state, peer, *files):
+    for name in files:
+        (state / name).parent.mkdir(parents=True, exist_ok=True)
+        (state / name).touch()
+    (found,) = pool.view().find_peers(peer)
+    asyncio.run(remove_notes(state, pool.view, found.id))
+    return {str(file.relative_to(state)) for file in state.rglob("*.*")}
+
+
 def test_only_the_notes_of_deleted_volumes_are_removed(tmp_path: Path) -> None:
     pool = Pool()
     pool.volume("v", "node1:/b")
-    kept = {"jobs/v.json", "vols/v/marker.tstamp"}
-    for name in (*kept, "jobs/gone.json", "vols/gone/marker.tstamp", "vols/old/bricks/b.1"):
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).touch()
-    asyncio.run(remove_notes(tmp_path, pool.view))
-    assert {str(file.relative_to(tmp_path)) for file in tmp_path.rglob("*.*")} == kept
+    kept = {"jobs/v.json", "vols/v/marker.tstamp", "vols/v/bricks/b.1"}
+    gone = {"jobs/gone.json", "vols/gone/marker.tstamp", "vols/old/bricks/b.1"}
+    assert remaining(pool, tmp_path, "node1", *kept, *gone) == kept
+
+
+def test_a_job_note_and_a_marker_leave_with_the_last_brick(tmp_path: Path) -> None:
+    pool = Pool()
+    pool.volume("v", "node1:/b")
+    files = "jobs/v.json", "vols/v/marker.tstamp", "vols/v/bricks/b.1"
+    assert remaining(pool, tmp_path, "node2", *files) == {"vols/v/bricks/b.1"}

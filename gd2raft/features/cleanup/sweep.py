@@ -14,11 +14,12 @@ from pathlib import Path
 from gd2raft.certificates import volume_tls
 from gd2raft.core import model
 from gd2raft.core.glusterd.workdir import LOGDIR
+from gd2raft.core.kv import Event
 from gd2raft.core.security import volume_authority
 from gd2raft.extension import expiry
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.hooks import VOLS
+from gd2raft.gluster.hooks import MARKER, VOLS
 from gd2raft.process.command_line import GLUSTER_RUN, brick_log_name
 
 SETTLE_S, LOOK_S, LOGS_KEPT_S = 2.0, 3600.0, 28 * 86400.0
@@ -29,7 +30,7 @@ LOG = re.compile(r"(.+\.log)([.-]\d+)?(\.gz)?")
 async def sweep(context: FeatureContext) -> float:
     await asyncio.sleep(SETTLE_S)  # Pid files go first, and many deletions share one pass.
     _remove_run_directories(context)
-    await remove_notes(context.state_dir, context.view)
+    await remove_notes(context.state_dir, context.view, context.peer_id)
     await remove_former_certificates(context.state_dir, context.view)
     if await _unused_logs(context, time.time()):
         now = await context.instance(expiry.Clock).trusted_now()
@@ -52,25 +53,23 @@ def _remove_run_directories(context: FeatureContext) -> None:
                     directory.rmdir()
 
 
-async def remove_notes(state: Path, view: Callable[[], model.View]) -> None:
-    """Remove the job note, the files for hook scripts and the marker of each volume that is gone."""
-    notes = await asyncio.to_thread(_notes, state)
-    for note, volume in notes.items():
-        if view().volume(volume) is None:
+async def remove_notes(state: Path, view: Callable[[], model.View], peer_id: str) -> None:
+    """Remove job notes, markers and the files for hook scripts that this peer no longer needs.
+
+    The first two leave with its last brick, because it is not notified of a later deletion.
+    """
+    for note, volume in (await asyncio.to_thread(_notes_of_bricks, state)).items():
+        if volume not in view().bricks_of(peer_id).volumes:
             with contextlib.suppress(OSError):
-                await asyncio.to_thread(_remove_note, note)
+                await asyncio.to_thread(note.unlink)
+    for directory in await asyncio.to_thread(lambda: list(state.glob(f"{VOLS}/*"))):
+        if view().volume(directory.name) is None:
+            await asyncio.to_thread(shutil.rmtree, directory, ignore_errors=True)
 
 
-def _remove_note(note: Path) -> None:
-    if note.is_dir():
-        shutil.rmtree(note)
-    else:
-        note.unlink()
-
-
-def _notes(state: Path) -> dict[Path, str]:
+def _notes_of_bricks(state: Path) -> dict[Path, str]:
     of_jobs = {note: note.name.partition(".")[0] for note in state.glob("jobs/*.json")}
-    return of_jobs | {directory: directory.name for directory in state.glob(f"{VOLS}/*")}
+    return of_jobs | {note: note.parent.name for note in state.glob(f"{VOLS}/*/{MARKER}")}
 
 
 async def remove_former_certificates(state: Path, view: Callable[[], model.View]) -> None:
@@ -124,10 +123,18 @@ def _remove(logs: Sequence[Path]) -> list[Path]:
     return removed
 
 
+def _ends_something(context: FeatureContext, event: Event) -> bool:
+    """Return whether a record is deleted, or a volume has lost its last brick on this peer."""
+    if event.value is None:
+        return True
+    own = context.view().bricks_of(context.peer_id).volumes
+    return event.key.startswith(model.VOLUMES) and event.key[len(model.VOLUMES) :] not in own
+
+
 CONTROLLER = Controller(
     name="clean-up after deleted volumes",
     reconcile=sweep,
     watches=(volume_authority.KEY,),
     watches_own_volumes=True,
-    is_relevant=lambda _, event: event.value is None,
+    is_relevant=_ends_something,
 )
