@@ -24,7 +24,7 @@ PROSE = re.compile(
 """Matches where a sentence continues after a command that has no backticks around it."""
 SAMPLES = {
     word: ["v", "on", "node1:/b"]
-    for word in ("...", "BRICK", "BRICK...", "DEVICE", "{}", "{}:{}", "{name}")
+    for word in ("...", "BRICK", "BRICK...", "DEVICE", "{}", "{}:{}", "{name}", "{brick}")
 } | {"ROLE": ["viewer"], "PATH": ["/file"], "{path}": ["/file"]}
 """One of these values must fit each placeholder in the advice."""
 

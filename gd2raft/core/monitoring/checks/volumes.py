@@ -114,7 +114,7 @@ TIMEOUTS_UNSAFE = Code(
     Severity.WARNING,
     "A volume has short timeouts but no client quorum. In a network break of a few seconds, each "
     "client continues with the copy that it still reaches, which causes a split-brain. Release 1.0 "
-    "created `replica 2` volumes this way ([short timeouts](../operate/failures.md#short-timeouts)).",
+    "created `replica 2` volumes this way ([short timeouts](../operate/failures.md#a-shorter-pause)).",
     "Reset the timeouts, and then mount the volume again on every client. With brick "
     "multiplexing, unmount it first, because its bricks move to another process.",
     f"gd2 volume reset {{volume}} group {tcp_timeouts.GROUP}",
