@@ -115,6 +115,21 @@ def test_an_entry_and_the_commit_index_are_durable_before_the_learner_confirms_t
     asyncio.run(main())
 
 
+def test_a_former_voter_confirms_although_its_raft_core_has_not_stopped_yet() -> None:
+    """Nothing wakes the worker when the core stops, because the peer's role stays the same."""
+
+    async def main() -> None:
+        async with learning() as (learner, _):
+            await learner.store.accept_entries([Entry(command(NOOP, b""), 1, 1)])
+            await learner.store._mode._become_voter()
+            assert learner.store.is_voter and learner.store.status().role == "learner"
+            learner.copy.start()
+            await until(lambda: learner.confirmations)
+            assert learner.confirmations[0] == (1, 1, 1)
+
+    asyncio.run(main())
+
+
 def test_the_learner_has_every_change_only_until_the_voter_runs_again() -> None:
     async def main() -> None:
         async with learning() as (learner, port):

@@ -125,7 +125,8 @@ class SecondCopy(Worker):
         while True:
             self._wake.clear()
             connection = self._member.follower.following
-            self._confirms = bool(self.other()) and not self._store.is_voter
+            # The role decides, because its changes wake this loop. A former voter's core stops later.
+            self._confirms = bool(self.other()) and self._store.status().role == "learner"
             if not self._confirms:
                 self._store.write_lazily()
                 self.voter_exited, self.complete_at, self._promised_at = False, 0.0, None
