@@ -72,9 +72,12 @@ def in_log(key: str, log_file: str, end: int) -> Crash | None:
     if trace is None or _SHUTTING_DOWN in last_run:
         return None
     try:
-        at = calendar.timegm(time.strptime(trace[2], "%Y-%m-%d %H:%M:%S"))
+        second = calendar.timegm(time.strptime(trace[2], "%Y-%m-%d %H:%M:%S"))
     except ValueError:
         return None
+    # The trace has whole seconds, which could date it before the previous crash.
+    fractions = re.findall(rf"^\[{trace[2]}(\.\d+)", last_run[: trace.start()], re.MULTILINE)
+    at = second + max(map(float, fractions), default=0.0)
     return Crash(key, at, 0, describe_exit(-int(trace[1])), log_file, is_proven=True)
 
 

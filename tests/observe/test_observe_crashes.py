@@ -81,6 +81,16 @@ def test_a_crash_in_the_log_is_not_counted_twice() -> None:
     assert "2 times" in peer.look(2, crash(1.5, pid=0))[0].what
 
 
+@pytest.mark.parametrize(("started", "count"), [("00:00:00.3", "2 times"), ("00:00:00.1", "once")])
+def test_two_crashes_within_a_second_are_told_apart(tmp_path: Path, started, count) -> None:
+    log = tmp_path / "shd.log"
+    log.write_text(f"Started running\n[1970-01-02 {started} +0000] I Pid of the process\n{TRACE}")
+    peer = Peer()
+    peer.look(24, crash(24 + 0.2 / HOUR_S))
+    (found,) = peer.look(24, crashes.in_log("shd/a", str(log), log.stat().st_size))
+    assert f"has crashed {count}" in found.what
+
+
 def test_an_acknowledgement_lasts_until_the_next_crash() -> None:
     peer = Peer()
     (found,) = peer.look(1, crash(1))
