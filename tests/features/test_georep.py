@@ -143,6 +143,13 @@ def test_an_offline_brick_is_a_problem_only_if_no_other_brick_replicates_its_set
     assert one_set({}, {}).lag_s is None
 
 
+@pytest.mark.parametrize(("state", "verb"), [("Paused", "resume"), ("Stopped", "start")])
+def test_the_lag_of_an_idle_session_names_the_command_that_continues_it(state, verb) -> None:
+    sets = one_set({"status": state, "lag_s": 301}).sets
+    (problem,) = status.SessionStatus(replace(SESSION, state=state), sets).problems()
+    assert problem.do == f"run `gd2 georep {verb} {SESSION.volume} {SESSION.target}`"
+
+
 def test_a_planned_failover_waits_for_two_more_rollovers_and_for_no_lag() -> None:
     frozen, switch = Frozen.__new__(Frozen), records.Switch(phase="draining", began=1.0)
 

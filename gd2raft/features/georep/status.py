@@ -156,7 +156,17 @@ class SessionStatus(msgspec.Struct, frozen=True):
                 "" if self.session.state == "Started" else f"is {self.session.state.lower()} and "
             )
             doing = "" if self.complete_until else ", because its first copy is not complete"
-            yield Problem(code=LAGGING, what=self._about(f"{state}is over {limit} s behind{doing}"))
+            what = self._about(f"{state}is over {limit} s behind{doing}")
+            yield Problem(code=LAGGING, what=what, do=self._how_to_continue())
+
+    def _how_to_continue(self) -> str:
+        """Return the advice for a session that an administrator has paused or stopped, or ""."""
+        session = self.session
+        if session.switch or session.state == "Started":
+            return ""
+        if session.state == "Paused":
+            return f"run `gd2 georep resume {session.volume} {session.target}`"
+        return f"run `gd2 georep start {session.volume} {session.target}`"
 
     def gaps(self) -> Iterator[Problem]:
         """Yield the reasons to believe that the secondary lacks changes which count as sent."""
