@@ -24,6 +24,7 @@ from bench.rig.pool import Done
 from gd2cli.problems import OUTCOME_UNKNOWN
 from gd2raft.core import model
 from gd2raft.core.security import volume_authority
+from gd2raft.core.volumes.new_copies import unfilled
 from gd2raft.features.bitrot.records import SIGNING, Signing
 
 BITROT = "features.bitrot"
@@ -32,6 +33,7 @@ RESTORED = "/restored"
 _BRICK_ON_BTRFS = re.compile(rf"peer\d+:{BTRFS_BRICKS}/.*")
 _WORD = re.compile(r"[\w.=+/-]+")
 _CLONES = ("volume clone", "snapshot clone")
+_EMPTYING = ("volume replace-brick", "volume reset-brick")
 _ON_SPARE = ("peer join",)
 
 
@@ -200,6 +202,7 @@ class Administrator:
             can_mount = state.servers_of(record).isdisjoint(self.servers.without_daemon)
             mounted = is_started(record) and (can_mount or bool(contents.mount))
             contents.has_signatures |= BITROT in record.options
+            contents.had_empty_brick |= bool(unfilled(state.view, record.name))
             busy = False
             are_moving = bool(state.running_job(record))
             lacks_brick = precautions.lacks_a_brick(state, record, self.servers.without_power)
@@ -211,6 +214,7 @@ class Administrator:
                     mode = min(mode, Mode.NO_OPEN_FILES)
                 mounted &= not precautions.needs_unmount(event, record)
                 contents.has_signatures |= is_named and event.is_one_of("volume bitrot")
+                contents.had_empty_brick |= is_named and event.is_one_of(*_EMPTYING)
                 busy |= is_named or event.kind is Kind.POWER_LOSS
                 are_moving |= is_named and event.is_one_of(*precautions.MIGRATIONS, having="start")
                 lacks_brick |= is_named and event.is_one_of("volume isolate-brick", "volume tls")

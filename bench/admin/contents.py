@@ -21,6 +21,7 @@ from gd2raft.core import model
 
 _DAMAGED_FILE = re.compile(r"'top-\d+/file' (has other contents|gave other bytes before it .*)$")
 _MOVE_CALL = re.compile(r"(rename|link) ")
+_NOT_FOUND = ": No such file or directory"
 SNAPSHOT_DAMAGE = limits.Limit(failures.DAMAGED_SNAPSHOT, _DAMAGED_FILE.match)
 
 
@@ -57,6 +58,7 @@ class Contents(Cell):
         """A judgement has failed, so the model no longer knows the files."""
         self.damaged = False
         self.had_moves = False
+        self.had_empty_brick = False
         self.has_signatures = False
         self._must_reconnect = False
         self._times_can_differ = False
@@ -117,6 +119,7 @@ class Contents(Cell):
         self.inherited = None
         self.limits = []
         self.had_moves = False
+        self.had_empty_brick = False
 
     def expect_moves(self, are_moving: bool) -> None:
         if not self.has_writers:
@@ -178,10 +181,16 @@ class Contents(Cell):
         for error in totals.errors:
             if self.had_moves and _MOVE_CALL.match(error):
                 self.limits_met[failures.FAILED_MOVE_CALL] = error
+            elif self._may_miss_names() and error.endswith(_NOT_FOUND):
+                self.limits_met[failures.FAILED_LOOKUP] = error
             else:
                 faults.append(error)
         if faults:
             raise WrongBytes(f"the writers of {self.volume} got errors", faults)
+
+    def _may_miss_names(self) -> bool:
+        """The empty brick wins a lookup if the two others differ, because one is being changed."""
+        return self.had_empty_brick and (self.kind.data_bricks, self.kind.width) == (2, 3)
 
     def judge_files(self) -> Tree:
         recording = self.inherited.recording if self.inherited else None

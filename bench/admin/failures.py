@@ -41,6 +41,7 @@ class Failure(NamedTuple):
 
 DAMAGED_SNAPSHOT = "a snapshot keeps the damage that its volume had"
 FAILED_MOVE_CALL = "a rename or a link can fail once while its file moves"
+FAILED_LOOKUP = "a lookup can miss a file while a new brick of a dispersed volume is being filled"
 BUSY_DISK = "a shared process keeps the files of a removed brick open after bitrot detection"
 HOLDS_DISK = re.compile(r"target is busy\.\s+\(the brick process (\d+) still has its files open")
 SIGNER_CRASH = "the bitrot signer can crash if a brick stops while the signer connects to it"
@@ -53,6 +54,7 @@ EXCUSES = {
     SIGNER_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
     BUSY_DISK: "reference/details/processes.md#managing-a-shared-process",
     FAILED_MOVE_CALL: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
+    FAILED_LOOKUP: "reference/details/rare-faults.md#dispersed-volumes",
     IDLE_MOUNT: "reference/details/graph-changes.md#finding-open-files",
     limits.ADVISED_REPAIR: "operate/check.md#repair",
     limits.REBALANCE: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
