@@ -28,6 +28,7 @@ from gd2raft.healing import (
     passes,
     special_files,
     stalled_files,
+    xfs_acls,
 )
 from gd2raft.observe.brick_disk import Disk
 from gd2raft.observe.local_watch import LocalWatch
@@ -182,6 +183,7 @@ class Healing:
             await marking.mark_unrecorded(self._context, volume, brick, survivors)
             await half_created.remove_from_accused(self._context, volume, brick, reading.files)
             await special_files.unblock(self._context, volume, brick, reading.files)
+            await xfs_acls.unblock(self._context, volume, brick, work.progress)
             gfids = work.progress.stalled
             work.stalled = await DISKS.run(brick.path, stalled_files.names, brick.path, gfids)
             # A failure must not leave a search whose marks have already been subtracted.

@@ -298,6 +298,39 @@ def test_a_delayed_version_and_the_marks_of_special_files_are_healed(make_pool: 
     assert (bricks[1] / "other/pipe").is_fifo()
 
 
+def acl_for(user: int) -> bytes:
+    entries = [(1, 7, -1), (2, 6, user), (4, 0, -1), (16, 6, -1), (32, 0, -1)]
+    return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
+
+
+def test_files_with_acls_are_healed_from_fragments_on_xfs_and_btrfs(tmp_path: Path) -> None:
+    acls = {"file": "system.posix_acl_access", "directory": "system.posix_acl_default"}
+    with pools(tmp_path, [PEERS], disks.XFS) as (pool,):
+        pool.hosts[0].run(["mkdir", "/var/btrfs"])
+        disks.Disk(pool.hosts[0], "/var/btrfs", disks.BTRFS).create()
+        bricks = [f"{pool.hosts[0].name}:/var/btrfs/v", pool.brick("v", 1), pool.brick("v", 2)]
+        pool.gd2("volume", "create", "v", "disperse", "3", *bricks)
+        pool.gd2("volume", "start", "v")
+        pool.clients.until_connected(mount := pool.fresh_mount("v"))
+        root = pool.client.path(mount)
+        (root / "file").write_text("contents")
+        (root / "directory").mkdir()
+        for path, name in acls.items():
+            os.setxattr(root / path, name, acl_for(3000))
+        pool.clients.unmount(mount)
+
+        pool.gd2("volume", "replace-brick", "v", bricks[2], pool.brick("new", 2), "commit")
+        new = pool.hosts[2].path(f"{disks.BRICKS}/new")
+        until(lambda: (new / "file").exists(), "self-heal has begun", 60)
+        until(lambda: not pool.problems("v"), "the new brick is filled", 120, every=1)
+        for path, name in acls.items():
+            assert os.getxattr(new / path, name) == acl_for(3000)
+        pool.cut_power([1])
+        pool.reset_connections(1)
+        root = pool.client.path(pool.fresh_mount("v"))
+        assert (root / "file").read_text() == "contents"
+
+
 def hold(brick: Path) -> None:
     """Link the unhealed files as 1.1.0 did before it started a brick."""
     (brick / HELD).mkdir()
