@@ -44,8 +44,11 @@ FAILED_MOVE_CALL = "a rename or a link can fail once while its file moves"
 FAILED_LOOKUP = "a lookup can miss a file while a new brick of a dispersed volume is being filled"
 BUSY_DISK = "a shared process keeps the files of a removed brick open after bitrot detection"
 HOLDS_DISK = re.compile(r"target is busy\.\s+\(the brick process (\d+) still has its files open")
-SIGNER_CRASH = "the bitrot signer can crash if a brick stops while the signer connects to it"
-KNOWN_CRASHES = {"gf_changelog_reborp_rpcsvc_notify": SIGNER_CRASH}
+SIGNER_CRASH = "a process can crash if a brick stops while the bitrot signer connects to it"
+KNOWN_CRASHES = {
+    "gf_changelog_reborp_rpcsvc_notify": SIGNER_CRASH,
+    "rpcsvc_get_program_vector_sizer": SIGNER_CRASH,
+}
 """The reason for a crash, by a function in its backtrace."""
 IDLE_MOUNT = "health reports open files for ten minutes after their bricks have gone"
 

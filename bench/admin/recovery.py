@@ -118,7 +118,7 @@ class Recovery:
     def _judge_crash(self, finding: Json) -> None:
         """Excuse a single crash whose backtrace is that of a known fault."""
         what = finding["what"]
-        if found := _ONE_CRASH.search(what):
+        if self._administrator.has_used_bitrot and (found := _ONE_CRASH.search(what)):
             log = self._servers.hosts[server_index(found[1])].path(found[2])
             text = log.read_text(errors="replace").rpartition("signal received:")[2]
             backtrace = text.partition("---------")[0]
