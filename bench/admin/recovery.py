@@ -8,15 +8,14 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-from bench.admin import failures
+from bench.admin import failures, repairs
 from bench.admin.administrator import Administrator
 from bench.admin.events import Event, Kind, server_index
 from bench.admin.failures import Check, Failure
 from bench.admin.servers import has_snapshots
 from bench.admin.state import is_started
 from bench.advice.follower import DeadEnd, Follower
-from bench.integrity import limits
-from bench.integrity.cell import DAMAGED, OPEN_FILES, STUCK, named_repairs, printed_words
+from bench.integrity.cell import DAMAGED, OPEN_FILES, STUCK
 from bench.rig import machine
 from bench.rig.ours import Json
 from bench.rig.pool import Done
@@ -245,15 +244,16 @@ class Recovery:
         return found[0].done
 
     def _repair_as_printed(self, volume: str) -> None:
-        """A repair names a command for each file that it will not change unasked."""
-        typed: list[str] = []
-        while (DAMAGED, volume) in self._codes_of_volumes():
-            named = (each for each in named_repairs(self._servers, volume) if each not in typed)
-            if (command := next(named, None)) is None:
+        contents = self._administrator.model.named(volume)
+        typed: list[list[str]] = []
+        while contents and (DAMAGED, volume) in self._codes_of_volumes():
+            new = [each for each in repairs.printed(contents) if each[1] not in typed]
+            if not new:
                 return
-            typed.append(command)
-            self._administrator.model.excuse(limits.ADVISED_REPAIR, command)
-            self.type(printed_words(command)[1:])
+            reason, arguments = new[0]
+            typed.append(arguments)
+            self._administrator.model.excuse(reason, " ".join(arguments))
+            self.type(arguments)
 
     def filled(self, command: str) -> str:
         """No hardware is lost for good, so advice that needs new hardware is a dead end."""
