@@ -40,6 +40,7 @@ class Failure(NamedTuple):
 
 
 DAMAGED_SNAPSHOT = "a snapshot keeps the damage that its volume had"
+HALF_DONE = "a snapshot can catch a change of names on only some copies"
 FAILED_MOVE_CALL = "a rename or a link can fail once while its file moves"
 FAILED_LOOKUP = "a lookup can miss a file while a new brick of a dispersed volume is being filled"
 BUSY_DISK = "a shared process keeps the files of a removed brick open after bitrot detection"
@@ -54,6 +55,7 @@ IDLE_MOUNT = "health reports open files for ten minutes after their bricks have 
 
 EXCUSES = {
     DAMAGED_SNAPSHOT: "operate/snapshots.md#restore-a-volume",
+    HALF_DONE: "reference/details/rare-faults.md#quota-snapshots-and-a-second-site",
     SIGNER_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
     BUSY_DISK: "reference/details/processes.md#managing-a-shared-process",
     FAILED_MOVE_CALL: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
