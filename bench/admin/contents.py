@@ -20,7 +20,7 @@ from bench.rig.sides import NotDone
 from gd2raft.core import model
 
 _DAMAGED_FILE = re.compile(r"'top-\d+/file' (has other contents|gave other bytes before it .*)$")
-_MOVE_CALL = re.compile(r"(rename|link) ")
+_MOVE_CALL = re.compile(r"(rename|link) (?!.*endpoint is not connected)")
 _NOT_FOUND = ": No such file or directory"
 SNAPSHOT_DAMAGE = limits.Limit(failures.DAMAGED_SNAPSHOT, _DAMAGED_FILE.match)
 

@@ -17,6 +17,7 @@ import structlog
 from gd2raft.certificates import volume_tls
 from gd2raft.core import model
 from gd2raft.core.changes import Changes
+from gd2raft.core.volumes.stored_format import is_on
 from gd2raft.gluster import heal_detach, volume_clients
 from gd2raft.gluster.attacher import Attacher
 from gd2raft.gluster.desired_processes import DesiredProcesses
@@ -44,6 +45,9 @@ CLIENTS_GO_S = 4.0
 An active client disconnects within a second. An idle client keeps its old graph, but switches
 before its next operation (observed).
 """
+QUOTA_RETRIES_S = 10.0
+"""It waits this much longer with quota. A new volfile restarts quotad, and a brick that misses it
+holds the clients' calls up for five seconds at a time."""
 FETCH_S = 2.0
 CLIENTS_POLL_S = 0.2
 
@@ -370,7 +374,10 @@ class Reconciler(Worker):
 
     async def release_brick(self, volume: str, path: str, timeout_s: float) -> None:
         """Stop a removed brick, after giving its already notified clients time to disconnect."""
-        deadline = loop_time() + min(CLIENTS_GO_S, timeout_s / 2)
+        record = self._membership.view().volume(volume)
+        has_quota = record is not None and is_on(record.options, "features.quota")
+        patience_s = CLIENTS_GO_S + (QUOTA_RETRIES_S if has_quota else 0.0)
+        deadline = loop_time() + min(patience_s, timeout_s / 2)
         while loop_time() < deadline and await self._clients_of(volume, path):  # noqa: ASYNC110
             await asyncio.sleep(CLIENTS_POLL_S)
         self._desired.released.add(path)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import errno
 import os
 import re
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -325,3 +326,25 @@ def test_the_note_of_a_crawl_leaves_with_its_brick(make_pool: MakePool) -> None:
     until(lambda: notes() == 2, "both bricks have a note")
     peer.gd2_done("volume", "remove-brick", "v", peer.brick("v-1"), "force")
     until(lambda: notes() == 1, "the removed brick's note is gone")
+
+
+def test_renames_that_wait_for_quotad_end_before_a_removed_brick_stops(make_pool: MakePool) -> None:
+    """The removal restarts quotad, and a brick then holds its calls up for five seconds."""
+    pool = make_pool(2, "namespaces").start().form()
+    pool.made("v1", peers=(0, 1))
+    pool.online("v1")
+    root = pool.mount("v1").path
+    names = [root / "a/moving", root / "b/moving"]
+    names[0].mkdir(parents=True)
+    names[1].parent.mkdir()
+    for words in ("enable", "limit-usage / 100MB", "soft-timeout 0", "hard-timeout 0"):
+        pool[0].gd2_done("volume", "quota", "v1", *words.split())
+    removal = ("volume", "remove-brick", "v1", pool[1].brick("v1"))
+    pool[0].gd2_done(*removal, "start", "--wait")
+    with ThreadPoolExecutor(1) as threads:
+        commit = threads.submit(pool[0].gd2_done, *removal, "commit")
+        while not commit.done():
+            names[0].rename(names[1])
+            names.reverse()
+        commit.result()
+    assert [path.exists() for path in names] == [True, False]
