@@ -90,17 +90,18 @@ class Follower:
                 continue
             if is_well(health):
                 return
+            acted_at = time.monotonic()
             if observed != shown:
                 self._observe(health)
                 observed = shown
+                since += time.monotonic() - acted_at
                 continue  # That took time, so the advice may have changed.
             # Health asks to start a heal again only if it makes no progress.
             due = (c for c in commands if not c.startswith("volume heal") or now > since + HEAL_S)
-            typed_at = time.monotonic()
             if any(map(self._try, due)):
                 since = time.monotonic()
             else:  # A command can wait long before it fails, and health may have new advice by then.
-                since += time.monotonic() - typed_at
+                since += time.monotonic() - acted_at
         raise DeadEnd(f"no advice is left to follow in {shown}")
 
     def _try(self, printed: str, depth: int = 0) -> bool:
