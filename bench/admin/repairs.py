@@ -20,10 +20,10 @@ def printed(contents: Contents) -> Iterator[tuple[str, list[str]]]:
         yield limits.ADVISED_REPAIR, printed_words(command)[1:]
     status = contents.pool.rest("GET", f"/v1/volumes/{contents.volume}/check")
     for problem in status["problems"] if status else ():
-        command = _CHOICE.search(problem["plan"])
-        if command and problem["kind"] == "missing" and (choice := _choice(contents, problem)):
+        offer = _CHOICE.search(problem["plan"])
+        if offer and problem["kind"] == "missing" and (choice := _choice(contents, problem)):
             reason, source = choice
-            yield reason, [*printed_words(command[1])[1:], "--source", source, "--wait"]
+            yield reason, [*printed_words(offer[1])[1:], "--source", source, "--wait"]
 
 
 def _choice(contents: Contents, problem: Json) -> tuple[str, str] | None:
