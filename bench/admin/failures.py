@@ -46,17 +46,21 @@ FAILED_LOOKUP = "a lookup can miss a file while a new brick of a dispersed volum
 BUSY_DISK = "a shared process keeps the files of a removed brick open after bitrot detection"
 HOLDS_DISK = re.compile(r"target is busy\.\s+\(the brick process (\d+) still has its files open")
 SIGNER_CRASH = "a process can crash if a brick stops while the bitrot signer connects to it"
-KNOWN_CRASHES = {
-    "gf_changelog_reborp_rpcsvc_notify": SIGNER_CRASH,
-    "rpcsvc_get_program_vector_sizer": SIGNER_CRASH,
+ENABLE_CRASH = "a brick can crash if a lookup arrives just as bitrot detection is enabled"
+_KNOWN_CRASHES = {
+    SIGNER_CRASH: re.compile(r"gf_changelog_reborp_rpcsvc_notify|rpcsvc_get_program_vector_sizer"),
+    ENABLE_CRASH: re.compile(
+        r"option bitrot using set value on.*op\(LOOKUP\).*libc\.so\S+\s+\S+/bitrot-stub\.so", re.S
+    ),
 }
-"""The reason for a crash, by a function in its backtrace."""
+_LINES_BEFORE_CRASH = 3
 IDLE_MOUNT = "health reports open files for ten minutes after their bricks have gone"
 
 EXCUSES = {
     DAMAGED_SNAPSHOT: "operate/snapshots.md#restore-a-volume",
     HALF_DONE: "reference/details/rare-faults.md#quota-snapshots-and-a-second-site",
     SIGNER_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
+    ENABLE_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
     BUSY_DISK: "reference/details/processes.md#managing-a-shared-process",
     FAILED_MOVE_CALL: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
     FAILED_LOOKUP: "reference/details/rare-faults.md#dispersed-volumes",
@@ -67,3 +71,17 @@ EXCUSES = {
     limits.SURPLUS_LINK: "reference/details/rare-faults.md#an-offline-replica",
 }
 """The place in the manual for each fault that may be excused. A rule applies for one burst."""
+
+
+def known_crash(log: str) -> str | None:
+    r"""Return the known fault that explains the last crash in a log of GlusterFS.
+
+    >>> crash = "pending frames:\nop(LOOKUP)\n/libc.so.6(+0x1)\n/bitrot-stub.so(+0x2)\n---------"
+    >>> known_crash(f"option bitrot using set value on\n{crash}") == ENABLE_CRASH
+    True
+    >>> known_crash("option bitrot using set value on\n" + "later\n" * 3 + crash)
+    """
+    before, _, report = log.rpartition("pending frames:")
+    last_lines = before.splitlines()[-_LINES_BEFORE_CRASH:]
+    text = "\n".join([*last_lines, report.partition("---------")[0]])
+    return next((reason for reason, form in _KNOWN_CRASHES.items() if form.search(text)), None)

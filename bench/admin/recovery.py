@@ -119,12 +119,9 @@ class Recovery:
         what = finding["what"]
         if self._administrator.has_used_bitrot and (found := _ONE_CRASH.search(what)):
             log = self._servers.hosts[server_index(found[1])].path(found[2])
-            text = log.read_text(errors="replace").rpartition("signal received:")[2]
-            backtrace = text.partition("---------")[0]
-            for function, reason in failures.KNOWN_CRASHES.items():
-                if function in backtrace:
-                    self._administrator.model.excuse(reason, what)
-                    return
+            if reason := failures.known_crash(log.read_text(errors="replace")):
+                self._administrator.model.excuse(reason, what)
+                return
         self._administrator.report(Failure(Check.HEALTH, f"{CRASHED}: {what}"))
 
     def _kill_holders(self, finding: Json) -> None:
