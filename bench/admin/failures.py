@@ -50,7 +50,7 @@ ENABLE_CRASH = "a brick can crash if a lookup arrives just as bitrot detection i
 _KNOWN_CRASHES = {
     SIGNER_CRASH: re.compile(r"gf_changelog_reborp_rpcsvc_notify|rpcsvc_get_program_vector_sizer"),
     ENABLE_CRASH: re.compile(
-        r"option bitrot using set value on.*op\(LOOKUP\).*libc\.so\S+\s+\S+/bitrot-stub\.so", re.S
+        r"option bitrot using set value on.*op\(LOOKUP\).*libc\.so\S+\s+\S*/bitrot-stub\.so", re.S
     ),
 }
 _LINES_BEFORE_CRASH = 3
