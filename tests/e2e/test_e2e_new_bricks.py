@@ -184,6 +184,24 @@ def test_old_damage_ends_the_comparison_with_a_finding(make_pool: MakePool) -> N
     assert "/file" in findings(pool[0])["VOLUME_DAMAGED"]["what"]
 
 
+def test_two_compared_bricks_outvote_a_copy_that_is_damaged_later(make_pool: MakePool) -> None:
+    pool = started(make_pool)
+    pool.made("v", **SHAPES["replica3"])
+    pool.online("v")
+    mount = pool.mount("v")
+    (mount.path / "file").write_text("data")
+    mount.detach()
+    for peer in (1, 2):
+        replace(pool, "v", peer, "v", "new")
+        heal(pool, "v")
+    damaged = pool[0].brick_directory("v") / "file"
+    damaged.write_text("date")
+    assert pool[0].gd2("volume", "check", "v", "--deep", "--wait", timeout_s=200).code == 1
+    repair = pool[0].gd2("volume", "repair", "v", "--wait", timeout_s=200)
+    assert repair.code == 0, repair.prose
+    assert damaged.read_text() == (pool.mount("v").path / "file").read_text() == "data"
+
+
 def test_the_mount_that_heals_names_is_harmless_if_it_reaches_only_the_empty_brick(
     make_pool: MakePool,
 ) -> None:

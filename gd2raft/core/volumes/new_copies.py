@@ -91,6 +91,12 @@ def uncompared(view: model.View, volume: model.Volume) -> list[model.Brick]:
     return found
 
 
+def compared(view: model.View, volume: model.Volume) -> frozenset[int]:
+    """Return the indices of the new bricks whose comparison has passed."""
+    bricks = (brick for brick in volume.bricks() if brick.index in unfilled(view, volume.name))
+    return frozenset(b.index for b in bricks if comparison_of(view, volume.name, b).has_passed)
+
+
 def _can_compare(peer: model.Peer | None) -> bool:
     needed = feature_levels.FEATURES["compared-bricks"]
     return peer is not None and feature_levels.level_of(peer.steps) >= needed

@@ -25,7 +25,7 @@ from gd2raft.core import model
 from gd2raft.core.copies.entries import Look, SetShape, shape_of
 from gd2raft.core.findings import brick_name
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.volumes.new_copies import unfilled
+from gd2raft.core.volumes.new_copies import compared, unfilled
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import signatures
@@ -111,6 +111,7 @@ class Bricks:
         )
         self.earlier: dict[str, Site] = {}
         self.unfilled = unfilled(context.view(), volume.name)
+        self.compared = compared(context.view(), volume)
         self._free_at: dict[str, float] = {}
         self.at_once = (
             FILES_AT_ONCE if feature_levels.enabled(context.view(), "check-batches") else 1
@@ -142,6 +143,17 @@ class Bricks:
         if site is None:
             return self._run.crashed
         return tuple(sorted({*site.crashed, *self._run.crashed})) if site.crashed else ()
+
+    def unfilled_at(self, place: str) -> frozenset[int]:
+        """Return the indices of the bricks whose first heal may have left a path incomplete.
+
+        A replica is complete once it has been compared, unless a crash can have erased marks. The
+        comparison cannot see whether a fragment belongs to the same data as the others.
+        """
+        has_crash = bool(self._run.crashed or self.crashed_at(place))
+        if has_crash or self.sets[0].shape.is_dispersed:
+            return frozenset(self.unfilled)
+        return frozenset(self.unfilled) - self.compared
 
     async def ask(self, brick: model.Brick, request: requests.Request, type_: type[T]) -> T:
         return await self._channels[brick.id].ask(request, type_)

@@ -80,13 +80,14 @@ class FileExam:
         awaited = await self._bricks.awaited(self.subvol, self.path, looks)
         site = self._bricks.earlier.get(self.path)
         members = enumerate(self.subvol.bricks)
+        unfilled = self._bricks.unfilled_at(self.path)
         self.found = replace(
             self.found,
             awaited=awaited,
             signatures_hold=self._bricks.signatures_hold,
             unproven=site.unproven if site else (),
             crashed=self.subvol.on_peers(self._bricks.crashed_at(self.path)),
-            unfilled=frozenset(at for at, brick in members if brick.index in self._bricks.unfilled),
+            unfilled=frozenset(at for at, brick in members if brick.index in unfilled),
         )
         await self._take(looks)
         # A replica accuses another one only after a failure, so that needs no second look.

@@ -158,7 +158,9 @@ class Execution:
         if volume.state is not model.VolumeState.STARTED:
             return "the volume was stopped"
         emptied = set(new_copies.unfilled(view, own.volume)).difference(self._bricks.unfilled)
-        if records.layout_of(volume) != own.layout or emptied:
+        still_new = self._bricks.compared.intersection(new_copies.unfilled(view, own.volume))
+        emptied_again = still_new - new_copies.compared(view, volume)
+        if records.layout_of(volume) != own.layout or emptied or emptied_again:
             return "the bricks of the volume were changed"
         if jobs.under_way(view, volume):
             return "a rebalance or a brick removal began"
