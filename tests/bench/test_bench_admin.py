@@ -259,4 +259,4 @@ def test_a_wrong_trace_is_refused_with_its_line(text: str) -> None:
 def test_each_excuse_links_to_a_heading_of_the_manual(place: str) -> None:
     page, anchor = place.split("#")
     headings = re.findall(r"^#+ (.*)", (DOCS / page).read_text(), re.MULTILINE)
-    assert anchor in [heading.lower().replace(" ", "-") for heading in headings]
+    assert anchor in [re.sub(r"[^\w -]", "", each).lower().replace(" ", "-") for each in headings]
