@@ -79,6 +79,7 @@ class Connection(asyncio.BufferedProtocol):
         self._closed = asyncio.Event()
         self._heard_at = self._loop.time()
         self._timer: asyncio.TimerHandle | None = None
+        self._timer_at = 0.0  # uvloop's handle has no `when` if it was due from the start.
         self._probes: TcpProbes | None = None
         self._gathered: list[bytes] = []  # Sent at the end of this event loop iteration.
         self._gathered_bytes = 0
@@ -251,7 +252,7 @@ class Connection(asyncio.BufferedProtocol):
         self._heard_at = now = self._loop.time()
         if (
             self._timer is not None
-            and self._timer.when() - now < self._limits.keepalive_s * KEEPALIVE_SLACK
+            and self._timer_at - now < self._limits.keepalive_s * KEEPALIVE_SLACK
         ):
             self._timer.cancel()  # It would otherwise wake an idle process needlessly.
             self._arm_keepalive()
@@ -451,7 +452,11 @@ class Connection(asyncio.BufferedProtocol):
             )
 
     def _arm_keepalive(self) -> None:
-        self._timer = self._loop.call_at(self._heard_at + self._limits.keepalive_s, self._keepalive)
+        self._set_timer(self._heard_at + self._limits.keepalive_s)
+
+    def _set_timer(self, at: float) -> None:
+        self._timer_at = at
+        self._timer = self._loop.call_at(at, self._keepalive)
 
     @property
     def silent_s(self) -> float:
@@ -474,7 +479,7 @@ class Connection(asyncio.BufferedProtocol):
             if self._may_write.is_set():
                 self.send_frame(wire.Ping(), "ping")
             wait_s = min(self._limits.keepalive_s, self._limits.dead_after_s - silent_s)
-            self._timer = self._loop.call_later(wait_s, self._keepalive)
+            self._set_timer(self._loop.time() + wait_s)
 
 
 def _write_in_pieces(transport: asyncio.Transport, data: bytes) -> None:

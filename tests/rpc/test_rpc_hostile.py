@@ -15,6 +15,7 @@ from rpc_kit import ECHO, PROBE, SLOW, TELL, RawPeer, Say, dialled, echo, policy
 from structlog.testing import capture_logs
 from waiting import until
 
+from gd2raft.daemon import event_loop
 from gd2raft.rpc import handshake, hello, wire
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Endpoint
@@ -256,6 +257,16 @@ def test_a_silent_peer_is_dropped_and_an_idle_but_live_one_is_kept() -> None:
             assert kept.peer.peer_id == "peer-a"
 
     run(main())
+
+
+def test_a_message_is_accepted_while_the_keepalive_is_due() -> None:
+    """The daemon's loop returns another kind of handle for a timer that is already due."""
+
+    async def main() -> None:
+        async with serving(limits=RpcLimits(keepalive_s=0.0001)) as server:
+            await works(server)
+
+    event_loop.run(main())
 
 
 def test_a_subscriber_that_does_not_read_loses_notifications_and_costs_bounded_memory() -> None:
