@@ -25,6 +25,13 @@ _NOT_FOUND = ": No such file or directory"
 SNAPSHOT_DAMAGE = limits.Limit(failures.DAMAGED_SNAPSHOT, _DAMAGED_FILE.match)
 
 
+def half_done(changed_names: Iterable[str]) -> limits.Limit:
+    """Only the first lookup of a name that was being changed is excused, and not its contents."""
+    error = "gave 'Transport endpoint is not connected' before it was listed"
+    faults = {f"{path!r} {error}" for path in changed_names}
+    return limits.Limit(failures.HALF_DONE, faults.__contains__)
+
+
 class Promise(NamedTuple):
     """The states that a copy of a volume may hold, and the rules that applied when it was made."""
 
@@ -33,6 +40,7 @@ class Promise(NamedTuple):
     limits: tuple[limits.Limit, ...]
     damaged: bool
     times_can_differ: bool
+    had_outdated_fragments: bool
 
 
 class Contents(Cell):
@@ -161,7 +169,15 @@ class Contents(Cell):
             return self.inherited
         recording = self.workload.record_since(self._mark)
         rules = tuple(self.limits)
-        return Promise(self.workload, recording, rules, self.damaged, self._times_can_differ)
+        lacked_fragments = self.had_empty_brick or limits.DISPERSED_TIME in self.limits
+        return Promise(
+            self.workload,
+            recording,
+            rules,
+            self.damaged,
+            self._times_can_differ,
+            had_outdated_fragments=bool(self.kind.data_bricks) and lacked_fragments,
+        )
 
     # Judging
 
@@ -195,6 +211,25 @@ class Contents(Cell):
     def judge_files(self) -> Tree:
         recording = self.inherited.recording if self.inherited else None
         return self.judge(self.volume, recording=recording)
+
+    def judge_snapshot(self, name: str, volume: str) -> None:
+        """Judge a mount of the snapshot whose promise this object has inherited."""
+        promise = self.inherited
+        assert promise
+        if promise.damaged:
+            self.limits.append(SNAPSHOT_DAMAGE)
+        if self.kind.redundant and not self.kind.data_bricks:
+            self.limits.append(half_done(self.workload.changed_names(promise.recording)))
+        what = f"snapshot {name}"
+        source = f"/snaps/{name}/{volume}"
+        try:
+            self.judge_mount(what, source, promise.recording)
+        except WrongBytes as error:
+            if not promise.had_outdated_fragments:
+                raise
+            # This option is the manual's remedy, so nothing may differ with it.
+            self.judge_mount(what, source, promise.recording, options=["--use-readdirp=no"])
+            self.limits_met[failures.OUTDATED_LISTING] = error.faults[0]
 
     def give_up(self) -> None:
         """Stop writing to a volume that has failed, and describe its bricks in a file."""
@@ -294,8 +329,6 @@ class Model:
     def reader(self, record: model.Volume, promise: Promise) -> Iterator[Contents]:
         """Yield a judge for a snapshot, whose volume may have changed since."""
         contents = Contents(self._sites, record, self._seed, promise)
-        if promise.damaged:
-            contents.limits.append(SNAPSHOT_DAMAGE)
         yield contents
         self._excused |= contents.limits_met
 

@@ -41,6 +41,7 @@ class Failure(NamedTuple):
 
 DAMAGED_SNAPSHOT = "a snapshot keeps the damage that its volume had"
 HALF_DONE = "a snapshot can catch a change of names on only some copies"
+OUTDATED_LISTING = "a listing can show the attributes of a fragment that is waiting for self-heal"
 FAILED_MOVE_CALL = "a rename or a link can fail once while its file moves"
 FAILED_LOOKUP = "a lookup can miss a file while a new brick of a dispersed volume is being filled"
 BUSY_DISK = "a shared process keeps the files of a removed brick open after bitrot detection"
@@ -64,6 +65,7 @@ EXCUSES = {
     BUSY_DISK: "reference/details/processes.md#managing-a-shared-process",
     FAILED_MOVE_CALL: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
     FAILED_LOOKUP: "reference/details/rare-faults.md#dispersed-volumes",
+    OUTDATED_LISTING: "reference/details/rare-faults.md#dispersed-volumes",
     IDLE_MOUNT: "reference/details/graph-changes.md#finding-open-files",
     limits.ADVISED_REPAIR: "operate/check.md#repair",
     limits.REBALANCE: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",

@@ -90,12 +90,9 @@ class Inspection:
     def _judge_snapshot(self, snapshot: Snapshot) -> None:
         if (promise := self._model.snapshots[snapshot.id]) is None:
             return
-        name = f"/snaps/{snapshot.name}/{snapshot.volume}"
+        volume = snapshot.volume
         with self._model.reader(snapshot.source, promise) as reader:
-            self._passes(
-                snapshot.volume,
-                lambda: reader.judge_mount(f"snapshot {snapshot.name}", name, promise.recording),
-            )
+            self._passes(volume, lambda: reader.judge_snapshot(snapshot.name, volume))
 
     # Check 2
 

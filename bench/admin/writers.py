@@ -100,6 +100,14 @@ class Writers(Workload):
         self._recordings.append(Recording([w.recorded_since(start) for w, start in pairs], []))
         return len(self._recordings) - 1
 
+    def changed_names(self, recording: int) -> set[str]:
+        """Return the names that only some states of a recording have."""
+        names = set[str]()
+        for history in self._recordings[recording].histories:
+            for before, after in itertools.pairwise(history):
+                names |= before.keys() ^ after.keys()
+        return names
+
     def retire(self) -> None:
         """Free the states that no recording needs. The writers must be paused."""
         self.start_recording()

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from bench.admin import events, failures, outcomes, precautions, trace
+from bench.admin import contents, events, failures, outcomes, precautions, trace
 from bench.admin.draws import bursts, coverage
 from bench.admin.draws.dice import Dice, Unfit
 from bench.admin.events import JUDGE, Event, Kind, gd2
@@ -253,6 +253,15 @@ def test_a_trace_is_cut_down_to_the_events_that_matter() -> None:
 def test_a_wrong_trace_is_refused_with_its_line(text: str) -> None:
     with pytest.raises(NotDone, match=r"line \d of the file|the file is empty"):
         trace.parse(text.splitlines(), "the file")
+
+
+def test_only_the_first_lookup_of_a_changed_name_is_excused_in_a_snapshot() -> None:
+    explains = contents.half_done(["a/new"]).explains
+    error = "gave 'Transport endpoint is not connected' before it was listed"
+    assert explains(f"'a/new' {error}")
+    assert not explains(f"'a/old' {error}")
+    assert not explains("'a/new' gave other bytes before it was listed")
+    assert not explains("'a/new' is missing")
 
 
 @pytest.mark.parametrize("place", sorted(set(failures.EXCUSES.values())))
