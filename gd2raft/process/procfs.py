@@ -134,13 +134,13 @@ def waits_for_disk(thread: int) -> bool:
     return _read(f"/proc/{thread}/stat", 128).rpartition(b") ")[2][:1] == b"D"
 
 
-def thread_names(pid: int) -> set[str]:
+def thread_names(pid: int) -> list[str]:
     with contextlib.suppress(OSError):
         names = (
             _read(f"/proc/{pid}/task/{each}/comm", 32) for each in os.listdir(f"/proc/{pid}/task")
         )
-        return {name.decode(errors="replace").strip() for name in names}
-    return set()
+        return [name.decode(errors="replace").strip() for name in names]
+    return []
 
 
 def sockets_of(pid: int) -> set[int]:

@@ -176,6 +176,11 @@ def node_of(pool: Pool, number: int) -> dict[str, Any]:
     return {"error": ""} | dict(node)
 
 
+QUICK_WATCH = (
+    "from gd2raft.features.bitrot import unsigned\nunsigned.LOOK_S, unsigned.GRACE_S = 1, 8"
+)
+
+
 def test_a_brick_keeps_storing_signatures_after_its_options_have_changed(
     make_pool: MakePool,
 ) -> None:
@@ -198,8 +203,7 @@ def test_a_brick_that_signs_nothing_is_reported_until_the_advice_is_followed(
 ) -> None:
     pool = make_pool(1)
     peer = pool[0]
-    quick = "from gd2raft.features.bitrot import unsigned\nunsigned.LOOK_S, unsigned.GRACE_S = 1, 8"
-    peer.altered(quick, after_imports=True)
+    peer.altered(QUICK_WATCH, after_imports=True)
     pool.start().made("v")
     mount, brick = pool.mount("v"), peer.brick_directory("v")
     for words in ("bitrot v enable", "bitrot v signing-time 1"):
@@ -225,6 +229,39 @@ def test_a_brick_that_signs_nothing_is_reported_until_the_advice_is_followed(
     signed_file(mount.path / "later", GOOD, {peer: brick / "later"})
     until(lambda: SIGNATURE in os.listxattr(brick / "new"), "the file is signed after all", 60)
     until(lambda: "BITROT_UNSIGNED" not in findings(peer), "the finding has ended")
+
+
+def test_the_advice_helps_a_brick_whose_lost_thread_is_hidden_by_its_neighbour(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1)
+    peer = pool[0]
+    peer.altered(QUICK_WATCH, after_imports=True)
+    pool.start()
+    peer.gd2_done("cluster", "set", "cluster.brick-multiplex", "on")
+    for name in ("v", "w"):
+        pool.made(name)
+    for name in ("v", "w"):
+        peer.gd2_done("volume", "bitrot", name, "enable")
+        peer.gd2_done("volume", "bitrot", name, "signing-time", "1")
+    (pid,) = {*pool.online("v").values(), *pool.online("w").values()}
+
+    def threads() -> int:
+        return procfs.thread_names(pid).count(THREAD)
+
+    until(lambda: threads() == 2, "both bricks have their threads")
+    mount = pool.mount("v")
+    (mount.path / "early").mkdir()
+    signed_file(mount.path / "early", GOOD, {peer: peer.brick_directory("v") / "early"})
+    peer.gd2_done("volume", "set", "v", "storage.reserve", "2")
+    until(lambda: threads() == 1, "GlusterFS stops one thread")
+    for number in range(12):  # Each of the signer's threads keeps one file open while it waits.
+        (mount.path / f"new{number}").write_bytes(GOOD)
+    found = until(lambda: findings(peer).get("BITROT_UNSIGNED"), "it is reported", 60)
+    peer.gd2_done(*found["command"].split()[1:])
+    until(lambda: threads() == 2, "the brick has its thread again")
+    assert signed_file(mount.path, GOOD, {peer: peer.brick_directory("v")})
+    assert pool.online("v").popitem()[1] == pid
 
 
 def test_a_punched_hole_makes_the_scrubber_reject_every_copy_until_one_is_chosen(

@@ -7,6 +7,7 @@ After every second change of a brick's options, the signer would therefore wait 
 from __future__ import annotations
 
 import asyncio
+import time
 
 import structlog
 
@@ -19,6 +20,7 @@ THREAD = "glfs_brssign"
 LOAD_S = 3.0
 """A brick may still be loading the volfile that starts or stops the thread."""
 EVERY_S = 30.0
+POLL_S = 0.2
 
 log = structlog.get_logger("bitrot")
 
@@ -45,6 +47,32 @@ async def _reconcile(context: FeatureContext) -> float | None:
         log.info("reloading a brick that has stopped storing signatures", volume=volume, brick=path)
         await context.reload_brick(volume, path)
     return LOAD_S if lacking - before else EVERY_S
+
+
+async def ensure_running(context: FeatureContext, volume: str, path: str) -> None:
+    """Leave a brick with its thread, even if it shares its process with other such threads.
+
+    Their names are equal, so only a reload tells whether this brick has one. Callers take turns.
+    """
+    if await _change_by_reload(context, volume, path) < 0:
+        await _change_by_reload(context, volume, path)
+
+
+async def _change_by_reload(context: FeatureContext, volume: str, path: str) -> int:
+    """Reload a brick, and return by how much the number of signing threads has grown."""
+    status = context.processes.status(path)
+    if not status.online:
+        return 0
+
+    async def count() -> int:
+        return (await asyncio.to_thread(procfs.thread_names, status.pid)).count(THREAD)
+
+    before = await count()
+    await context.reload_brick(volume, path)
+    deadline = time.monotonic() + LOAD_S
+    while (now := await count()) == before and time.monotonic() < deadline:
+        await asyncio.sleep(POLL_S)
+    return now - before
 
 
 CONTROLLER = Controller(name="bitrot signing", reconcile=_reconcile, watches_own_volumes=True)

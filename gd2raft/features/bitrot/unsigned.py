@@ -7,6 +7,7 @@ because a new one opens every file of the peer's bricks, which can take days.
 
 from __future__ import annotations
 
+import asyncio
 import math
 import signal
 import time
@@ -21,7 +22,7 @@ from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.pool import feature_levels
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.bitrot import new_files, records
+from gd2raft.features.bitrot import new_files, records, signing_thread
 from gd2raft.features.bitrot.commands.common import EXPIRY, is_on, option
 from gd2raft.features.bitrot.new_files import NewFile
 from gd2raft.features.bitrot.records import UNSIGNED, Unsigned
@@ -110,6 +111,7 @@ class Watch:
         self._context = context
         self._bricks: dict[Key, Progress] = {}
         self._killed_at = 0.0
+        self._reloading = asyncio.Lock()
 
     async def reconcile(self, key: Key) -> float | None:
         context = self._context
@@ -125,6 +127,8 @@ class Watch:
         if stored is not None and stored.starts != volume.starts:
             self._restart_signer()
             await self._store(volume, brick, replace(stored, starts=volume.starts))
+            async with self._reloading:
+                await signing_thread.ensure_running(context, volume.name, brick.path)
             return LOOK_S
         try:
             found = await self._examine(key, volume, brick, stored)
