@@ -1,14 +1,16 @@
-"""Removes a link file, which only points to the set that has the data. A lookup can create it again."""
+"""Removes and redirects link files, which only point to the set that has the data."""
 
 from __future__ import annotations
 
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.migration.connection import BrickSet, VolumeConnection
-from gd2raft.migration.copies import Name, is_link
+from gd2raft.migration.copies import Copies, Name, is_link
 from gd2raft.migration.waiting_clients import WaitingClients
 from gd2raft.sunrpc.brick_access import Lock
+from gd2raft.sunrpc.brick_files import BrickFiles
 
 LOCK_S = 1.0
+REDIRECT_S = 1.0
 RENAME_DOMAIN = "dht.entry.sync"
 
 
@@ -17,7 +19,8 @@ def remove(
 ) -> None:
     """Remove the link file from the set `holder`. Raise Postponed if the name is busy.
 
-    A link file that contains data stays, unless it is an unfinished copy of the gfid `copy_of`.
+    A lookup can create it again. A link file that contains data stays, unless it is an unfinished
+    copy of the gfid `copy_of`.
     """
     locks = [
         # A rename creates and needs link files. It locks the name on the set that it hashes to.
@@ -40,3 +43,21 @@ def remove(
                 return
             bricks.append(brick)
         volume.gather(brick.remove_link_file(*name) for brick in bricks)
+
+
+def redirect(volume: VolumeConnection, source: Copies, target: Copies) -> None:
+    """Make the link files on the other sets point to the target, as far as their bricks answer.
+
+    A lookup replaces an outdated link file, but not one with several names. It deletes one name and
+    links it again to the same inode, so every new client would repeat that.
+    """
+
+    async def on_brick(brick: BrickFiles) -> None:
+        status = await brick.status(source.gfid)
+        if status and is_link(status) and status.values.get(LINK_TO) == source.address:
+            await brick.set_attributes(source.gfid, {LINK_TO: target.address})
+
+    others = [each for each in volume.sets if each not in (source.set, target.set)]
+    if bricks := [brick for each in others for brick in each.bricks]:
+        if any(volume.attempt(map(on_brick, bricks), REDIRECT_S)):
+            volume.may_hold_locks = True  # A new connection withdraws an unanswered request.

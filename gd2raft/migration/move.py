@@ -36,7 +36,7 @@ from gd2raft.brick.marks import EC_VERSION, LINK_TO
 from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.durable_files import write_durably
-from gd2raft.migration import contents, holes, posix_locks
+from gd2raft.migration import contents, holes, link_files, posix_locks
 from gd2raft.migration.connection import BrickSet, InUse, Postponed, VolumeConnection
 from gd2raft.migration.copies import LINK_MODE, Copies, Name, file_size, is_flagged, is_link
 from gd2raft.migration.local_copy import LocalCopy
@@ -271,6 +271,8 @@ class Move(contextlib.ExitStack):
         with self._emptying_source():
             self.unlink(names)
         self.target.file.remove_attribute(LINK_TO)
+        if len(names) > 1:
+            link_files.redirect(self.volume, self.source, self.target)
         self.journal.unlink()
 
     @contextlib.contextmanager

@@ -17,6 +17,7 @@ from kit.rebalance import JOB_S, data_files, job_of, over
 from kit.volfile import volfile
 from kit.waiting import until
 
+from gd2raft.brick.marks import LINK_TO
 from gd2raft.brick.name_hash import hash_of
 from gd2raft.migration import layouts
 
@@ -194,6 +195,26 @@ def test_our_mover_keeps_every_property_of_every_kind_of_file(pool, shape):
     assert os.getxattr(peer.brick_directory("new0") / "top", "system.posix_acl_default") == ACL
     assert (peer.brick_directory("new0") / "top/sparse").stat().st_blocks * 512 < 256 << 10
     assert not (peer.directory / "log/v-rebalance.log").exists()
+
+
+def test_no_link_file_of_a_hard_link_points_to_the_set_that_it_has_left(pool):
+    old, peer = started(pool, 2, CAREFUL, replica=2), pool[0]
+    root, names = pool.mount("v").path, [f"name{number}" for number in range(40)]
+    (root / "file").write_text("data")
+    new = [peer.brick(f"b{number}") for number in range(2, 6)]
+    peer.must("POST", "/v1/volumes/v/expand", {"bricks": new, "force": True})
+    peer.gd2_done("volume", "rebalance", "v", "fix-layout", "start")
+    over(peer, "v", "rebalance")
+    root = pool.mount("v").path
+    for name in names:
+        os.link(root / "file", root / name)
+    peer.must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+    over(peer, "v", "remove-brick")
+    (other,) = (n for n in (2, 4) if not data_files(peer.brick_directory(f"b{n}")))
+    links = peer.brick_directory(f"b{other}").glob("name*")
+    assert {os.getxattr(link, LINK_TO) for link in links} == {
+        b"v-replicate-%d\0" % (3 - other // 2)
+    }
 
 
 @contextlib.contextmanager

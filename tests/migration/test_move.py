@@ -338,6 +338,15 @@ def test_a_hard_link_that_is_made_after_the_last_check_moves_too(volume):
     assert not volume.source.inodes(gfid)
 
 
+def test_the_link_file_of_a_hard_link_on_a_third_set_follows_the_file(tmp_path, monkeypatch):
+    volume = MemoryVolume(tmp_path, monkeypatch, sets=3)
+    gfid = volume.add_file(FILE, NAME, SECOND_NAME)
+    third = volume.sets[2]
+    third.put(gfid, Inode(LINK_MODE, values={LINK_TO: volume.source.address}), SECOND_NAME)
+    run(volume, gfid)
+    assert third.get(SECOND_NAME) == Inode(LINK_MODE, values={LINK_TO: volume.target.address})
+
+
 def test_a_late_hard_link_is_synced_on_the_target_before_it_leaves_the_source(volume):
     gfid = volume.add_file(FILE, NAME)
     were_synced = []
