@@ -202,7 +202,7 @@ class Administrator:
             can_mount = state.servers_of(record).isdisjoint(self.servers.without_daemon)
             mounted = is_started(record) and (can_mount or bool(contents.mount))
             contents.has_signatures |= BITROT in record.options
-            contents.had_empty_brick |= bool(unfilled(state.view, record.name))
+            has_empty_brick = bool(unfilled(state.view, record.name))
             busy = False
             are_moving = bool(state.running_job(record))
             lacks_brick = precautions.lacks_a_brick(state, record, self.servers.without_power)
@@ -214,7 +214,7 @@ class Administrator:
                     mode = min(mode, Mode.NO_OPEN_FILES)
                 mounted &= not precautions.needs_unmount(event, record)
                 contents.has_signatures |= is_named and event.is_one_of("volume bitrot")
-                contents.had_empty_brick |= is_named and event.is_one_of(*_EMPTYING)
+                has_empty_brick |= is_named and event.is_one_of(*_EMPTYING)
                 busy |= is_named or event.kind is Kind.POWER_LOSS
                 are_moving |= is_named and event.is_one_of(*precautions.MIGRATIONS, having="start")
                 lacks_brick |= is_named and event.is_one_of("volume isolate-brick", "volume tls")
@@ -222,6 +222,8 @@ class Administrator:
                 mode = Mode.PAUSED
             contents.set_mode(mode, mounted=mounted, busy=busy)
             contents.expect_moves(are_moving)
+            if has_empty_brick:
+                contents.expect_empty_brick()
             if lacks_brick:
                 contents.expect_offline_brick()
 

@@ -147,6 +147,11 @@ class Contents(Cell):
         elif self.kind.redundant:
             self.limits.append(limits.surplus_link(self.workload.linked_paths))
 
+    def expect_empty_brick(self) -> None:
+        self.had_empty_brick = True
+        if self.kind.data_bricks and limits.DISPERSED_TIME not in self.limits:
+            self.limits.append(limits.DISPERSED_TIME)
+
     def unblock_heal(self) -> None:
         """Run `touch -r` on the files whose fragments disagree about their times."""
         self.limits.append(limits.DISPERSED_TIME)
@@ -169,14 +174,13 @@ class Contents(Cell):
             return self.inherited
         recording = self.workload.record_since(self._mark)
         rules = tuple(self.limits)
-        lacked_fragments = self.had_empty_brick or limits.DISPERSED_TIME in self.limits
         return Promise(
             self.workload,
             recording,
             rules,
             self.damaged,
             self._times_can_differ,
-            had_outdated_fragments=bool(self.kind.data_bricks) and lacked_fragments,
+            had_outdated_fragments=limits.DISPERSED_TIME in rules,
         )
 
     # Judging

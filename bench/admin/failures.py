@@ -75,15 +75,23 @@ EXCUSES = {
 """The place in the manual for each fault that may be excused. A rule applies for one burst."""
 
 
-def known_crash(log: str) -> str | None:
-    r"""Return the known fault that explains the last crash in a log of GlusterFS.
+def known_crashes(log: str, count: int) -> list[str]:
+    r"""Return the known faults behind the last crashes in a log, or nothing if one is unknown.
 
-    >>> crash = "pending frames:\nop(LOOKUP)\n/libc.so.6(+0x1)\n/bitrot-stub.so(+0x2)\n---------"
-    >>> known_crash(f"option bitrot using set value on\n{crash}") == ENABLE_CRASH
-    True
-    >>> known_crash("option bitrot using set value on\n" + "later\n" * 3 + crash)
+    >>> crash = "pending frames:\nop(LOOKUP)\n/libc.so.6(+0x1)\n/bitrot-stub.so(+0x2)\n---------\n"
+    >>> known = f"option bitrot using set value on\n{crash}"
+    >>> known_crashes(crash + known, 1) == [ENABLE_CRASH], known_crashes(crash + known, 2)
+    (True, [])
+    >>> known_crashes("option bitrot using set value on\n" + "later\n" * 3 + crash, 1)
+    []
     """
-    before, _, report = log.rpartition("pending frames:")
-    last_lines = before.splitlines()[-_LINES_BEFORE_CRASH:]
-    text = "\n".join([*last_lines, report.partition("---------")[0]])
-    return next((reason for reason, form in _KNOWN_CRASHES.items() if form.search(text)), None)
+    reasons: list[str] = []
+    while len(reasons) < count:
+        log, _, report = log.rpartition("pending frames:")
+        last_lines = log.splitlines()[-_LINES_BEFORE_CRASH:]
+        text = "\n".join([*last_lines, report.partition("---------")[0]])
+        matching = [reason for reason, form in _KNOWN_CRASHES.items() if form.search(text)]
+        if not matching:
+            return []
+        reasons.append(matching[0])
+    return reasons

@@ -46,6 +46,7 @@ LATE_REFUSALS = re.compile(
     r"user\.protect-open-files"  # The writers open files at any moment.
     r"|step: brick\.online"  # A dry run runs no step, and this one waits for self-heal.
     r"|step: brick\.isolate"  # This one asks the other bricks whether they can spare it.
+    r"|step: brick\.compare"  # This one reads a returning brick, which can take an hour.
     r"|still holds|still has"  # `remove-brick commit` inspects the bricks only when it runs.
 )
 BROKEN = re.compile(r"Traceback|unknown query parameter|internal error", re.IGNORECASE)

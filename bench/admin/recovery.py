@@ -32,7 +32,7 @@ CRASHED = "PROCESS_CRASHED"
 NOT_FREED = "SPACE_NOT_FREED"
 UNSIGNED = "BITROT_UNSIGNED"
 SIGNER_RESTARTS, SIGNING_GRACE_S = 3, 60.0
-_ONE_CRASH = re.compile(r"(peer\d+)\S* has crashed once.*; see (/\S+)$")
+_CRASHES = re.compile(r"(peer\d+)\S* has crashed (?:once|(\d+) times).*; see (/\S+)$")
 HEAL_OPTIONS = ("cluster.self-heal-daemon", "cluster.disperse-self-heal-daemon")
 
 
@@ -115,12 +115,14 @@ class Recovery:
                 self._restart_signer(contents.record)
 
     def _judge_crash(self, finding: Json) -> None:
-        """Excuse a single crash whose backtrace is that of a known fault."""
+        """Excuse crashes if each one has the backtrace of a known fault."""
         what = finding["what"]
-        if self._administrator.has_used_bitrot and (found := _ONE_CRASH.search(what)):
-            log = self._servers.hosts[server_index(found[1])].path(found[2])
-            if reason := failures.known_crash(log.read_text(errors="replace")):
+        if self._administrator.has_used_bitrot and (found := _CRASHES.search(what)):
+            log = self._servers.hosts[server_index(found[1])].path(found[3])
+            reasons = failures.known_crashes(log.read_text(errors="replace"), int(found[2] or 1))
+            for reason in reasons:
                 self._administrator.model.excuse(reason, what)
+            if reasons:
                 return
         self._administrator.report(Failure(Check.HEALTH, f"{CRASHED}: {what}"))
 

@@ -23,7 +23,7 @@ LINK_FILE = stat.S_IFREG | stat.S_ISVTX
 """The mode of an empty file with which the distribute layer points to another set."""
 MOVING = stat.S_ISGID | stat.S_ISVTX
 """The bits with which a migration flags its source."""
-WRITE_TIME = slice(33, 41)
+WRITE_TIME = slice(25, 33)
 """The seconds of the last write in `Copy.times`."""
 
 

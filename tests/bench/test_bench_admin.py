@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import re
+import struct
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -20,6 +21,7 @@ from bench.admin.state import State
 from bench.admin.trace import Trace
 from bench.admin.writers import Mode, Writers
 from bench.common.report import DOCS
+from bench.integrity import bricks
 from bench.integrity.volume_types import TYPES
 from bench.rig.sides import NotDone
 from gd2cli.main import command
@@ -253,6 +255,15 @@ def test_a_trace_is_cut_down_to_the_events_that_matter() -> None:
 def test_a_wrong_trace_is_refused_with_its_line(text: str) -> None:
     with pytest.raises(NotDone, match=r"line \d of the file|the file is empty"):
         trace.parse(text.splitlines(), "the file")
+
+
+def test_copies_whose_times_differ_by_whole_seconds_are_found() -> None:
+    def brick(written_s: int) -> bricks.Brick:
+        times = b"\1" + struct.pack(">7Q", 0, 99, 1, written_s, 0, written_s, 0)
+        return bricks.Brick("", {"f": bricks.Copy(None, "", None, times)}, {}, set())
+
+    assert bricks.with_split_times([brick(5), brick(6)]) == {"f"}
+    assert not bricks.with_split_times([brick(5), brick(5)])
 
 
 def test_only_the_first_lookup_of_a_changed_name_is_excused_in_a_snapshot() -> None:
