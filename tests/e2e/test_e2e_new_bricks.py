@@ -7,12 +7,21 @@ from pathlib import Path
 
 import pytest
 from kit.backups import findings
-from kit.new_bricks import IMAGE, SHAPES, SHARDS, lose_race, make_sharded, shards_on
+from kit.new_bricks import (
+    IMAGE,
+    SHAPES,
+    SHARDS,
+    lose_race,
+    make_directories,
+    make_sharded,
+    shards_on,
+)
 from kit.pool import MakePool, Pool
 from kit.traffic import writing
 from kit.waiting import until
 from shapes_kit import shaped
 
+from gd2raft.brick.marks import EC_VERSION
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.healing import new_replicas
 
@@ -29,6 +38,14 @@ from gd2raft.steps import brick_redundant
 async def never(*arguments): return set()
 new_brick_comparison.Comparer._ready_bricks = never
 brick_redundant.COMPARISON_S = 1.0
+"""
+LATE_COMPARISON = """
+import os
+from gd2raft.features.check.new_brick_comparison import Comparer
+ready = Comparer._ready_bricks
+async def when_allowed(*arguments):
+    return await ready(*arguments) if os.path.exists({allowed!r}) else set()
+Comparer._ready_bricks = when_allowed
 """
 COMPARISON_HELPED = "that the new brick had not received"
 
@@ -233,3 +250,26 @@ def test_the_mount_that_heals_names_is_harmless_if_it_reaches_only_the_empty_bri
     peer.gd2_done("volume", "heal", "v", "enable")
     peer.gd2_done("volume", "heal", "v", "--wait")
     assert set(os.listdir(pool.mount("v").path / "d")) == names
+
+
+def test_the_comparison_finds_a_dispersed_directory_that_has_no_version(
+    make_pool: MakePool, tmp_path: Path
+) -> None:
+    """An interrupted heal can leave that. The directory then seems empty without another brick."""
+    allowed = tmp_path / "allowed"
+    pool = started(make_pool, LATE_COMPARISON.format(allowed=str(allowed)))
+    make_directories(pool, "v", "disperse")
+    old, new = pool[0].brick_directory("v") / "d0", pool[1].brick_directory("new") / "d0"
+    until(lambda: any(os.getxattr(old, EC_VERSION)), "the client has recorded the version")
+    replace(pool, "v", 1, "v", "new")
+
+    def is_healed() -> bool:
+        is_idle = pool[0].gd2_done("volume", "heal", "v", "info").out.count("entries: 0") == 3
+        return is_idle and (new / "file").exists()
+
+    until(is_healed, "self-heal has finished", 100, every=1.0)
+    os.removexattr(new, EC_VERSION)
+    allowed.touch()
+    heal(pool, "v")
+    assert os.getxattr(new, EC_VERSION) == os.getxattr(old, EC_VERSION)
+    assert read_without_first_brick(pool, "v", "d0/file") == b"d0"

@@ -71,6 +71,14 @@ def is_unlistable(shape: SetShape, versions: Mapping[int, str]) -> bool:
     return is_known and outvoted(versions, shape.fragments) is None
 
 
+def outdated_directories(shape: SetShape, file: File) -> frozenset[int]:
+    """Return the bricks of a disperse set whose directory clients ignore because of its version."""
+    versions = {position: look.directory_version for position, look in file.copies.items()}
+    if not all(versions.values()):
+        return frozenset()
+    return outvoted(versions, shape.fragments) or frozenset()
+
+
 def is_listed(file: File) -> bool:
     return any(look.indexed for look in file.copies.values())
 

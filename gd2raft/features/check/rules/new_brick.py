@@ -68,7 +68,8 @@ def _judge_copies(found: SetEvidence, file: File, own: int, others: set[int]) ->
     if outdated.issuperset(file.copies):  # Self-heal has no source.
         return State.DISPUTED
     sources = {position: file.entries[position] for position in sorted(others - outdated)}
-    if own in outdated and own in file.named:
+    is_outdated = own in outdated or own in marks.outdated_directories(shape, file)
+    if is_outdated and own in file.named:
         return State.HEALING if marks.is_listed(file) else _action(file, own, sources, "index")
     if own in file.named and _are_alike(shape, sources | {own: file.entries[own]}):
         return State.EQUAL
