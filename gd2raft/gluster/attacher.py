@@ -27,6 +27,7 @@ class Attacher:
     """Implements the process package's Attacher. `directory` holds volfiles while they are read.
 
     `before_heal_detach` receives the name of a volume and the self-heal daemon that it leaves.
+    `before_brick_detach` is awaited before a brick leaves its process.
     """
 
     def __init__(
@@ -36,7 +37,9 @@ class Attacher:
         server: Callable[[], SunRpcServer | None],
         directory: Path,
         before_heal_detach: Callable[[str, BrickOpClient], Awaitable[None]],
+        before_brick_detach: Callable[[], Awaitable[None]],
     ) -> None:
+        self._before_brick_detach = before_brick_detach
         self._before_heal_detach = before_heal_detach
         self._server = server
         self._names = names
@@ -74,6 +77,7 @@ class Attacher:
     async def detach(self, line: CommandLine) -> None:
         client = _client(line)
         if line.brick_name:
+            await self._before_brick_detach()
             await _succeeds(client.terminate(self._names.name_of(line.brick_name)))
             return
         await self._before_heal_detach(line.volfile_id.removeprefix("shd/"), client)

@@ -50,6 +50,8 @@ QUOTA_RETRIES_S = 10.0
 holds the clients' calls up for five seconds at a time."""
 FETCH_S = 2.0
 CLIENTS_POLL_S = 0.2
+SIGNER_KEY = "gluster/bitd"
+SIGNER_S = 3.0
 
 log = structlog.get_logger("gluster")
 
@@ -134,6 +136,7 @@ class Reconciler(Worker):
                 lambda: self.server,
                 volfiles,
                 self._before_heal_detach,
+                self._before_brick_detach,
             )
         )
         self.started_volumes = self._desired.started
@@ -271,6 +274,10 @@ class Reconciler(Worker):
         volume = self._membership.view().volume(name)
         if volume is not None and volume.state is not model.VolumeState.STARTED:
             await heal_detach.until_disconnected(volume, self._membership.peer_id, daemon)
+
+    async def _before_brick_detach(self) -> None:
+        """A shared process can crash if the bitrot signer exits while a brick is being detached."""
+        await self._processes.settled([SIGNER_KEY], SIGNER_S)
 
     def _resume_started(self) -> None:
         """Undo manual stops after `volume start`, for the volume's bricks and for all services."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
@@ -288,3 +289,28 @@ def test_a_punched_hole_makes_the_scrubber_reject_every_copy_until_one_is_chosen
         "volume", "repair", "v1", f"/{name}", "--source", pool[0].brick("v1"), "--wait"
     )
     assert (pool.mount("v1").path / name).read_bytes() == bytes(2) + GOOD[2:]
+
+
+def test_a_brick_leaves_its_shared_process_only_after_the_old_signer_has_exited(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1)
+    peer = pool[0]
+    patient = "from gd2raft.gluster import reconciler; reconciler.SIGNER_S = 20"
+    peer.altered(patient, after_imports=True)
+    pool.start()
+    peer.gd2_done("cluster", "set", "cluster.brick-multiplex", "on")
+    for name in ("w", "v"):
+        pool.made(name)
+    peer.gd2_done("volume", "bitrot", "v", "enable")
+    (signer,) = until(lambda: daemons(peer, "bitd"), "the signer runs")
+    (log,) = peer.directory.glob("log/bricks/*.log")
+    peer.kill_process(signer, signal.SIGSTOP)
+    with ThreadPoolExecutor(1) as thread:
+        stopped = thread.submit(peer.must, "POST", "/v1/volumes/v/stop")
+        until(lambda: peer.volumes()["v"]["state"] == "Stopped", "the stop is committed")
+        pause(0.5)
+        assert "cleanup changelog rpc connection" not in log.read_text()
+        peer.kill_process(signer, signal.SIGCONT)
+        stopped.result()
+    assert "cleanup changelog rpc connection" in log.read_text()
