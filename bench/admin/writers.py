@@ -22,7 +22,7 @@ from bench.integrity.workload import Recording, Workload, Workloads
 
 BUSY_S, IDLE_S = 0.15, 1.5
 SET_TIMES_BEFORE_S = 16 * 10**8
-"""The writers set only earlier times. A later one is that of a write, which nobody has promised."""
+"""The writers set only earlier times, and only on files. Nobody has promised any other time."""
 FIXTURES = ("mixed/setuid", "mixed/a/setuid", "mixed/untouched")
 LARGE_FILES = ("mixed/large", "mixed/sparse")
 
@@ -62,7 +62,8 @@ class Writers(Workload):
                 crowd[path] = None if stat.S_ISDIR(entry.mode) else entry.content
                 continue
             was_set = entry.mtime_s is not None and entry.mtime_s <= SET_TIMES_BEFORE_S
-            changes.tree[path] = entry if was_set else entry._replace(mtime_s=None)
+            is_promised = was_set and not stat.S_ISDIR(entry.mode)
+            changes.tree[path] = entry if is_promised else entry._replace(mtime_s=None)
             if names[entry.inode] > 1:
                 changes.linked.add(entry.inode)
         self._crowd = Crowd(crowd)
