@@ -48,7 +48,9 @@ BUSY_DISK = "a shared process keeps the files of a removed brick open after bitr
 HOLDS_DISK = re.compile(r"target is busy\.\s+\(the brick process (\d+) still has its files open")
 SIGNER_CRASH = "a process can crash if a brick stops while the bitrot signer connects to it"
 ENABLE_CRASH = "a brick can crash if a lookup arrives just as bitrot detection is enabled"
+DETACH_CRASH = "a shared process can crash when it detaches a brick that has a bitrot signer"
 _KNOWN_CRASHES = {
+    DETACH_CRASH: re.compile(r"libc\.so.*\n(\S*/changelog\.so.*\n)+\S*\(xlator_notify\+"),
     SIGNER_CRASH: re.compile(r"gf_changelog_reborp_rpcsvc_notify|rpcsvc_get_program_vector_sizer"),
     ENABLE_CRASH: re.compile(
         r"option bitrot using set value on.*op\(LOOKUP\).*libc\.so\S+\s+\S*/bitrot-stub\.so", re.S
@@ -62,6 +64,7 @@ EXCUSES = {
     HALF_DONE: "reference/details/rare-faults.md#quota-snapshots-and-a-second-site",
     SIGNER_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
     ENABLE_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
+    DETACH_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
     BUSY_DISK: "reference/details/processes.md#managing-a-shared-process",
     FAILED_MOVE_CALL: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
     FAILED_LOOKUP: "reference/details/rare-faults.md#dispersed-volumes",
