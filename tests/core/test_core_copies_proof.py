@@ -27,6 +27,7 @@ from copies_kit import (
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import SetShape
+from gd2raft.features.check.damaged_bricks import SPREADING_KINDS
 from gd2raft.features.check.rules.contents import Vote
 from gd2raft.features.check.rules.data import CONTRADICTED, SPREAD, UNVERIFIED, unproven
 from gd2raft.features.check.rules.gate.losses import NEWER, NO_ROOM, SHORTER, ZEROS
@@ -114,6 +115,15 @@ def test_a_short_fragment_does_not_replace_a_bad_one_as_a_witness() -> None:
     a, b, c, *rest = sound(EC42)
     bricks = [a.but(marked_bad=True), b.but(data=b""), c.but(data=flipped(c.data)), *rest]
     assert not judged(EC42, bricks, 3).actions
+
+
+@pytest.mark.parametrize("shape", [EC21, EC42])
+def test_a_fragment_that_contradicts_its_signature_is_damage_that_can_spread(shape) -> None:
+    """Its bytes are not compared with the others, but self-heal would still read them."""
+    first, *others = (copy.but(signed=copy.data) for copy in sound(shape))
+    (verdict,) = judged(shape, [first.but(data=flipped(first.data)), *others]).verdicts
+    assert (verdict.kind, verdict.bad) == ("fragment", (0,))
+    assert verdict.kind in SPREADING_KINDS
 
 
 def test_signatures_expose_a_wrong_fragment_among_too_few() -> None:

@@ -349,6 +349,9 @@ def _problem(found: SetEvidence, file: File, bad: Collection[int], doubt: str = 
     elif not file.is_regular:
         kind = "contents"
         detail = "the link has different targets"
+    elif shape.is_dispersed and not sizes_differ and not _unsigned(found, file).isdisjoint(bad):
+        kind = "fragment"
+        detail = "the contents do not match their bitrot signature"
     elif sizes_differ or not file.contents or not file.contents.ranges:
         kind = "size"
         detail = "the copies have different sizes"
