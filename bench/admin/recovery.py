@@ -236,7 +236,8 @@ class Recovery:
     def type(self, arguments: list[str]) -> Done:
         self._administrator.say("health advises:")
         found = self._administrator.perform([Event(Kind.COMMAND, tuple(arguments))])
-        if not found:
+        # Without the advised `--wait`, nobody has seen the outcome, so it may be typed again.
+        if not found or ("--wait" in arguments and "--wait" not in found[0].event.words):
             return subprocess.CompletedProcess(arguments, 1, "", "")
         if arguments[:2] == ["volume", "repair"] and arguments[3:] == ["--wait"]:
             self._repair_as_printed(arguments[2])
