@@ -215,6 +215,9 @@ class Administrator:
                 mounted &= not precautions.needs_unmount(event, record)
                 contents.has_signatures |= is_named and event.is_one_of("volume bitrot")
                 has_empty_brick |= is_named and event.is_one_of(*_EMPTYING)
+                contents.lost_quota |= is_named and event.is_one_of(
+                    "volume quota", having="disable"
+                )
                 busy |= is_named or event.kind is Kind.POWER_LOSS
                 are_moving |= is_named and event.is_one_of(*precautions.MIGRATIONS, having="start")
                 lacks_brick |= is_named and event.is_one_of("volume isolate-brick", "volume tls")

@@ -21,6 +21,7 @@ from gd2raft.core import model
 
 _DAMAGED_FILE = re.compile(r"'top-\d+/file' (has other contents|gave other bytes before it .*)$")
 _MOVE_CALL = re.compile(r"(rename|link) (?!.*endpoint is not connected)")
+_QUOTA_RENAME = re.compile(r"rename .*: Invalid argument$", re.DOTALL)
 _NOT_FOUND = ": No such file or directory"
 SNAPSHOT_DAMAGE = limits.Limit(failures.DAMAGED_SNAPSHOT, _DAMAGED_FILE.match)
 
@@ -67,6 +68,7 @@ class Contents(Cell):
         self.damaged = False
         self.had_moves = False
         self.had_empty_brick = False
+        self.lost_quota = False
         self.has_signatures = False
         self._must_reconnect = False
         self._times_can_differ = False
@@ -128,6 +130,7 @@ class Contents(Cell):
         self.limits = []
         self.had_moves = False
         self.had_empty_brick = False
+        self.lost_quota = False
 
     def expect_moves(self, are_moving: bool) -> None:
         if not self.has_writers:
@@ -203,6 +206,8 @@ class Contents(Cell):
                 self.limits_met[failures.FAILED_MOVE_CALL] = error
             elif self._may_miss_names() and error.endswith(_NOT_FOUND):
                 self.limits_met[failures.FAILED_LOOKUP] = error
+            elif self.lost_quota and _QUOTA_RENAME.match(error):
+                self.limits_met[failures.QUOTA_RENAME] = error
             else:
                 faults.append(error)
         if faults:
