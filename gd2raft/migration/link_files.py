@@ -58,6 +58,6 @@ def redirect(volume: VolumeConnection, source: Copies, target: Copies) -> None:
             await brick.set_attributes(source.gfid, {LINK_TO: target.address})
 
     others = [each for each in volume.sets if each not in (source.set, target.set)]
-    if bricks := [brick for each in others for brick in each.bricks]:
-        if any(volume.attempt(map(on_brick, bricks), REDIRECT_S)):
-            volume.may_hold_locks = True  # A new connection withdraws an unanswered request.
+    calls = [on_brick(brick) for each in others for brick in each.bricks]
+    if any(volume.attempt(calls, REDIRECT_S)):
+        volume.may_hold_locks = True  # A new connection withdraws an unanswered request.

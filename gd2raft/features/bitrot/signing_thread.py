@@ -70,7 +70,7 @@ async def _change_by_reload(context: FeatureContext, volume: str, path: str) -> 
     before = await count()
     await context.reload_brick(volume, path)
     deadline = time.monotonic() + LOAD_S
-    while (now := await count()) == before and time.monotonic() < deadline:
+    while (now := await count()) == before and time.monotonic() < deadline:  # noqa: ASYNC110
         await asyncio.sleep(POLL_S)
     return now - before
 
