@@ -22,6 +22,8 @@ class Counter:
         self.path = path
         path.write_bytes(b"%8d" % 0)
         self._first = path.open("r+b", buffering=0)
+        # A brick can miss a descriptor that has never been used.
+        os.fsync(self._first.fileno())
 
     def count(self, times: int) -> None:
         """Increment the number through the first and a new descriptor in turn."""
