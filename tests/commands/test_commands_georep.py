@@ -101,6 +101,13 @@ def test_an_older_brick_stands_in_for_a_replaced_one(pool: Pool) -> None:
     assert session(pool).stand_ins == (records.StandIn(new=new.id, older=older.id),)
 
 
+def test_an_older_brick_stands_in_for_a_refilled_one(pool: Pool) -> None:
+    accept(pool)
+    pool.do("volume-reset-brick-refill", volume="v1", peerid="node1", path="/b")
+    new, older = volume(pool).bricks()
+    assert session(pool).stand_ins == (records.StandIn(new=new.id, older=older.id),)
+
+
 def test_cancelling_a_failover_makes_the_primary_writable_again(pool: Pool) -> None:
     accept(pool)
     pool.do("georep-failover", volume="v1", entry=HOST)

@@ -171,7 +171,10 @@ def follow_restore(view: View, request: Any, plan: Plan) -> Plan:
 
 
 def _same(old: model.Brick | None, brick: model.Brick) -> bool:
-    return old is not None and (old.peer_id, old.path) == (brick.peer_id, brick.path)
+    """A refill keeps the brick's place, but begins a new epoch without its changelogs."""
+    if old is None:
+        return False
+    return (old.peer_id, old.path, old.epoch) == (brick.peer_id, brick.path, brick.epoch)
 
 
 AMEND: dict[str, Amend] = {
