@@ -22,6 +22,8 @@ HEALED_S = 3600.0
 STARTS_S = 60.0
 CLIENTS_S = 60.0
 LOOK_EVERY_S = 1.0
+QUOTA_RETRY_S = 10.0
+"""A brick repeats a request that the quota daemon has missed every five seconds."""
 
 
 def tls(session: Session, words: Parsed) -> None:
@@ -62,6 +64,10 @@ def change(session: Session, volume: str, wanted: str, bar: Bar, *, force: bool)
             return
         done, total = sum(b["tls"] == wanted for b in state["bricks"]), len(state["bricks"])
         bar.show(f"{done} of {total} bricks switched, waiting for self-heal", done / total)
+        if info.get("options", {}).get("features.quota") == "on":
+            # Each step restarts the quota daemon. A call that waits for it stays in the client's
+            # previous graph, which has only the bricks that the next step restarts.
+            time.sleep(QUOTA_RETRY_S)
         # Check clients first, because writes that bypass the switched bricks would never finish
         # healing.
         check_clients(session, volume, set() if force else users, wanted)
