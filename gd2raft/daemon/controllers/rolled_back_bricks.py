@@ -12,7 +12,7 @@ from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.plan import CommandError
 from gd2raft.core.pool.feature_levels import enabled
-from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes import brick_lists, suspect_copies
 from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.suspect_copies import Comparison, OldFiles, Suspect, Suspects
 from gd2raft.extension.controller import Controller
@@ -30,6 +30,9 @@ async def reconcile(context: FeatureContext) -> float | None:
     bricks, view = context.instance(Gate).bricks, context.view()
     before = suspect_copies.stored(view, context.peer_id)
     claims = view.brick_claims(context.peer_id)
+    # A restored pool can lack bricks that are added to it again.
+    if not bricks.has_forgotten and not brick_lists.restored_at(view):
+        bricks.keep_only({claim.brick for claim in claims.values()})
     old_files = _old_files(bricks, before, (claim.brick for claim in claims.values()))
     is_quiet = not before.bricks and old_files == before.old_files
     if is_quiet and not any(

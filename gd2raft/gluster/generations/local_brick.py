@@ -358,7 +358,8 @@ class LocalBrick:
 
     def _remember(self, memory: Memory) -> None:
         self._memory = memory
-        self._bricks.remember(self.brick.id, memory)
+        if self.brick.id in self._bricks.known:  # The brick can have left during a write.
+            self._bricks.remember(self.brick.id, memory)
 
     async def _on_disk(self, work: Callable[[], T]) -> T:
         return await DISKS.run(self.brick.path, work, timeout_s=DISK_S, budget=BRIEF)
@@ -375,6 +376,8 @@ class LocalBricks:
         self.known: dict[str, LocalBrick] = {}
         self.fingerprints_due = 0.0
         """Until this time, a change of a running brick gets no fingerprint."""
+        self.has_forgotten = False
+        """Whether `keep_only` has run. A brick can also leave while the daemon is stopped."""
         self._memory_thread = ThreadPoolExecutor(1, thread_name_prefix="stamp-memory")
 
     def charge_fingerprint(self, cost_s: float) -> None:
@@ -410,6 +413,7 @@ class LocalBricks:
     def keep_only(self, brick_ids: set[str]) -> None:
         """Forget the bricks that this peer no longer has."""
         self.known = {id: local for id, local in self.known.items() if id in brick_ids}
+        self.has_forgotten = True
         self._memory_thread.submit(stamp_file.forget_others, self.context.state_dir, brick_ids)
 
     def remember(self, brick_id: str, memory: Memory) -> None:
