@@ -14,6 +14,7 @@ from bench.admin.state import State, is_started, type_of
 from bench.admin.writers import Mode
 from bench.rig.pool import Done
 from gd2raft.core import model
+from gd2raft.core.volumes.new_copies import unfilled
 from gd2raft.core.volumes.stored_format import is_on
 
 OPEN_FILES = re.compile(r"a new graph|user\.protect-open-files")
@@ -77,6 +78,11 @@ def mode_during(event: Event, volume: model.Volume, state: State) -> Mode:
         return Mode.PAUSED
     is_careful = kind.redundant and volume.options.get("user.careful-migration") != "off"
     if event.is_one_of(*MIGRATIONS, having="start") and not is_careful:
+        return Mode.PAUSED
+    # See "Repairs and administration" among the rarer faults. Only quota holds a rename up.
+    is_filling = unfilled(state.view, volume.name) or any(peer.drain for peer in state.peers())
+    is_commit = event.is_one_of("volume remove-brick", having="commit")
+    if is_commit and is_filling and is_on(volume.options, "features.quota"):
         return Mode.PAUSED
     # See "Dispersed volumes" among the rarer faults.
     switches_marker = event.is_one_of("volume quota", "georep create", "georep delete")
