@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import enum
 import re
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from bench.integrity import limits
@@ -58,6 +59,8 @@ _KNOWN_CRASHES = {
     ),
 }
 _LINES_BEFORE_CRASH = 3
+STALE_NAME = "a brick remembers a file that was replaced while its directory was being listed"
+_MISSING_HANDLE = re.compile(r"open on gfid-handle \S+ \(path: /(.*?)\), flags", re.DOTALL)
 IDLE_MOUNT = "health reports open files for ten minutes after their bricks have gone"
 
 EXCUSES = {
@@ -71,6 +74,7 @@ EXCUSES = {
     FAILED_MOVE_CALL: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
     FAILED_LOOKUP: "reference/details/rare-faults.md#dispersed-volumes",
     OUTDATED_LISTING: "reference/details/rare-faults.md#dispersed-volumes",
+    STALE_NAME: "reference/details/rare-faults.md#file-operations",
     IDLE_MOUNT: "reference/details/graph-changes.md#finding-open-files",
     limits.ADVISED_REPAIR: "operate/check.md#repair",
     limits.REBALANCE: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",
@@ -100,3 +104,17 @@ def known_crashes(log: str, count: int) -> list[str]:
             return []
         reasons.append(matching[0])
     return reasons
+
+
+def are_stale_names(faults: Sequence[str], brick_logs: str) -> bool:
+    """Return whether a brick has tried to open a former file under each of the faults' names.
+
+    >>> log = "open on gfid-handle /b/.glusterfs/23/2d/232d (path: /d/f), flags: 0"
+    >>> are_stale_names(["'d/f' is missing"], log), are_stale_names(["'d/g' is missing"], log)
+    (True, False)
+    >>> are_stale_names(["'d/f' has other contents"], log)
+    False
+    """
+    symptoms = ("is missing", "cannot be read: No such file or directory")
+    paths = _MISSING_HANDLE.findall(brick_logs)
+    return {f"{path!r} {symptom}" for path in paths for symptom in symptoms}.issuperset(faults)

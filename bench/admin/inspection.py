@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from bench.admin import failures
 from bench.admin.administrator import Administrator
 from bench.admin.contents import Contents
 from bench.admin.failures import Check, Failure
@@ -19,6 +20,7 @@ from gd2raft.features.snapshot.records import Snapshot
 
 AGREEMENT_S = 60.0
 JUDGES_AT_ONCE = 2
+BRICK_LOGS = "log/gd2raft/bricks/*.log"
 TRACEBACK = "Traceback (most recent call last)"
 LOGS = (LOG, "log/gd2raft/*.log")
 """gsyncd's logs are in a directory below. It is GlusterFS's program, and ends with a traceback
@@ -33,6 +35,7 @@ class Inspection:
         self._report = administrator.report
         self._read_bytes: dict[Path, int] = {}
         self._judged_snapshots: set[tuple[str, int]] = set()
+        self._with_stale_names: list[Contents] = []
 
     def run(self) -> None:
         self.check_agreement()
@@ -47,6 +50,8 @@ class Inspection:
         with ThreadPoolExecutor(JUDGES_AT_ONCE) as threads:
             list(threads.map(self._judge_volume, self._model.to_judge()))
             list(threads.map(self._judge_snapshot, self._new_active_snapshots(state)))
+        while self._with_stale_names:
+            self._restart_and_judge(self._with_stale_names.pop())
         for text in self._administrator.kept_files.faults():
             self._report(Failure(Check.DATA, text))
 
@@ -62,14 +67,34 @@ class Inspection:
 
     def _judge_volume(self, contents: Contents) -> None:
         def judge() -> None:
-            found = contents.judge_files()
-            self._judge_secondaries(contents)
-            contents.continue_from(found)
+            try:
+                self._judge_files(contents)
+            except WrongBytes as error:
+                if not failures.are_stale_names(error.faults, self._brick_logs()):
+                    raise
+                self._model.excuse(failures.STALE_NAME, error.faults[0])
+                self._with_stale_names.append(contents)
 
         if contents.has_writers:
             self._passes(contents.volume, contents.judge_writers)
         if not self._passes(contents.volume, judge):
             contents.give_up()
+
+    def _restart_and_judge(self, contents: Contents) -> None:
+        """A restart is the manual's remedy for a stale name, so nothing may differ after it."""
+        self._administrator.type("volume stop", contents.volume, "force")
+        self._administrator.type("volume start", contents.volume)
+        if not self._passes(contents.volume, lambda: self._judge_files(contents)):
+            contents.give_up()
+
+    def _judge_files(self, contents: Contents) -> None:
+        found = contents.judge_files()
+        self._judge_secondaries(contents)
+        contents.continue_from(found)
+
+    def _brick_logs(self) -> str:
+        files = (file for host in self._servers.hosts for file in host.directory.glob(BRICK_LOGS))
+        return "".join(file.read_text(errors="surrogateescape") for file in files)
 
     def _judge_secondaries(self, contents: Contents) -> None:
         recording = contents.inherited.recording if contents.inherited else None
