@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.admin import failures, faults, outcomes, precautions
-from bench.admin.contents import Model
+from bench.admin.contents import Contents, Model
 from bench.admin.events import SECOND_SITE, Event, Kind, gd2, server_index
 from bench.admin.failures import Check, Failure
 from bench.admin.kept_files import KeptFiles
@@ -130,6 +130,9 @@ class Administrator:
             takes_brick = any(each.is_one_of(*precautions.TAKING_BRICKS) for each in group)
             if takes_brick and event.kind is Kind.POWER_LOSS:
                 raise Declined("the command beside it takes a brick away too")
+            exposed = self._volumes_on(event.at) if event.kind is Kind.POWER_LOSS else []
+            if any(contents.crashed_servers - {event.at} for contents in exposed):
+                raise Declined("a stopped volume has not healed since another power loss")
             return Planned(event, None)
         if event.kind is not Kind.COMMAND:
             if len(group) > 1:
@@ -151,6 +154,10 @@ class Administrator:
         if precautions.warns_of_outage(dry_run):
             raise Declined("it warns of an outage")
         return Planned(event, dry_run)
+
+    def _volumes_on(self, server: int) -> list[Contents]:
+        written = (each for each in self.model.volumes.values() if each.has_writers)
+        return [each for each in written if server in self.state.servers_of(each.record)]
 
     def _can_wait(self, event: Event, group: Sequence[Event]) -> bool:
         """Return False if `--wait` could wait for something that only a later event ends."""
@@ -258,6 +265,8 @@ class Administrator:
             self.servers.gd2("volume", "check", contents.volume, "--deep", "--wait", check=False)
         else:
             self.is_disturbed = True
+            for contents in self._volumes_on(event.at) if event.kind is Kind.POWER_LOSS else ():
+                contents.crashed_servers.add(event.at)
             faults.fail_server(self.servers, event)
         self.faults[event.kind.value] += 1
         return True

@@ -70,6 +70,8 @@ class Contents(Cell):
         self.had_empty_brick = False
         self.lost_quota = False
         self.has_signatures = False
+        self.crashed_servers: set[int] = set()
+        """Those that have lost power since the last judgement. A stopped volume cannot heal."""
         self._must_reconnect = False
         self._times_can_differ = False
         self._seed = seed
@@ -256,6 +258,7 @@ class Contents(Cell):
                 found[path] = found[path]._replace(mtime_s=None)
         self._start_generation(found)
         self.damaged = False
+        self.crashed_servers.clear()
         self.was_judged = True
 
 
