@@ -22,7 +22,8 @@ from gd2raft.core import model
 _DAMAGED_FILE = re.compile(r"'top-\d+/file' (has other contents|gave other bytes before it .*)$")
 _MOVE_CALL = re.compile(r"(rename|link) (?!.*endpoint is not connected)")
 _QUOTA_RENAME = re.compile(r"rename .*: Invalid argument$", re.DOTALL)
-_NOT_FOUND = ": No such file or directory"
+_NOT_FOUND = (": No such file or directory", ": Stale file handle")
+"""A brick gives the second error if it lacks the directory too."""
 SNAPSHOT_DAMAGE = limits.Limit(failures.DAMAGED_SNAPSHOT, _DAMAGED_FILE.match)
 
 
@@ -84,6 +85,11 @@ class Contents(Cell):
             self._times_can_differ = inherited.times_can_differ
 
     def follow(self, record: model.Volume) -> None:
+        """Notice the bricks that a drain has replaced, which can be full before the next look."""
+        places = {brick.index: (brick.peer_id, brick.path) for brick in self.record.bricks()}
+        for brick in record.bricks():
+            if places.get(brick.index) not in (None, (brick.peer_id, brick.path)):
+                self.expect_empty_brick()
         self.record = record
         self.kind = type_of(record)
 
