@@ -42,6 +42,7 @@ from gd2raft.daemon.registry import Registry, registry
 from gd2raft.extension.feature import Feature
 from gd2raft.features.check import records as checks
 from gd2raft.features.kept import records as kept
+from gd2raft.gluster.rebalance import results
 
 pytestmark = pytest.mark.fast
 THIRD = {"peerid": "node3", "path": "/b"}
@@ -183,6 +184,21 @@ def test_a_shrink_also_reads_the_other_sets_on_its_peers() -> None:
     do(pool, "volume-expand", volume="v", bricks=second)
     checked(pool, 0)
     assert refusal(pool, "remove-brick-start", volume="v", bricks=second).code == "copies-damaged"
+
+
+def test_a_shrink_with_files_left_does_not_spread_to_the_peers_of_a_damaged_set() -> None:
+    pool = started(6, replica=2)
+    checked(pool, 2)
+    do(pool, "remove-brick-start", volume="v", bricks=["node1:/b", "node2:/b"])
+    job = jobs.of_volume(pool.view(), volume(pool, "v"))
+    pool.store(jobs.job_key(job.id), replace(job, preparing=False))
+    files_left = jobs.Progress(status=jobs.Status.COMPLETED, failures=1)
+    for is_handed_over in (False, True):
+        for peer in job.peers:
+            pool.commit(results.commit_of(pool.view(), job.id, peer, files_left))
+        job = jobs.find(pool.view(), job.id)
+        assert (job.widened, job.handed_over) == (True, is_handed_over)
+        assert job.peers == tuple(map(peer_id, (1, 2, 5, 6)))
 
 
 def test_the_preview_says_that_a_clone_loses_its_files_and_its_source_does_not() -> None:

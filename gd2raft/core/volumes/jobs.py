@@ -102,6 +102,7 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     That process moves every misplaced file, also between the sets that a shrink keeps. Before the
     hand-over, a shrink is therefore `widened`: our mover runs again, on all sets and their peers.
+    It gains no peer that has a brick in a set with known damage.
     """
 
     id: str

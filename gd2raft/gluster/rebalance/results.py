@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import free_space, jobs, known_damage
 from gd2raft.core.volumes.jobs import Job, Kind, Progress, Status
 
 
@@ -43,7 +43,21 @@ def _next_stage(view: model.View, job: Job, status: Status) -> Job:
     volume = view.volume(job.volume)
     may_widen = job.kind is Kind.REMOVE_BRICK and status is Status.COMPLETED and not job.widened
     if volume and may_widen and feature_levels.enabled(view, "widened-shrinks"):
-        peers = tuple(dict.fromkeys((*job.peers, *volume.peer_ids())))
+        peers = tuple(dict.fromkeys((*job.peers, *_peers_without_damage(view, volume))))
         return replace(job, widened=True, peers=peers)
     # The second preparation changes no layout. It looks for files that the process would harm.
     return replace(job, careful=False, handed_over=True, preparing=True)
+
+
+def _peers_without_damage(view: model.View, volume: model.Volume) -> list[str]:
+    """Return the peers that have no brick in a set with known damage.
+
+    Both movers walk only the sets of the job's peers. They read any one copy and delete all, and
+    `remove-brick start` has looked for damage only on the peers with which the job began.
+    """
+    damage = known_damage.of_volume(view, volume)
+    excluded = set[str]()
+    for bricks in free_space.sets_of(volume):
+        if any(brick.id in damage for brick in bricks):
+            excluded.update(brick.peer_id for brick in bricks)
+    return [peer_id for peer_id in volume.peer_ids() if peer_id not in excluded]
