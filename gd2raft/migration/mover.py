@@ -17,6 +17,7 @@ from gd2raft.migration.connection import BRICK_LOST, BrickSet, InUse, Postponed,
 from gd2raft.migration.copies import LINK_MODE, Name, Unhealed, is_link
 from gd2raft.migration.lane import Order
 from gd2raft.migration.lanes import SETTLE_S, Lanes, Outcome
+from gd2raft.migration.local_copy import LocalCopy
 from gd2raft.migration.name_patterns import NameHasher
 from gd2raft.migration.reporter import Reporter, log
 from gd2raft.sunrpc.brick_files import Space, Status
@@ -146,6 +147,8 @@ class Mover:
             target = self._hashed_set(file.name)
             if target is source or self._is_damaged_link_file(file):
                 return
+            if self._shrinks and self._belongs_by_another_name(source, brick_path, file):
+                return
             order = self._order(source, target, brick_path, file, insists)
         except BRICK_LOST:
             raise
@@ -153,6 +156,19 @@ class Mover:
             self._count_unmoved(source.name, file.path, error)
         else:
             self._lanes.start(order)
+
+    def _belongs_by_another_name(self, source: BrickSet, brick_path: str, file: BrickFile) -> bool:
+        """Return whether a hard link of the file belongs to the set that has it.
+
+        Its names can belong to different sets, between which it would move in every pass.
+        """
+        if source.is_leaving or not _has_hard_links(file):
+            return False
+        for name in LocalCopy(brick_path, file.gfid).recorded_names():
+            exists = any(status and status.gfid == file.gfid for status in source.statuses(*name))
+            if exists and self._hashed_set(name) is source:
+                return True
+        return False
 
     def _is_damaged_link_file(self, file: BrickFile) -> bool:
         """Return whether this is a link file without its address. Another set has the data then."""
@@ -197,8 +213,7 @@ class Mover:
     ) -> Order:
         """Return the order to move the file, or raise the reason why it stays in this pass."""
         is_regular = stat.S_ISREG(file.status.st_mode)
-        has_hard_links = file.status.st_nlink > 2  # The brick's handle is one more link.
-        if not self._shrinks and (not is_regular or has_hard_links):
+        if not self._shrinks and (not is_regular or _has_hard_links(file)):
             raise Skipped("only a shrink moves hard links, symbolic links and special files")
         if file.status.st_mode == LINK_MODE:
             # The recovery could not tell such a file from the link file that it is copied into.
@@ -240,6 +255,10 @@ class Mover:
         source_free_now = source_space.free_bytes / source_space.total_bytes
         if target_free_after + 0.01 < source_free_now:
             raise Skipped("its new set would be fuller than its present one")
+
+
+def _has_hard_links(file: BrickFile) -> bool:
+    return file.status.st_nlink > 2  # The brick's handle is one more link.
 
 
 def _may_lack_names(brick_set: BrickSet, brick_index: int, directory: str) -> bool:

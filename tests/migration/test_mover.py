@@ -19,6 +19,7 @@ from memory_volume_kit import (
     Inode,
     Killed,
     MemoryFile,
+    MemoryLocalCopy,
     MemorySet,
     MemoryVolume,
     SilentReporter,
@@ -33,6 +34,7 @@ from gd2raft.migration.copies import LINK_MODE, Name
 from gd2raft.migration.layouts import HASHES, NONE
 from gd2raft.migration.messages import journals
 from gd2raft.migration.mover import POLITE_PASSES, SHRINK_PASSES, Mover
+from gd2raft.migration.name_patterns import NameHasher
 
 pytestmark = pytest.mark.fast
 
@@ -387,6 +389,26 @@ def test_a_widened_shrink_walks_the_remaining_sets_and_only_skips_their_files(jo
         "skipped": 1,
     }
     assert job.reporter.note == "not moved: '/d/locked'"
+
+
+@pytest.mark.parametrize(("names_at_home", "moves"), [(1, 0), (0, 1)])
+def test_a_hard_linked_file_leaves_a_remaining_set_only_if_none_of_its_names_belongs_there(
+    job, monkeypatch, names_at_home, moves
+):
+    first, second = sorted((b"file", b"link"), key=NameHasher({}).hash)
+    border = NameHasher({}).hash((first, second)[names_at_home])
+    job.set_layout(range(border), range(border, HASHES))
+    job.add(FILE, first, second)
+    job.volume.sets.append(leaving := MemorySet(job.volume, "v-set-02", 1))
+    job.volume.bricks += leaving.bricks
+
+    def local_copy(path: str, gfid: str) -> MemoryLocalCopy:
+        return MemoryLocalCopy(job.volume.bricks[int(path)], gfid)
+
+    monkeypatch.setattr(mover, "LocalCopy", local_copy)
+    counts = job.run(leaving=2, is_widened=True)
+    assert counts.get("files", 0) == moves and "skipped" not in counts
+    assert job.moved() == ({first, second} if moves else set())
 
 
 def test_a_shrink_tells_the_files_in_use_from_its_other_failures(job):
