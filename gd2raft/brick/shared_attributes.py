@@ -14,6 +14,8 @@ LAYOUT = "trusted.glusterfs.dht"
 SHARD = "trusted.glusterfs.shard."
 RECORDED_TIMES = "trusted.glusterfs.mdata"
 BIT_ROT = "trusted.bit-rot."
+QUOTA_LIMITS = ("trusted.glusterfs.quota.limit-set", "trusted.glusterfs.quota.limit-objects")
+"""On a brick, these names end with the volume's quota version, unless that is 0."""
 _USERS = ("user.", "system.posix_acl_", "security.capability", "security.NTACL", "trusted.")
 _PRIVATE = (
     *("trusted.gfid", "trusted.pgfid.", "trusted.glusterfs.", AFR, EC, BIT_ROT),
@@ -39,3 +41,12 @@ def digest(file: bytes, status: os.stat_result) -> str:
         elif key == LAYOUT:
             values.append(attribute(file, key)[8:16])  # This is the directory's hash range.
     return xxhash.xxh3_64_hexdigest(repr(values).encode())
+
+
+def quota_limits(directory: bytes) -> dict[str, str]:
+    """Return a directory's limits of all quota versions, in hex by attribute. Raises OSError.
+
+    They are not in the digest, because each brick removes those of a former version at its own pace.
+    """
+    keys = os.listxattr(directory, follow_symlinks=False)
+    return {key: attribute(directory, key).hex() for key in keys if key.startswith(QUOTA_LIMITS)}

@@ -11,8 +11,9 @@ from typing import Any
 
 import msgspec
 import pytest
+from shapes_kit import shaped
 
-from gd2raft.brick import heal_index, marks, pending_marks
+from gd2raft.brick import heal_index, marks, pending_marks, shared_attributes
 from gd2raft.brick.pending_marks import PENDING
 from gd2raft.brick.shared_attributes import RECORDED_TIMES
 from gd2raft.commands.step_kinds import CompareBricks
@@ -20,6 +21,7 @@ from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.content_comparison import Depth
 from gd2raft.core.volumes.copy_comparison import Member
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.daemon.controllers.reverted_bricks import limit_names, still_holds
 from gd2raft.gluster.evidence import brick_listing
 from gd2raft.queries.kind import Answered
 from gd2raft.steps import brick_compare
@@ -56,7 +58,9 @@ def bricks(tmp_path: Path) -> list[Path]:
     return found
 
 
-def difference(bricks: list[Path], *, dispersed: bool = False, rolled_back: int = 1) -> str:
+def difference(
+    bricks: list[Path], *, dispersed: bool = False, rolled_back: int = 1, **more: Any
+) -> str:
     members = [
         Member(
             peer_id="p",
@@ -66,6 +70,7 @@ def difference(bricks: list[Path], *, dispersed: bool = False, rolled_back: int 
             returning=at == 0,
             rolled_back=at < rolled_back,
             fragment=at if dispersed else None,
+            **more,
         )
         for at, brick in enumerate(bricks)
     ]
@@ -130,6 +135,44 @@ def test_a_backup_that_has_lost_its_hard_links_does_not_start(bricks) -> None:
     handle.unlink()
     handle.write_bytes(DATA)
     assert difference(bricks) == "/f"
+
+
+def limits_of(quota: str, version: int) -> tuple[str, ...]:
+    options = {"features.quota": quota}
+    return limit_names(msgspec.structs.replace(shaped(), options=options, quota_version=version))
+
+
+@pytest.mark.parametrize("path", ["/", "/d"])
+@pytest.mark.parametrize("kind", ["limit-set", "limit-objects"])
+@pytest.mark.parametrize("limits", [(1, 2, 2), (0, 2, 2), (1, 0, 0)])
+def test_only_the_quota_limits_in_force_must_be_equal(bricks, path, kind, limits) -> None:
+    for brick, limit in zip(bricks, limits, strict=True):
+        (brick / "d").mkdir()
+        if limit:
+            value = struct.pack(">qq", limit, -1)
+            os.setxattr(f"{brick}{path}", f"trusted.glusterfs.quota.{kind}.1", value)
+    assert difference(bricks, limit_names=limits_of("on", 1)) == path
+    assert difference(bricks, limit_names=limits_of("on", 2)) == ""
+    assert difference(bricks, limit_names=limits_of("off", 1)) == ""
+    os.setxattr(f"{bricks[1]}{path}", marks.against("back"), PENDING)
+    assert difference(bricks, limit_names=limits_of("on", 1)) == ""
+
+
+def test_a_daemon_that_reports_no_quota_limits_causes_no_difference(bricks, monkeypatch) -> None:
+    names = limits_of("on", 1)
+    for brick in bricks:
+        os.setxattr(brick, names[0], bytes(16))
+    read = shared_attributes.quota_limits
+    monkeypatch.setattr(
+        shared_attributes, "quota_limits", lambda file: read(file) if b"/back" in file else None
+    )
+    assert difference(bricks, limit_names=names) == ""
+
+
+def test_a_comparison_begins_again_when_quota_is_disabled() -> None:
+    before = Member(peer_id="p", path="/b", name="", client="", limit_names=limits_of("on", 1))
+    assert still_holds([before], [before])
+    assert not still_holds([before], [msgspec.structs.replace(before, limit_names=())])
 
 
 def set_version(brick: Path, version: int) -> None:

@@ -36,7 +36,8 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
     that the brick is about to enter the set, so that its contents are in question. `rolled_back` means
     that its marks are outdated. Unless such a brick is the returning one, it serves only to verify
     fragments. `fragment` is the brick's position in a disperse set. `records_times` means that
-    clients record the time of each write on the file.
+    clients record the time of each write on the file. `limit_names` has the attributes with the
+    quota limits that must be equal.
     """
 
     peer_id: str
@@ -48,6 +49,7 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
     rolled_back: bool = False
     fragment: int | None = None
     records_times: bool = True
+    limit_names: tuple[str, ...] = ()
 
 
 class Entry(msgspec.Struct, frozen=True, array_like=True):
@@ -65,6 +67,7 @@ class Entry(msgspec.Struct, frozen=True, array_like=True):
     written: The time of the last write by the brick's own clock.
     linked: Whether the copy's link in .glusterfs exists, and leads to it.
     versions: The versions of the data and the attributes of any entry on a dispersed brick.
+    limits: The quota limits of a directory, by attribute.
     """
 
     kind: int
@@ -80,6 +83,7 @@ class Entry(msgspec.Struct, frozen=True, array_like=True):
     written: float = 0.0
     linked: bool = True
     versions: tuple[int, int] = (0, 0)
+    limits: dict[str, str] | None = None
 
     def has_mark(self, name: str, kinds: Iterable[int]) -> bool:
         """Return whether the copy has a mark with this name for one of these kinds of change."""
@@ -269,7 +273,8 @@ def _changes_between(
     a = copies[one]
     b = copies[other]
     changes: list[tuple[int, ...]] = []
-    if a.attributes and b.attributes and a.attributes != b.attributes:
+    has_other_attributes = a.attributes and b.attributes and a.attributes != b.attributes
+    if has_other_attributes or _has_other_limits(a, b, one.limit_names):
         changes.append((METADATA,))
     if one.arbiter or other.arbiter or a.kind != stat.S_IFREG:
         return changes
@@ -280,6 +285,12 @@ def _changes_between(
     if one.rolled_back and not a.version and abs(a.modified - b.modified) > tolerance_s:
         changes.append((DATA, METADATA))
     return changes
+
+
+def _has_other_limits(a: Entry, b: Entry, names: Iterable[str]) -> bool:
+    if a.limits is None or b.limits is None:
+        return False
+    return any(a.limits.get(name) != b.limits.get(name) for name in names)
 
 
 def _unsettled_changes(copies: Mapping[Member, Entry]) -> list[tuple[int, ...]]:

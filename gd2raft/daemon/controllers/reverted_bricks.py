@@ -16,8 +16,10 @@ import structlog
 from msgspec.structs import replace
 
 from gd2raft.brick import pending_marks
+from gd2raft.brick.shared_attributes import QUOTA_LIMITS
 from gd2raft.commands import stale_copies
 from gd2raft.commands.step_kinds import CompareBricks
+from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.transactions.walks import SAVE_S
 from gd2raft.core.volumes import generations, suspect_copies
@@ -132,6 +134,7 @@ class Comparer:
         volume = self._local.volume
         own = self._local.brick
         stamps = {own.id: hearing.stamp} | {id: each.stamp for id, each in hearing.reports.items()}
+        limits = limit_names(volume)
         members = []
         for brick in volume.subvol_of(own).bricks:
             stamp = stamps.get(brick.id)
@@ -140,7 +143,7 @@ class Comparer:
             is_current = all(stamp.includes(other.seen.get(brick.id)) for other in stamps.values())
             is_current &= brick != own and not generations.is_left_behind(brick)
             member = stale_copies.member_of(view, volume, brick, returning=brick == own)
-            members.append(replace(member, rolled_back=not is_current))
+            members.append(replace(member, rolled_back=not is_current, limit_names=limits))
         is_arbiter = any(member.returning and member.arbiter for member in members)
         if not any(not m.rolled_back and (is_arbiter or not m.arbiter) for m in members):
             raise Obstacle("no other brick with data is current")
@@ -192,10 +195,20 @@ class Comparer:
             await self._hear()
 
 
+def limit_names(volume: model.Volume) -> tuple[str, ...]:
+    """Return the attributes with the quota limits that the volume's bricks enforce."""
+    if volume.options.get("features.quota") != "on":
+        return ()
+    suffix = f".{volume.quota_version}" if volume.quota_version else ""
+    return tuple(name + suffix for name in QUOTA_LIMITS)
+
+
 def still_holds(walked: list[Member], members: list[Member]) -> bool:
     """Return whether a walk has the same bricks, and relies on none that was rolled back since."""
     if [(m.peer_id, m.path) for m in walked] != [(m.peer_id, m.path) for m in members]:
         return False
+    if [m.limit_names for m in walked] != [m.limit_names for m in members]:
+        return False  # Quota has been enabled or disabled.
     pairs = zip(walked, members, strict=True)
     return all(before.rolled_back or not now.rolled_back for before, now in pairs)
 

@@ -193,6 +193,8 @@ def _entry(brick: str, file: bytes, *, digest: bool) -> Entry | None:
         )
         if stat.S_ISREG(status.st_mode):
             entry = _with_data(entry, file, status, digest=digest)
+        elif stat.S_ISDIR(status.st_mode):
+            entry = msgspec.structs.replace(entry, limits=shared_attributes.quota_limits(file))
         counts = marks.read(file)
         return msgspec.structs.replace(entry, marks=tuple(counts), counts=counts)
     except (FileNotFoundError, NotADirectoryError):
