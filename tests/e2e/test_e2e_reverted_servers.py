@@ -267,7 +267,8 @@ def test_a_refill_of_a_full_disk_keeps_only_the_files_that_differ(
         peer.start().ready()
 
         stale = until(lambda: findings(good).get("BRICK_STALE"), "health reports the brick", 60)
-        assert "does not fit" not in good.gd2_done(*shlex.split(stale["command"])[1:]).err
+        refill = good.gd2_done(*shlex.split(stale["command"])[1:])
+        assert "those that differ stay" in refill.prose
         good.gd2_done("volume", "heal", "v", "--wait")
         await_health(pool)
         assert "BRICK_FULL" not in findings(good)

@@ -87,11 +87,25 @@ async def _check_fill(context: FeatureContext, effect: BricksFilled, caller: Cal
         advice = ON_DEVICE if target.device else LARGER
     elif old is not None and old.peer_id != target.peer_id:
         return []  # The peer that takes over cannot be queried yet.
-    elif old is not None and _makes_room(context.view(), old):
-        keeps = True
+    elif old is not None and not keeps and _makes_room(context.view(), old):
+        harms = await _shortages(context, effect.volume, effect.after, forced, keeps=True)
+        return harms or await _shortages_beside_old_files(context, effect, old)
     elif old is not None and not keeps:
         advice = f"the old files take up space until you delete {old.path}/{SET_ASIDE_DIRECTORY}"
     return await _shortages(context, effect.volume, effect.after, forced, advice, keeps=keeps)
+
+
+async def _shortages_beside_old_files(
+    context: FeatureContext, effect: BricksFilled, brick: model.Brick
+) -> list[Harm]:
+    """Only warn, because nobody knows yet how many of the old files equal a current copy."""
+    name = brick_name(context.view(), brick)
+    advice = (
+        "the daemon first deletes those that equal a current copy, but those that differ stay "
+        f"until you run `gd2 volume reset-brick {effect.volume.name} {name} purge`"
+    )
+    harms = await _shortages(context, effect.volume, effect.after, forced=True)
+    return [Harm(f"{harm.text}. That is the space beside the old files", advice) for harm in harms]
 
 
 def _makes_room(view: model.View, brick: model.Brick) -> bool:
