@@ -102,7 +102,7 @@ class RoomMaker:
     def _sources(self) -> list[Member]:
         view = self._context.view()
         volume = self._local.volume
-        unfilled = new_copies.unfilled(view, volume.name)
+        unfilled = set(new_copies.unfilled(view, volume.name)) - new_copies.compared(view, volume)
         sources = []
         for brick in self._local.witnesses:
             is_doubtful = brick.reset or brick.index in unfilled or suspect_copies.find(view, brick)
