@@ -18,10 +18,10 @@ TOO_FULL = f"its new set would have less free space than {MIN_FREE[0]} or {RESER
 def fits(config: WorkerConfig, space: Space, size_bytes: int) -> bool:
     """Return whether a set with this space can take so much more."""
     min_free_bytes = reserved(space.total_bytes, config.options.get(*MIN_FREE))
-    # A brick lets a migration write into its reserve, and then refuses the writes of clients.
-    brick_bytes = space.total_bytes // config.fragments
-    reserve_bytes = reserved(brick_bytes, config.options.get(*RESERVE)) * config.fragments
-    return space.free_bytes - size_bytes >= max(min_free_bytes, reserve_bytes)
+    left_bytes = space.free_bytes - size_bytes
+    # A brick lets a migration write into its reserve, and then refuses the writes of clients. It
+    # subtracts the reserve from the free space that it reports, and reports 0 once it is reached.
+    return left_bytes > 0 and left_bytes >= min_free_bytes
 
 
 class SpaceWatch:

@@ -472,12 +472,19 @@ def test_the_source_of_an_open_file_is_emptied_only_after_it_has_lost_its_names(
     assert calls_when_unlinked.count("truncate") == 1  # That one gave the target its length.
 
 
-@pytest.mark.parametrize("option", ["cluster.min-free-disk", "storage.reserve"])
-@pytest.mark.parametrize(("free_bytes", "moves"), [(506, True), (505, False)])
+@pytest.mark.parametrize(
+    ("option", "free_bytes", "moves"),
+    [
+        ("cluster.min-free-disk", 506, True),
+        ("cluster.min-free-disk", 505, False),
+        ("storage.reserve", 7, True),
+        ("storage.reserve", 6, False),
+    ],
+)
 def test_a_copy_ends_as_soon_as_other_writers_leave_no_space_for_its_rest(
     volume, option, free_bytes, moves
 ):
-    """Six bytes remain after the first part."""
+    """Six bytes remain after the first part. A brick reports its free space without its reserve."""
     gfid = volume.add_file(FILE, NAME)
     full = volume.target.bricks[1]
     once_at(volume, "write", lambda: setattr(full, "used_bytes", full.total_bytes - free_bytes))
