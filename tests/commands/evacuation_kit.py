@@ -39,8 +39,8 @@ class Fleet:
     """The leader's FeatureContext. Each peer has one device, and is in its entry of `zones`.
 
     `stopped` and `stale` hold brick ids. `listening` holds the peers whose bricks outlive a daemon.
-    `in_use` holds the names of the volumes with an open file. `firewalled`, `disks` and `unusable` are keyed by
-    peer id.
+    `in_use` holds the names of the volumes with an open file. `firewalled`, `disks`, `unusable`
+    and `without_snapshots` are keyed by peer id.
     """
 
     def __init__(self, peers: int, zones: Sequence[str] = ()) -> None:
@@ -52,6 +52,7 @@ class Fleet:
         self.listening: set[str] = set()
         self.in_use: set[str] = set()
         self.firewalled: set[str] = set()
+        self.without_snapshots: set[str] = set()
         self.disks: dict[str, Usage] = {}
         self.unusable: dict[str, str] = {}
         self.timeout_s = 0.0
@@ -178,6 +179,9 @@ class Fleet:
                 answers[peer] = Answered(value=msgspec.to_builtins(usage))
             elif name == "step-preview":
                 answers[peer] = Answered(value={"problem": self.unusable.get(peer, "")})
+            elif name == "snapshot-unsuitable-paths":
+                paths = arguments["paths"] if peer in self.without_snapshots else ()
+                answers[peer] = Answered(value=dict.fromkeys(paths, "it is on ZFS"))
             elif name == "be-reached":
                 problem = "port 49152 is closed" if peer in self.firewalled else ""
                 problems = dict.fromkeys(arguments["by"], problem)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 from devices_kit import GIB, refused
 from evacuation_kit import Fleet
@@ -15,6 +17,8 @@ from gd2raft.core.storage import devices, drains
 from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.core.volumes.open_files import PROTECT
 from gd2raft.daemon.controllers import device_evacuation
+from gd2raft.devices.snapshots import backends
+from gd2raft.devices.snapshots.backend import Unsuitable
 from gd2raft.features.drain import health
 from gd2raft.features.drain.forecast import forecast
 from gd2raft.features.drain.reports import DrainPreview, DrainStatus, Reporter
@@ -250,3 +254,25 @@ def test_a_peer_that_is_switched_off_is_not_advised_to_give_up_redundancy(shape:
     fleet.switch_off(3)
     advice = preview(fleet).stays[0].do
     assert "node3 is offline" in advice and "lost for good" in advice and "force" not in advice
+
+
+@pytest.mark.parametrize("is_scheduled", [False, True])
+def test_a_move_that_makes_scheduled_snapshots_fail_waits_for_consent(is_scheduled: bool) -> None:
+    fleet = in_directories("v")
+    fleet.without_snapshots.add(peer_id(4))
+    if is_scheduled:
+        do(fleet.pool, "snapshot-schedule", volume="v", daily=1)
+    fleet.drain(3, to="node4")
+    fleet.rounds()
+    if is_scheduled:
+        assert not fleet.moved and "scheduled snapshots" in status(fleet).stays[0].what
+        fleet.without_snapshots.clear()
+        fleet.rounds()
+    assert fleet.peers_of() == {1, 2, 4}
+
+
+@pytest.mark.parametrize("is_there", [False, True])
+def test_a_planned_brick_is_judged_by_the_file_system_that_will_hold_it(is_there: bool) -> None:
+    path = "/proc/sys" if is_there else "/proc/sys/not/there"
+    with pytest.raises(Unsuitable, match=r"its file system .* cannot make snapshots"):
+        asyncio.run(backends.check_planned(path))

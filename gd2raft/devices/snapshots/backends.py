@@ -77,6 +77,20 @@ async def detect(path: str) -> Site:
     return Site(location, mounts, alone)
 
 
+async def check_planned(path: str) -> None:
+    """Raise ProvisionFailed if a brick at this path could not be copied. It need not exist yet."""
+    real = await DISKS.run(path, os.path.realpath, path)
+    existing = await DISKS.run(path, lambda: next(filter(os.path.exists, (*upwards(real), "/"))))
+    mount = mount_table.holding(mount_table.mounts(), existing)
+    is_btrfs_top = (mount.fstype, mount.root, mount.point) == ("btrfs", "/", existing)
+    if is_btrfs_top and existing not in (real, "/"):
+        return  # The top level cannot be a brick, but a directory in it can.
+    location = (await detect(existing)).location
+    if existing == real:
+        await check_in_one_piece(path, location)
+    await of(location).check(location)
+
+
 async def check_in_one_piece(path: str, location: Location | None) -> None:
     """Raise Unsuitable if the brick contains a subvolume or a mount, which no copy would include."""
     real = await DISKS.run(path, os.path.realpath, path)

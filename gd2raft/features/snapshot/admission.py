@@ -10,8 +10,6 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.volume_clone import VolumeClone
-from gd2raft.commands.volume_expand import VolumeExpand
-from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import NotFound
@@ -97,9 +95,7 @@ async def _after_create(context: FeatureContext, request: SnapshotCreate) -> lis
     return warnings
 
 
-async def _schedule_warnings(
-    context: FeatureContext, request: SnapshotSchedule | VolumeExpand | VolumeReplaceBrick
-) -> list[str]:
+async def _schedule_warnings(context: FeatureContext, request: SnapshotSchedule) -> list[str]:
     view = context.view()
     volume = lookup.volume(view, request.volume)
     if records.schedule_of(view, volume.name) is None:
@@ -180,7 +176,5 @@ ENTRIES = (
     Admission(requests=(SnapshotActivate,), prepare=_with_lost, warnings=_after_activate),
     Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
     Admission(requests=(SnapshotActivate, SnapshotClone), cautions=_may_be_corrupt),
-    Admission(
-        requests=(SnapshotSchedule, VolumeExpand, VolumeReplaceBrick), warnings=_schedule_warnings
-    ),
+    Admission(requests=(SnapshotSchedule,), warnings=_schedule_warnings),
 )

@@ -2,18 +2,25 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 
+import msgspec
+
 from gd2raft.core import model
+from gd2raft.core.findings import brick_name
 from gd2raft.core.guards.effects import BricksChanged, DisksGivenUp
 from gd2raft.core.guards.harms import Concern, Harm
 from gd2raft.core.guards.holdings import Holding, HoldingSource, is_among
 from gd2raft.core.wording import counted, some
+from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.devices.snapshots import backends
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot import records, remains
 from gd2raft.features.snapshot.commands import restore
 from gd2raft.features.snapshot.records import Snapshot
+from gd2raft.gluster.diagnostics.query import PeerQuery
 
 NAMED_MAX = 5
 
@@ -91,9 +98,59 @@ async def _check_restores(
     return found
 
 
+class PlannedBricks(msgspec.Struct, frozen=True):
+    paths: list[str]
+
+
+async def _unsuitable_paths(_: FeatureContext, planned: PlannedBricks) -> dict[str, str]:
+    """Return why no snapshot could be taken of a brick, by path."""
+    reasons = {}
+    for path in planned.paths:
+        try:
+            await backends.check_planned(path)
+        except ProvisionFailed as error:
+            reasons[path] = str(error)
+    return reasons
+
+
+UNSUITABLE_PATHS = PeerQuery("snapshot-unsuitable-paths", _unsuitable_paths, PlannedBricks)
+
+
+async def _check_schedule(context: FeatureContext, effect: BricksChanged, _: Caller) -> list[Harm]:
+    """Name the new bricks in directories that cannot be copied. Those on devices do not exist yet."""
+    view = context.view()
+    if effect.volume is None or records.schedule_of(view, effect.volume.name) is None:
+        return []
+    bricks = [brick for brick in effect.bricks if not brick.device]
+
+    async def ask(peer_id: str) -> dict[str, str]:
+        planned = PlannedBricks([brick.path for brick in bricks if brick.peer_id == peer_id])
+        return (await UNSUITABLE_PATHS.send(context, None, planned, peers=[peer_id])).merged()
+
+    peers = list({brick.peer_id for brick in bricks})
+    reasons = dict(zip(peers, await asyncio.gather(*map(ask, peers)), strict=True))
+    unsuitable = [brick for brick in bricks if brick.path in reasons[brick.peer_id]]
+    if not unsuitable:
+        return []
+    names = [brick_name(view, brick) for brick in unsuitable]
+    first = unsuitable[0]
+    text = (
+        f"the scheduled snapshots of volume {effect.volume.name} will fail until these bricks can "
+        f"be copied: {some(names)}. Brick {names[0]}: {reasons[first.peer_id][first.path]}"
+    )
+    return [Harm(text, "snapshots need bricks on btrfs, on LVM thin volumes or on devices")]
+
+
 HOLDINGS = HoldingSource(on_disks=_on_disks)
-RULE = Rule(
-    effect=BricksChanged,
-    summary="A snapshot that can no longer be restored in place is a harm.",
-    check=_check_restores,
+RULES = (
+    Rule(
+        effect=BricksChanged,
+        summary="A snapshot that can no longer be restored in place is a harm.",
+        check=_check_restores,
+    ),
+    Rule(
+        effect=BricksChanged,
+        summary="A new brick that makes scheduled snapshots fail is a harm.",
+        check=_check_schedule,
+    ),
 )

@@ -43,7 +43,7 @@ FEATURE = Feature(
         "takeover-back": amendments.return_to_glusterd,
     },
     holdings=(guards.HOLDINGS,),
-    rules=(guards.RULE,),
+    rules=guards.RULES,
     health=health.CHECKS,
     pool_file=pool_file.SECTIONS,
     admission=(*admission.ENTRIES, reserve.WARNINGS),
@@ -51,7 +51,10 @@ FEATURE = Feature(
     replies=rest.REPLIES,
     gluster_cli={gluster_cli.NUMBER: gluster_cli.PROCEDURE},
     steps=(bricks.STEP,),
-    queries=(admission.BRICKS_ONLINE, admission.UNSUITABLE_BRICKS, bricks.REPORT, reserve.QUERY),
+    queries=(
+        *(admission.BRICKS_ONLINE, admission.UNSUITABLE_BRICKS, guards.UNSUITABLE_PATHS),
+        *(bricks.REPORT, reserve.QUERY),
+    ),
     services=(bricks.SERVICE, snapd.SERVICE),
     volfiles=(volfiles.VOLFILES, snapd.VOLFILES),
     controllers=(
