@@ -222,9 +222,9 @@ class Administrator:
                 mounted &= not precautions.needs_unmount(event, record)
                 contents.has_signatures |= is_named and event.is_one_of("volume bitrot")
                 has_empty_brick |= is_named and event.is_one_of(*_EMPTYING)
-                contents.lost_quota |= is_named and event.is_one_of(
-                    "volume quota", having="disable"
-                )
+                if is_named and event.is_one_of("volume quota"):
+                    contents.lost_quota |= "disable" in event.words
+                    contents.gained_quota |= "enable" in event.words
                 busy |= is_named or event.kind is Kind.POWER_LOSS
                 are_moving |= is_named and event.is_one_of(*precautions.MIGRATIONS, having="start")
                 lacks_brick |= is_named and event.is_one_of("volume isolate-brick", "volume tls")

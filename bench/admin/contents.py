@@ -22,6 +22,7 @@ from gd2raft.core import model
 _DAMAGED_FILE = re.compile(r"'top-\d+/file' (has other contents|gave other bytes before it .*)$")
 _MOVE_CALL = re.compile(r"(rename|link) (?!.*endpoint is not connected)")
 _QUOTA_RENAME = re.compile(r"rename .*: Invalid argument$", re.DOTALL)
+_UNMARKED_RENAME = re.compile(r"rename .*: No data available$", re.DOTALL)
 _NOT_FOUND = (": No such file or directory", ": Stale file handle")
 """A brick gives the second error if it lacks the directory too."""
 SNAPSHOT_DAMAGE = limits.Limit(failures.DAMAGED_SNAPSHOT, _DAMAGED_FILE.match)
@@ -70,6 +71,7 @@ class Contents(Cell):
         self.had_moves = False
         self.had_empty_brick = False
         self.lost_quota = False
+        self.gained_quota = False
         self.has_signatures = False
         self.crashed_servers: set[int] = set()
         """Those that have lost power since the last judgement. A stopped volume cannot heal."""
@@ -139,6 +141,7 @@ class Contents(Cell):
         self.had_moves = False
         self.had_empty_brick = False
         self.lost_quota = False
+        self.gained_quota = False
 
     def expect_moves(self, are_moving: bool) -> None:
         if not self.has_writers:
@@ -216,6 +219,8 @@ class Contents(Cell):
                 self.limits_met[failures.FAILED_LOOKUP] = error
             elif self.lost_quota and _QUOTA_RENAME.match(error):
                 self.limits_met[failures.QUOTA_RENAME] = error
+            elif self.gained_quota and _UNMARKED_RENAME.match(error):
+                self.limits_met[failures.UNMARKED_RENAME] = error
             else:
                 faults.append(error)
         if faults:

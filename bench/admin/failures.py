@@ -46,6 +46,7 @@ OUTDATED_LISTING = "a listing can show the attributes of a fragment that is wait
 FAILED_MOVE_CALL = "a rename or a link can fail once while its file moves"
 FAILED_LOOKUP = "a lookup can miss a file while a new brick of a dispersed volume is being filled"
 QUOTA_RENAME = "a rename that waits for the quota daemon fails if quota is disabled meanwhile"
+UNMARKED_RENAME = "a rename can fail if quota is enabled between its lookup and itself"
 BUSY_DISK = "a shared process keeps the files of a removed brick open after bitrot detection"
 HOLDS_DISK = re.compile(r"target is busy\.\s+\(the brick process (\d+) still has its files open")
 SIGNER_CRASH = "a process can crash if a brick stops while the bitrot signer connects to it"
@@ -67,6 +68,7 @@ EXCUSES = {
     DAMAGED_SNAPSHOT: "operate/snapshots.md#restore-a-volume",
     HALF_DONE: "reference/details/rare-faults.md#quota-snapshots-and-a-second-site",
     QUOTA_RENAME: "reference/details/rare-faults.md#quota-snapshots-and-a-second-site",
+    UNMARKED_RENAME: "reference/details/rare-faults.md#quota-snapshots-and-a-second-site",
     SIGNER_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
     ENABLE_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
     DETACH_CRASH: "reference/details/rare-faults.md#repairs-and-administration",
