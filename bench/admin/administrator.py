@@ -66,7 +66,7 @@ class Administrator:
         self.is_judging = False
         self._placeholders = Placeholders(sites)
         self._client_authority = ""
-        self._has_multiplexed = False
+        self.has_multiplexed = False
 
     @property
     def state(self) -> State:
@@ -79,7 +79,7 @@ class Administrator:
     def observe(self, effects: Sequence[str] = ()) -> State:
         state = self.model.observe()
         self.kept_files.observe(state, effects)
-        self._has_multiplexed |= state.is_multiplexed()
+        self.has_multiplexed |= state.is_multiplexed()
         return state
 
     def begin_burst(self) -> None:
@@ -188,7 +188,7 @@ class Administrator:
             signing = model.read(self.state.view.reader, SIGNING + event.words[2], Signing)
             if signing is None or signing.interrupted:
                 raise Declined("the scrubber would reject what was written while it was off")
-        if event.is_one_of("volume statedump") and self._has_multiplexed:
+        if event.is_one_of("volume statedump") and self.has_multiplexed:
             raise Declined("the manual says that it can crash a shared process")
         if event.is_one_of("georep create"):
             contents = self.model.named(event.words[2])

@@ -20,7 +20,9 @@ from bench.rig.sides import NotDone
 from gd2raft.core import model
 
 _DAMAGED_FILE = re.compile(r"'top-\d+/file' (has other contents|gave other bytes before it .*)$")
-_MOVE_CALL = re.compile(r"(rename|link) (?!.*endpoint is not connected)")
+_MOVE_CALL = re.compile(
+    r"(rename|link) .*: (File exists|No such file or directory|Stale file handle)$", re.DOTALL
+)
 _QUOTA_RENAME = re.compile(r"rename .*: Invalid argument$", re.DOTALL)
 _UNMARKED_RENAME = re.compile(r"rename .*: No data available$", re.DOTALL)
 _NOT_FOUND = (": No such file or directory", ": Stale file handle")
@@ -73,6 +75,8 @@ class Contents(Cell):
         self.lost_quota = False
         self.gained_quota = False
         self.has_signatures = False
+        self.has_lost_bricks = False
+        """A brick has been restarted or removed at some time."""
         self.crashed_servers: set[int] = set()
         """Those that have lost power since the last judgement. A stopped volume cannot heal."""
         self._must_reconnect = False
@@ -92,6 +96,7 @@ class Contents(Cell):
         for brick in record.bricks():
             if places.get(brick.index) not in (None, (brick.peer_id, brick.path)):
                 self.expect_empty_brick()
+        self.has_lost_bricks |= not places.keys() <= {brick.index for brick in record.bricks()}
         self.record = record
         self.kind = type_of(record)
 
@@ -154,6 +159,7 @@ class Contents(Cell):
     def expect_offline_brick(self) -> None:
         """Without redundancy, the writers continue only when their mount has all bricks again."""
         self._must_reconnect = not self.kind.redundant
+        self.has_lost_bricks = True
         if not self.has_writers:
             return
         if self.kind.data_bricks:
@@ -163,8 +169,15 @@ class Contents(Cell):
 
     def expect_empty_brick(self) -> None:
         self.had_empty_brick = True
+        self.has_lost_bricks = True
         if self.kind.data_bricks and limits.DISPERSED_TIME not in self.limits:
             self.limits.append(limits.DISPERSED_TIME)
+
+    @property
+    def was_disturbed(self) -> bool:
+        """Whether anything since the last judgement can have left its copies unequal."""
+        had_outage = self.limits or self.crashed_servers or self.had_empty_brick
+        return bool(had_outage or self.had_moves or self.inherited or self.is_wrong)
 
     def unblock_heal(self) -> None:
         """Run `touch -r` on the files whose fragments disagree about their times."""
@@ -213,7 +226,9 @@ class Contents(Cell):
         totals = self.workload.totals()
         faults = list(totals.wrong_reads)
         for error in totals.errors:
-            if self.had_moves and _MOVE_CALL.match(error):
+            if totals.errors.count(error) > 1:  # Each known fault lets a call fail only once.
+                faults.append(error)
+            elif self.had_moves and _MOVE_CALL.match(error):
                 self.limits_met[failures.FAILED_MOVE_CALL] = error
             elif self._may_miss_names() and error.endswith(_NOT_FOUND):
                 self.limits_met[failures.FAILED_LOOKUP] = error

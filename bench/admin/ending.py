@@ -34,7 +34,7 @@ KEPT = {
     rf"file {STATE}/former-connections.json": "it says whose connections have been ended",
     r"key invitations/": "they are deleted by age",
     r"key features/(snapshot/settings|smart/)": "settings, and the peers' disks",
-    rf"file {STATE}/(raft|wal|store)": "the store",
+    rf"file {STATE}/raft/": "the store",
     rf"file {STATE}/check-after-crash": "it tells the peer whether it has crashed",
     rf"file {STATE}/alerts.json": "the peer's own record of alerts, which is empty now",
     rf"file {STATE}/checks/": "lists of problems, which are deleted by age",
@@ -132,7 +132,8 @@ class Ending:
 
     def _require(self, command: str, *arguments: str, at: int = 0) -> None:
         done = self._administrator.type(command, *arguments, at=at)
-        if done and done.returncode and not HOLDS_DISK.search(done.stderr):
+        is_known = done and self._administrator.has_used_bitrot and HOLDS_DISK.search(done.stderr)
+        if done and done.returncode and not is_known:
             text = f"gd2 {command} fails at the end: {' '.join(done.stderr.split())[:300]}"
             self._administrator.report(Failure(Check.LEFTOVERS, text))
 

@@ -7,6 +7,7 @@ command is typed. `{v1.2}` is the third brick of the volume v1.
 from __future__ import annotations
 
 import enum
+import math
 import re
 import shlex
 from collections.abc import Iterable
@@ -87,10 +88,17 @@ def parse(line: str) -> Event:
     >>> event.at, event.options, event.command, event.overlap_s, str(event)
     (1, ('--timeout=170',), 'volume start', 0.2, 'peer2 gd2 --timeout=170 volume start v1 & 0.2')
     """
-    server, kind, *words = shlex.split(line)
+    if len(words := shlex.split(line)) < 2:
+        raise ValueError("the event is missing")
+    server, kind, *words = words
+    kinds = [each.value for each in Kind]
+    if kind not in kinds:
+        raise ValueError(f"the event must be one of {', '.join(kinds)}")
     overlap_s = None
     if words[-2:-1] == [OVERLAP]:
         overlap_s = float(words[-1])
+        if not 0 <= overlap_s < math.inf:
+            raise ValueError(f"{OVERLAP} needs a number of seconds")
         words = words[:-2]
     options = []
     while words and words[0].startswith("--"):
@@ -98,8 +106,10 @@ def parse(line: str) -> Event:
     event = Event(Kind(kind), tuple(words), server_index(server), tuple(options), overlap_s)
     if not 0 <= event.at <= SECOND_SITE:
         raise ValueError(f"there is no server {server}")
-    if event.kind in (Kind.COMMAND, Kind.DAMAGE) and not words:
+    if event.kind is Kind.COMMAND and not words:
         raise ValueError(f"{kind} needs arguments")
+    if event.kind is Kind.DAMAGE and not (len(words) == 2 and words[1].isdecimal()):
+        raise ValueError(f"{kind} needs a volume and the number of a brick")
     return event
 
 

@@ -62,6 +62,7 @@ _KNOWN_CRASHES = {
 _LINES_BEFORE_CRASH = 3
 STALE_NAME = "a brick remembers a file that was replaced while its directory was being listed"
 _MISSING_HANDLE = re.compile(r"open on gfid-handle \S+ \(path: /(.*?)\), flags", re.DOTALL)
+REPAIRED = "a check found what an outage or a move had left, or only wrong bookkeeping"
 IDLE_MOUNT = "health reports open files for ten minutes after their bricks have gone"
 
 EXCUSES = {
@@ -77,6 +78,7 @@ EXCUSES = {
     FAILED_LOOKUP: "reference/details/rare-faults.md#dispersed-volumes",
     OUTDATED_LISTING: "reference/details/rare-faults.md#dispersed-volumes",
     STALE_NAME: "reference/details/rare-faults.md#file-operations",
+    REPAIRED: "operate/check.md#automatic-checks",
     IDLE_MOUNT: "reference/details/graph-changes.md#finding-open-files",
     limits.ADVISED_REPAIR: "operate/check.md#repair",
     limits.REBALANCE: "operate/known-issues.md#a-change-fails-or-is-undone-while-its-file-moves",

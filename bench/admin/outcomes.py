@@ -13,11 +13,13 @@ from bench.admin.state import State
 from bench.rig.ours import Json
 from bench.rig.pool import Done
 from gd2cli.problems import CONFLICT, FAILED, NOT_FOUND, USAGE
+from gd2raft.features.snapshot.records import SCHEDULES
 
 CONFIGURATION = (
     *("volumes/", "bricks/", "peers/", "options/", "devices/", "space/", "copies/", "quota/"),
     *("jobs/", "users/", "api-tokens/", "webhooks/", "health/mutes/", "features/snapshot/"),
     *("features/georep/sessions/", "features/alerts/receivers/", "features/check/schedules/"),
+    "features/alerts/heartbeat",
 )
 FREED_LATER = ("space/", "copies/")
 """A peer updates and deletes these records when it has dealt with the storage."""
@@ -96,7 +98,7 @@ def faults_of_undisturbed(outcome: Outcome, before: State, after: State) -> Iter
     has_passed = outcome.preview or "sets" in outcome.announced
     if code not in (0, FAILED, USAGE, NOT_FOUND, CONFLICT):
         yield f"it did not end with an answer (exit {code}): {outcome.message}"
-    if has_standing_orders(before):
+    if has_standing_orders(before) or _is_snapshot_due(before, after):
         return  # The daemon's own commands can run between the dry run and this one.
     is_refused = code in (FAILED, NOT_FOUND, CONFLICT)
     if is_refused and has_passed and not has_steps and not LATE_REFUSALS.search(outcome.message):
@@ -116,13 +118,26 @@ def has_standing_orders(state: State) -> bool:
     """Return whether the daemon may be changing the configuration because of an earlier command."""
     return (
         bool(state.unfinished())
-        or bool(state.names_below("features/snapshot/schedules/"))
         or any(map(state.is_being_moved, state.view.volumes()))
         or any(
             peer.drain or (peer.maintenance and peer.maintenance.healing) for peer in state.peers()
         )
         or any(session.switch for session in state.sessions())
     )
+
+
+def _is_snapshot_due(before: State, after: State) -> bool:
+    """Return whether a schedule lacks its first snapshot, or may have been at work meanwhile."""
+
+    def taken(state: State, volume: str) -> set[str]:
+        return {each.id for each in state.snapshots() if each.name.startswith(f"{volume}-auto")}
+
+    for volume in before.names_below(SCHEDULES):
+        if not taken(before, volume) or taken(before, volume) != taken(after, volume):
+            return True
+        if after.unfinished():
+            return True
+    return False
 
 
 def _settings(state: State, key: str) -> Json:

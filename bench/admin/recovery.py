@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from bench.admin import failures, repairs
 from bench.admin.administrator import Administrator
+from bench.admin.contents import Contents
 from bench.admin.events import Event, Kind, server_index
 from bench.admin.failures import Check, Failure
 from bench.admin.servers import has_snapshots
@@ -33,6 +34,7 @@ NOT_FREED = "SPACE_NOT_FREED"
 UNSIGNED = "BITROT_UNSIGNED"
 SIGNER_RESTARTS, SIGNING_GRACE_S = 3, 60.0
 _CRASHES = re.compile(r"(peer\d+)\S* has crashed (?:once|(\d+) times).*; see (/\S+)$")
+_WRONG_DATA = re.compile(r" \((contents|size|fragment|missing|split-brain)\)")
 HEAL_OPTIONS = ("cluster.self-heal-daemon", "cluster.disperse-self-heal-daemon")
 
 
@@ -50,7 +52,7 @@ class Recovery:
         self._servers = administrator.servers
         self._reported: set[tuple[str, str]] = set()
         """The code and the subject of each finding that has already failed the run."""
-        self._open_since: float | None = None
+        self._open_since: dict[str, float] = {}
 
     def run(self) -> None:
         administrator = self._administrator
@@ -59,7 +61,7 @@ class Recovery:
         self._end_own_work()
         administrator.is_judging = True
         administrator.adjust_writers()
-        self._open_since = None
+        self._open_since.clear()
         try:
             Follower(self, self._before_advice).follow()
         except DeadEnd:
@@ -107,12 +109,26 @@ class Recovery:
                 self._judge_crash(finding)
                 self._administrator.type("health acknowledge", CRASHED)
             contents = self._administrator.model.named(finding["about"]["volume"])
+            if finding["code"] == DAMAGED and contents and not contents.damaged:
+                self._judge_damage(finding, contents)
             if finding["code"] == STUCK and contents and contents.kind.data_bricks:
                 contents.unblock_heal()
             if finding["code"] == NOT_FREED and self._administrator.has_used_bitrot:
                 self._kill_holders(finding)
             if finding["code"] == UNSIGNED and contents:
                 self._restart_signer(contents.record)
+
+    def _judge_damage(self, finding: Json, contents: Contents) -> None:
+        """Keep the advised repair from hiding damage that the administrator has not planted.
+
+        Each judgement finds wrong data, so such damage must have its cause in this burst.
+        """
+        what = finding["what"]
+        if _WRONG_DATA.search(what) and not contents.was_disturbed:
+            text = f"{DAMAGED} without a fault: {what}"
+            self._administrator.report(Failure(Check.DATA, text, contents.volume))
+        else:
+            self._administrator.model.excuse(failures.REPAIRED, what)
 
     def _judge_crash(self, finding: Json) -> None:
         """Excuse crashes if each one has the backtrace of a known fault."""
@@ -224,13 +240,19 @@ class Recovery:
     def _is_settled(self, finding: Json) -> bool:
         if finding["code"] != OPEN_FILES:
             return (finding["code"], finding["about"]["name"]) in self._reported
-        self._open_since = self._open_since or time.monotonic()
-        if time.monotonic() < self._open_since + OPEN_FILES_S:
+        administrator = self._administrator
+        volume = finding["about"]["volume"]
+        if time.monotonic() < self._open_since.setdefault(volume, time.monotonic()) + OPEN_FILES_S:
             return False
         # All files are closed. The manual's remedy is to mount the volume again.
-        if contents := self._administrator.model.named(finding["about"]["volume"]):
+        if contents := administrator.model.named(volume):
             contents.unmount()
-        self._administrator.model.excuse(failures.IDLE_MOUNT, finding["what"])
+        # With multiplexing, an option can move bricks to another process.
+        if administrator.has_multiplexed or (contents and contents.has_lost_bricks):
+            administrator.model.excuse(failures.IDLE_MOUNT, finding["what"])
+        else:
+            text = f"{OPEN_FILES} stays after the files were closed: {finding['what']}"
+            administrator.report(Failure(Check.HEALTH, text, volume))
         return True
 
     def type(self, arguments: list[str]) -> Done:

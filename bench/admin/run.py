@@ -115,7 +115,7 @@ class Runner:
         for number, text in enumerate(failures, 1):
             print(f"failure {number}: {text}", file=sys.stderr)
         if failures:
-            print(f"To repeat it: bench admin --replay {directory / TRACE}", file=sys.stderr)
+            print(f"To repeat it: ./dev bench admin --replay {directory / TRACE}", file=sys.stderr)
         else:
             shutil.rmtree(directory)
         return result
@@ -141,7 +141,7 @@ class Runner:
 
 def _stored_trace(name: str) -> Trace:
     """Return the trace in a file, or that of a seed's latest failure in the stored attempts."""
-    if not name.isdigit():
+    if not name.isdecimal():
         return trace.load(Path(name))
     attempts = records.load(records.published("admin"), Attempt)
     failed = [each for each in attempts if each.seed == int(name) and each.commands and each.trace]
@@ -163,7 +163,7 @@ def _parse(words: list[str]) -> argparse.Namespace:
         nargs="?",
         const=1,
         metavar="NUMBER",
-        help="if the run fails, print a shorter trace with its first failure, or with this one",
+        help="if the run fails, save a shorter trace with its first failure, or with this one",
     )
     add("--replays", type=arguments.count, default=REPLAYS, help="for --cut (%(default)s)")
     add("--json", action="store_true", help="print the attempt as JSON")
@@ -193,7 +193,10 @@ def main(words: list[str]) -> int:
             number = min(options.cut, len(result.failures))
             if result.failures[number - 1].check is Check.RIG:
                 print("bench admin: that failure may be the machine's", file=sys.stderr)
-            print(*runner.cut_down(seed, result, number).lines(), sep="\n")
+            shortest = runner.cut_down(seed, result, number)
+            path = Path(tempfile.mkdtemp(prefix="gd2-admin-")) / TRACE
+            shortest.save(path)
+            print(*shortest.lines(), f"This trace is in {path}", sep="\n", file=sys.stderr)
     print(json.dumps(msgspec.to_builtins(attempt))) if options.json else report.show(
         _rows([attempt])
     )

@@ -29,7 +29,7 @@ def parse(lines: Iterable[str], origin: str) -> Trace:
     seed = None
     found = []
     for number, line in enumerate(lines, 1):
-        if not line.strip() or line.startswith("#"):
+        if not line.strip() or line.lstrip().startswith("#"):
             continue
         try:
             if seed is None:
@@ -46,7 +46,7 @@ def parse(lines: Iterable[str], origin: str) -> Trace:
 
 def load(path: Path) -> Trace:
     try:
-        return parse(path.read_text(errors="replace").splitlines(), str(path))
+        return parse(path.read_text("utf-8-sig", "replace").splitlines(), str(path))
     except OSError as error:
         raise NotDone(f"cannot read the trace {path}: {error.strerror}") from None
 

@@ -250,11 +250,19 @@ def test_a_trace_is_cut_down_to_the_events_that_matter() -> None:
 
 @pytest.mark.parametrize(
     "text",
-    ["", "seed x", "seed 1\npeer9 judge", "seed 1\npeer1 fly", "seed 1\npeer1 gd2", "seed 1\nx"],
+    [
+        *("", "seed x", "seed 1\npeer9 judge", "seed 1\npeer1 fly", "seed 1\npeer1 gd2"),
+        *("seed 1\nx", "seed 1\npeer1 damage v1", "seed 1\npeer1 revive & inf"),
+    ],
 )
 def test_a_wrong_trace_is_refused_with_its_line(text: str) -> None:
     with pytest.raises(NotDone, match=r"line \d of the file|the file is empty"):
         trace.parse(text.splitlines(), "the file")
+
+
+def test_a_trace_that_was_saved_on_windows_is_read(tmp_path: Path) -> None:
+    (tmp_path / "trace").write_bytes(b"\xef\xbb\xbfseed 1\r\n  # A comment\r\npeer1 judge\r\n")
+    assert trace.load(tmp_path / "trace") == Trace(1, (events.JUDGE,))
 
 
 def test_copies_whose_times_differ_by_whole_seconds_are_found() -> None:
