@@ -32,8 +32,12 @@ SNAPSHOT_DAMAGE = limits.Limit(failures.DAMAGED_SNAPSHOT, _DAMAGED_FILE.match)
 
 def half_done(changed_names: Iterable[str]) -> limits.Limit:
     """Only the first lookup of a name that was being changed is excused, and not its contents."""
-    error = "gave 'Transport endpoint is not connected' before it was listed"
-    faults = {f"{path!r} {error}" for path in changed_names}
+    errors = ("Transport endpoint is not connected", "Input/output error")
+    faults = {
+        f"{path!r} gave {error!r} before it was listed"
+        for path in changed_names
+        for error in errors
+    }
     return limits.Limit(failures.HALF_DONE, faults.__contains__)
 
 
