@@ -188,6 +188,17 @@ class Contents(Cell):
         self.limits.append(limits.DISPERSED_TIME)
         self._set_times_again(self.volume, self.pool)
 
+    def unify_times(self) -> None:
+        """Run `touch -r` on the files that a comparison with the second site cannot find equal."""
+        if not self._times_can_differ and limits.DISPERSED_TIME not in self.limits:
+            return
+        self.limits.append(limits.DISPERSED_TIME)
+        mount = self.pool.fresh_mount(self.volume)
+        for path in bricks.with_split_times(self.pool.read_bricks(self.volume)):
+            file = f"{mount}/{path}"
+            self.pool.client.run(["touch", "-c", "-h", "-r", file, file], check=False)
+        self.pool.clients.unmount(mount)
+
     # Copies
 
     def next_mark(self) -> Mark:

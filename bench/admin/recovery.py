@@ -26,6 +26,7 @@ from gd2raft.core.storage import devices
 from gd2raft.features.bitrot import unsigned
 from gd2raft.features.bitrot.commands.common import EXPIRY, option
 from gd2raft.features.georep import records as georep
+from gd2raft.features.georep.commands.sharding import INCOMPLETE
 from gd2raft.features.snapshot.records import SCHEDULES
 
 JOB_S, DRAIN_S, DEVICE_S, OPEN_FILES_S = 240.0, 240.0, 40.0, 20.0
@@ -113,6 +114,8 @@ class Recovery:
                 self._judge_damage(finding, contents)
             if finding["code"] == STUCK and contents and contents.kind.data_bricks:
                 contents.unblock_heal()
+            if finding["code"] == INCOMPLETE and contents and "(metadata)" in finding["what"]:
+                contents.unify_times()
             if finding["code"] == NOT_FREED and self._administrator.has_used_bitrot:
                 self._kill_holders(finding)
             if finding["code"] == UNSIGNED and contents:

@@ -28,7 +28,7 @@ from bench.integrity.volume_types import VolumeType
 from bench.integrity.writer import Writer
 
 PACE_S = 0.2
-HIDDEN = (".glusterfs-anonymous-inode-", ".gd2-georep-check-")
+HIDDEN = (".glusterfs-anonymous-inode-", ".gd2-georep-check-", ".gd2-georep-kept")
 """Names that self-heal and geo-replication are documented to create in a volume's root."""
 APPLICATIONS: dict[str, type[Application]] = {"sqlite": Sqlite, "git": Git, "postgres": Postgres}
 

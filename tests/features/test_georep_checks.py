@@ -229,3 +229,11 @@ def test_a_gsyncd_that_lacks_a_patched_name_is_reported(tmp_path: Path) -> None:
     )
     assert done.returncode == 1
     assert "lacks primary.GPrimaryXsyncMixin.is_sticky" in (tmp_path / "unsupported").read_text()
+
+
+def test_a_time_that_a_repair_cannot_correct_gets_the_remedy_for_split_fragments() -> None:
+    only_time = differences.parse(b">f..t......//5//d/f//")
+    with_mode = differences.parse(b">f..tp.....//5//d/f//")
+    assert "touch -r" in differences.problem(only_time, "v", "repair").plan
+    assert "touch -r" not in differences.problem(only_time, "v", "check").plan
+    assert "touch -r" not in differences.problem(with_mode, "v", "repair").plan

@@ -22,6 +22,7 @@ LINE = re.compile(rb"(.{11})//(\d+)//(.+?)/?//( [-=]> .*)?")
 ATTRIBUTES = {5: "mode", 6: "owner", 7: "group", 9: "ACL", 10: "extended attributes"}
 """The attributes by their position in rsync's summary of the changes."""
 EXTRA = "extra"
+TIME = "modification time"
 
 
 class Item(NamedTuple):
@@ -62,7 +63,7 @@ def _classify(changes: str, linked_to: str) -> tuple[str, str]:
         return "link", "it is not a hard link to the same file"
     names = [name for at, name in ATTRIBUTES.items() if changes[at] not in ". "]
     if changes[1] == "f" and changes[4] in "tT":
-        names.append("modification time")
+        names.append(TIME)
     return ("metadata", f"different {', '.join(names)}") if names else ("", "")
 
 
@@ -99,6 +100,13 @@ def problem(item: Item, volume: str, action: str, not_kept: str = "") -> CheckPr
         )
     elif item.kind == EXTRA:
         plan = f"`gd2 georep repair {volume}` deletes it. Copy it from the secondary first if you need it"
+    elif action == "repair" and item.detail == f"different {TIME}":
+        plan = (
+            "its time still differs after it was sent again. The fragments of a dispersed volume "
+            "can disagree about a time. Run `touch -r FILE FILE` on a mount of the primary, and "
+            "then repeat this repair"
+        )
+        repairable = False
     elif action == "repair":
         plan = (
             f"it still differs after it was sent again. `gd2 georep status {volume}` may show why. "
