@@ -130,7 +130,7 @@ class Administrator:
             takes_brick = any(each.is_one_of(*precautions.TAKING_BRICKS) for each in group)
             if takes_brick and event.kind is Kind.POWER_LOSS:
                 raise Declined("the command beside it takes a brick away too")
-            exposed = self._volumes_on(event.at) if event.kind is Kind.POWER_LOSS else []
+            exposed = self.volumes_on(event.at) if event.kind is Kind.POWER_LOSS else []
             if any(contents.crashed_servers - {event.at} for contents in exposed):
                 raise Declined("a stopped volume has not healed since another power loss")
             return Planned(event, None)
@@ -155,7 +155,7 @@ class Administrator:
             raise Declined("it warns of an outage")
         return Planned(event, dry_run)
 
-    def _volumes_on(self, server: int) -> list[Contents]:
+    def volumes_on(self, server: int) -> list[Contents]:
         written = (each for each in self.model.volumes.values() if each.has_writers)
         return [each for each in written if server in self.state.servers_of(each.record)]
 
@@ -265,7 +265,7 @@ class Administrator:
             self.servers.gd2("volume", "check", contents.volume, "--deep", "--wait", check=False)
         else:
             self.is_disturbed = True
-            for contents in self._volumes_on(event.at) if event.kind is Kind.POWER_LOSS else ():
+            for contents in self.volumes_on(event.at) if event.kind is Kind.POWER_LOSS else ():
                 contents.crashed_servers.add(event.at)
             faults.fail_server(self.servers, event)
         self.faults[event.kind.value] += 1

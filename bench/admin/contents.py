@@ -25,6 +25,7 @@ _MOVE_CALL = re.compile(
 )
 _QUOTA_RENAME = re.compile(r"rename .*: Invalid argument$", re.DOTALL)
 _UNMARKED_RENAME = re.compile(r"rename .*: No data available$", re.DOTALL)
+_NOT_CONNECTED = ": Transport endpoint is not connected"
 _NOT_FOUND = (": No such file or directory", ": Stale file handle")
 """A brick gives the second error if it lacks the directory too."""
 SNAPSHOT_DAMAGE = limits.Limit(failures.DAMAGED_SNAPSHOT, _DAMAGED_FILE.match)
@@ -79,10 +80,13 @@ class Contents(Cell):
         self.lost_quota = False
         self.gained_quota = False
         self.has_signatures = False
+        self.known_crash = ""
+        """The excused fault by which a brick has crashed on one of its servers in this burst."""
         self.has_lost_bricks = False
         """A brick has been restarted or removed at some time."""
         self.crashed_servers: set[int] = set()
         """Those that have lost power since the last judgement. A stopped volume cannot heal."""
+        self._had_offline_brick = False
         self._must_reconnect = False
         self._times_can_differ = False
         self._seed = seed
@@ -151,6 +155,8 @@ class Contents(Cell):
         self.had_empty_brick = False
         self.lost_quota = False
         self.gained_quota = False
+        self.known_crash = ""
+        self._had_offline_brick = False
 
     def expect_moves(self, are_moving: bool) -> None:
         if not self.has_writers:
@@ -163,6 +169,7 @@ class Contents(Cell):
     def expect_offline_brick(self) -> None:
         """Without redundancy, the writers continue only when their mount has all bricks again."""
         self._must_reconnect = not self.kind.redundant
+        self._had_offline_brick = True
         self.has_lost_bricks = True
         if not self.has_writers:
             return
@@ -241,7 +248,9 @@ class Contents(Cell):
         totals = self.workload.totals()
         faults = list(totals.wrong_reads)
         for error in totals.errors:
-            if totals.errors.count(error) > 1:  # Each known fault lets a call fail only once.
+            if self.known_crash and self._had_no_spare() and error.endswith(_NOT_CONNECTED):
+                self.limits_met[self.known_crash] = error
+            elif totals.errors.count(error) > 1:  # Each other fault lets a call fail only once.
                 faults.append(error)
             elif self.had_moves and _MOVE_CALL.match(error):
                 self.limits_met[failures.FAILED_MOVE_CALL] = error
@@ -255,6 +264,9 @@ class Contents(Cell):
                 faults.append(error)
         if faults:
             raise WrongBytes(f"the writers of {self.volume} got errors", faults)
+
+    def _had_no_spare(self) -> bool:
+        return self._had_offline_brick or self.had_empty_brick or not self.kind.redundant
 
     def _may_miss_names(self) -> bool:
         """The empty brick wins a lookup if the two others differ, because one is being changed."""

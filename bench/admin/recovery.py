@@ -141,6 +141,9 @@ class Recovery:
             reasons = failures.known_crashes(log.read_text(errors="replace"), int(found[2] or 1))
             for reason in reasons:
                 self._administrator.model.excuse(reason, what)
+            if reasons and "/bricks/" in found[3]:
+                for contents in self._administrator.volumes_on(server_index(found[1])):
+                    contents.known_crash = reasons[0]
             if reasons:
                 return
         self._administrator.report(Failure(Check.HEALTH, f"{CRASHED}: {what}"))
