@@ -49,7 +49,7 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
     rolled_back: bool = False
     fragment: int | None = None
     records_times: bool = True
-    limit_names: tuple[str, ...] = ()
+    limit_names: tuple[str, ...] | None = None
 
 
 class Entry(msgspec.Struct, frozen=True, array_like=True):
@@ -274,7 +274,7 @@ def _changes_between(
     b = copies[other]
     changes: list[tuple[int, ...]] = []
     has_other_attributes = a.attributes and b.attributes and a.attributes != b.attributes
-    if has_other_attributes or _has_other_limits(a, b, one.limit_names):
+    if has_other_attributes or _has_other_limits(a, b, one.limit_names or ()):
         changes.append((METADATA,))
     if one.arbiter or other.arbiter or a.kind != stat.S_IFREG:
         return changes
