@@ -56,7 +56,7 @@ _KNOWN_CRASHES = {
     DETACH_CRASH: re.compile(r"libc\.so.*\n(\S*/changelog\.so.*\n)+\S*\(xlator_notify\+"),
     SIGNER_CRASH: re.compile(r"gf_changelog_reborp_rpcsvc_notify|rpcsvc_get_program_vector_sizer"),
     ENABLE_CRASH: re.compile(
-        r"option bitrot using set value on.*op\(LOOKUP\).*libc\.so\S+\s+\S*/bitrot-stub\.so", re.S
+        r"option bitrot using set value on.*op\(LOOKUP\).*libc\.so[^\n]+\n\S*/bitrot-stub\.so", re.S
     ),
 }
 _LINES_BEFORE_CRASH = 3
@@ -95,6 +95,8 @@ def known_crashes(log: str, count: int) -> list[str]:
     >>> known = f"option bitrot using set value on\n{crash}"
     >>> known_crashes(crash + known, 1) == [ENABLE_CRASH], known_crashes(crash + known, 2)
     (True, [])
+    >>> known_crashes(known.replace("0x1)", "0x1) [0x7f]"), 1) == [ENABLE_CRASH]  # GlusterFS 11
+    True
     >>> known_crashes("option bitrot using set value on\n" + "later\n" * 3 + crash, 1)
     []
     """
