@@ -173,7 +173,7 @@ def test_the_refill_of_a_stale_brick_warns_if_it_fits_only_without_the_old_files
 
     assert warnings(replace(FILLED, capacity=2000, free=1200)) == []
     (warning,) = warnings(FILLED)
-    assert "beside the old files" in warning
+    assert "old files are counted as used space" in warning
     assert "stay until you run `gd2 volume reset-brick v node3:/b3 purge`" in warning
     with pytest.raises(Refused):
         warnings(SMALL)

@@ -101,11 +101,12 @@ async def _shortages_beside_old_files(
     """Only warn, because nobody knows yet how many of the old files equal a current copy."""
     name = brick_name(context.view(), brick)
     advice = (
-        "the daemon first deletes those that equal a current copy, but those that differ stay "
-        f"until you run `gd2 volume reset-brick {effect.volume.name} {name} purge`"
+        "the daemon first deletes the old files that equal a current copy, but those that differ "
+        f"stay until you run `gd2 volume reset-brick {effect.volume.name} {name} purge`"
     )
     harms = await _shortages(context, effect.volume, effect.after, forced=True)
-    return [Harm(f"{harm.text}. That is the space beside the old files", advice) for harm in harms]
+    note = "The brick's old files are counted as used space"
+    return [Harm(f"{harm.text}. {note}", advice) for harm in harms]
 
 
 def _makes_room(view: model.View, brick: model.Brick) -> bool:
