@@ -87,7 +87,7 @@ def test_a_server_is_replaced_by_probe_drain_and_detach(
     unmounted = first.gd2_done(*drain, "--dry-run").prose
     assert f"mount point /run, but the old brick is below {DISK}" in unmounted
     mount_disk(new)
-    with firewall(new.machine, "tcp dport 49152-60999 reject"):
+    with firewall(new.machine, "tcp dport >= 49152 tcp flags syn / syn,ack reject"):
         assert "which is unreachable" in first.gd2_done(*drain, "--dry-run").prose
 
     with contextlib.ExitStack() as programs:
