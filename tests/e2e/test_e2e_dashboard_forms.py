@@ -32,8 +32,8 @@ def test_the_forms_add_a_peer_show_warnings_and_name_only_their_own_controls(
         page.log_in(pool[0].address, (pool[0].state / "auth").read_text().strip())
         for part in (
             *(add_peers, maintain_a_zone),
-            *(see_a_warning_before_the_change, see_a_warning_after_the_change),
-            *(read_the_hints, see_repeats_folded, set_up_shares, read_the_manual),
+            *(see_a_warning_before_the_change, read_the_hints, see_a_warning_after_the_change),
+            *(see_repeats_folded, set_up_shares, read_the_manual),
         ):
             part(page, pool)
         assert [
