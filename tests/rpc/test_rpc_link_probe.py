@@ -12,7 +12,7 @@ from packet_filters import drop_incoming
 from pool_kit import peer_record
 from rpc_kit import POOL, policy, run, serving
 
-from gd2raft.core.pool.links import Link, State
+from gd2raft.core.pool.links import Link, Pair, State, Survey
 from gd2raft.peers.links import client_port, probe
 from gd2raft.peers.links.probe import Probe
 from gd2raft.peers.names import Names
@@ -24,13 +24,13 @@ HOST = "127.14.0.1"
 
 
 @contextlib.asynccontextmanager
-async def client_port_of(peer_id: str, *, mtu: int = 0) -> AsyncIterator[str]:
+async def client_port_of(peer_id: str, *, mtu: int = 0, pool: str = POOL) -> AsyncIterator[str]:
     """Answer like a daemon that refuses plain HTTP."""
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
             await reader.readuntil(b"\r\n\r\n")
-            ids = f"X-Gluster-Peer-Id: {peer_id}\r\nX-Gluster-Cluster-Id: {POOL}"
+            ids = f"X-Gluster-Peer-Id: {peer_id}\r\nX-Gluster-Cluster-Id: {pool}"
             writer.write(f"HTTP/1.0 403 Forbidden\r\n{ids}\r\n\r\n".encode())
             await reader.read()
 
@@ -52,8 +52,8 @@ async def port(*, accepts: bool) -> AsyncIterator[str]:
 
 
 @contextlib.asynccontextmanager
-async def peer_port_of(peer_id: str) -> AsyncIterator[str]:
-    async with serving(rules=policy(peer_id)) as server:
+async def peer_port_of(peer_id: str, *, pool: str = POOL) -> AsyncIterator[str]:
+    async with serving(rules=policy(peer_id, pool=pool)) as server:
         yield server.address
 
 
@@ -66,7 +66,8 @@ def link_to(peer_port: Port, clients_port: Port) -> Link:
         async with peer_port as address, clients_port as client, contextlib.AsyncExitStack() as end:
             end.push_async_callback(connections.close)
             record = peer_record(2, id="peer-b", addresses=(address,), client_addresses=(client,))
-            return await Probe(connections, Names()).test("peer-b", [address], record)
+            tester = Probe(connections, Names(), lambda pool_id: pool_id == POOL)
+            return await tester.test("peer-b", [address], record)
 
     link: Link = run(main())
     return link
@@ -85,6 +86,14 @@ def test_a_closed_peer_port_is_named_if_the_daemon_answers_clients() -> None:
 def test_another_daemon_is_not_taken_for_the_peer() -> None:
     assert link_to(port(accepts=False), client_port_of("peer-z")).state is State.SILENT
     assert link_to(peer_port_of("peer-z"), client_port_of("peer-z")).state is State.STRANGER
+
+
+def test_a_voter_that_was_reverted_to_before_its_join_does_not_hold_up_a_recovery() -> None:
+    """It has kept its id, but it forms a pool of its own and will never vote again."""
+    link = link_to(peer_port_of("peer-b", pool="its-own"), client_port_of("peer-b", pool="its-own"))
+    survey = Survey(links={Pair("peer-a", "peer-b"): link}, missing={"peer-b"})
+    assert survey.voters_to_wait_for("peer-a", ["peer-b"]) == []
+    assert survey.may_be_lost("peer-b")
 
 
 def test_a_link_that_loses_large_packets_is_named_with_the_mtu() -> None:

@@ -48,7 +48,7 @@ class Links:
     ) -> None:
         self._pool = pool
         self._peers = peers
-        self._probe = Probe(connections, names)
+        self._probe = Probe(connections, names, lambda pool_id: pool.identity.is_ours(pool_id))
         self._held = HeldConnections(pool, connections)
         self._answered_at: dict[str, float] = {}
         self._doubted: list[Pair] = []  # Every survey tests these until they work.

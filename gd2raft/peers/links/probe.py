@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, join_address, port_of
@@ -21,9 +21,14 @@ SOMEBODY_ELSE = (H_WRONG_PEER, H_WRONG_KEY, H_NOT_GD2R)
 
 
 class Probe:
-    def __init__(self, connections: ConnectionPool, names: Names) -> None:
+    """`is_ours` returns whether an id names this pool or one that it was recovered from."""
+
+    def __init__(
+        self, connections: ConnectionPool, names: Names, is_ours: Callable[[str], bool]
+    ) -> None:
         self._connections = connections
         self._names = names
+        self._is_ours = is_ours
 
     async def test(self, peer_id: str, addresses: Sequence[str], record: model.Peer | None) -> Link:
         """Test both ports. `record` is None if the new peer's record has not arrived yet."""
@@ -81,7 +86,8 @@ class Probe:
         lost_mtu = reply.lost_mtu
         if lost_mtu:
             reply = await client_port.ask(host, port, resolve, full_size=False)
-        if reply.peer_id != peer_id:
+        # A server that was reverted to before its join has the peer's id in a pool of its own.
+        if reply.peer_id != peer_id or not self._is_ours(reply.pool_id):
             return Link(State.STRANGER if reply.peer_id else State.SILENT)
         if not lost_mtu:
             return Link(State.WORKS)
