@@ -12,7 +12,8 @@ import pytest
 from rpc_kit import ECHO, SLOW, RawPeer, Say, echo, policy, run, serving
 from waiting import until
 
-from gd2raft.rpc import hello, tcp_probes
+from gd2raft.daemon import event_loop
+from gd2raft.rpc import hello, sockets, tcp_probes
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Endpoint
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RpcClosed, RpcTimeout
@@ -353,3 +354,30 @@ def test_a_dial_gets_time_for_the_round_trips_of_its_handshake(
             await (await pool.dial(server.address, timeout_s=0.5)).close()
 
     run(main())
+
+
+def test_a_dial_that_is_cancelled_once_it_has_connected_closes_its_descriptor_only_once(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """With uvloop 0.22, the second close hit whichever file had got the same number."""
+    opened: list[socket.socket] = []
+    connect = sockets.connect
+
+    async def connect_and_cancel(*arguments: Any) -> socket.socket:
+        opened.append(await connect(*arguments))
+        task = asyncio.current_task()
+        assert task is not None
+        task.cancel()
+        return opened[0]
+
+    monkeypatch.setattr(sockets, "connect", connect_and_cancel)
+
+    async def main() -> None:
+        async with serving() as server:
+            connections = ConnectionPool(policy(), {})
+            with pytest.raises(asyncio.CancelledError):
+                await asyncio.create_task(connections.dial(server.address))
+            await connections.close()
+
+    event_loop.run(main())
+    assert opened[0].detach() == -1
