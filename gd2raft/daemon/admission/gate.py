@@ -45,6 +45,8 @@ class Gate:
         self._admission = admission
         self._context = admission.context
         self._registry = registry
+        self._conditions: dict[object, tuple[Expect, ...]] = {}
+        """The If-Match of each command that is still in admission, by its task."""
 
     async def run_own(
         self,
@@ -54,25 +56,40 @@ class Gate:
         consent: Consent,
         expect: tuple[Expect, ...] = (),
     ) -> list[str]:
-        """Run a command for background work, and return its warnings. Raises CommandError."""
+        """Run a command for background work, and return its warnings. Raises CommandError.
+
+        If the admission of another command calls this, the two share that command's If-Match, which
+        then moves on to the new revision. The client could otherwise never meet the condition.
+        """
+        task = asyncio.current_task()
+        shared = self._conditions.pop(task, ())
         context = RequestContext(
             request_id=str(uuid.uuid4()),
             user="",
             timeout_s=timeout_s,
             received=loop_time(),
-            expect=expect,
+            expect=(*expect, *shared),
             shows_warnings=False,
             open_files=consent,
             asks_about_all=True,
         )
-        return list((await self.run(command, request, context)).warnings)
+        try:
+            done = await self.run(command, request, context)
+            shared = tuple(_after(self._context.store, each, done) for each in shared)
+        finally:
+            if shared:
+                self._conditions[task] = shared
+        return list(done.warnings)
 
     async def run(self, command: str, request: Request, context: RequestContext) -> Done:
         """Run a command with its admission and the rules of its effects. Raises CommandError."""
         since = self._context.store.revision
+        task = asyncio.current_task()
 
         async def execute(prepared: Request, resolved: Resolved) -> Done:
-            nonlocal since
+            nonlocal since, context
+            expect = self._conditions.pop(task, context.expect)
+            context = msgspec.structs.replace(context, expect=expect)
             try:
                 return await self._attempt(command, prepared, resolved, context, since)
             except Outdated as outdated:
@@ -80,9 +97,13 @@ class Gate:
                 since = self._context.store.revision
                 raise
 
-        return await self._admission.run(
-            request, execute, timeout_s=context.timeout_s, shows_warnings=context.shows_warnings
-        )
+        self._conditions[task] = context.expect
+        try:
+            return await self._admission.run(
+                request, execute, timeout_s=context.timeout_s, shows_warnings=context.shows_warnings
+            )
+        finally:
+            self._conditions.pop(task, None)
 
     async def _attempt(
         self,
@@ -204,6 +225,12 @@ class Gate:
 def _revision(reader: model.Reader, key: str) -> int:
     item = reader.get(key)
     return item.modified if item else ABSENT
+
+
+def _after(reader: model.Reader, expect: Expect, done: Done) -> Expect:
+    """Return a condition as this command has left it. Any later change still violates it."""
+    revision = _revision(reader, expect.key)
+    return Expect(expect.key, revision) if revision <= done.revision else expect
 
 
 def _time_left_s(context: RequestContext) -> float:

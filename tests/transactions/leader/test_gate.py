@@ -13,6 +13,7 @@ from memberships import KnownPool
 from msgspec.structs import replace
 from pool_kit import peer_id
 
+from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.guards.effects import BricksFilled
 from gd2raft.core.kv import Expect
@@ -105,6 +106,43 @@ async def test_the_callers_own_expectation_is_not_retried(pool: EnginePool) -> N
         await gate_of(pool).run(
             "snapshot-create", SnapshotCreate(volname="v", snapname="s"), context
         )
+
+
+async def set_conditionally(pool: EnginePool, *, is_disturbed: bool) -> None:
+    """Run a command with a current If-Match, whose admission sets an option as read_only.py does."""
+    await started(pool)
+
+    async def wait(context: Any, request: VolumeSet, timeout_s: float) -> list[str]:
+        if "user.asked" in request.options:
+            own = VolumeSet(volume="v", options={"user.own": "a"})
+            await gate.run_own("volume-set", own, timeout_s, Consent.ASK)
+            if is_disturbed:
+                await pool.run("volume-set", volume="v", options={"user.other": "a"})
+        return []
+
+    gate = gate_of(pool, [Admission(requests=(VolumeSet,), wait=wait)])
+    item = pool.stores[0].get(model.volume_key("v"))
+    assert item is not None
+    expect = (Expect(model.volume_key("v"), item.modified),)
+    context = RequestContext(
+        request_id="r", user="", timeout_s=20.0, received=loop_time(), expect=expect
+    )
+    await gate.run("volume-set", VolumeSet(volume="v", options={"user.asked": "a"}), context)
+
+
+@scenario
+async def test_a_change_by_the_commands_own_admission_does_not_break_its_if_match(
+    pool: EnginePool,
+) -> None:
+    await set_conditionally(pool, is_disturbed=False)
+    volume = pool.records.view().volume("v")
+    assert volume is not None and {"user.own", "user.asked"} <= volume.options.keys()
+
+
+@scenario
+async def test_another_change_during_admission_still_breaks_if_match(pool: EnginePool) -> None:
+    with pytest.raises(Moved):
+        await set_conditionally(pool, is_disturbed=True)
 
 
 @scenario
