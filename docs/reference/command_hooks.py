@@ -33,6 +33,7 @@ STAGE_OF_HOOK = {
     "host_names": BEFORE,
     "review": REVIEWS,
     "explain": AFTER,
+    "refused": AFTER,
     "finish": AFTER,
     "warnings": AFTER,
     "cautions": AFTER,

@@ -62,6 +62,8 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True):
     """Compares each volume that the plan stores with its disks, and raises CommandError to refuse."""
     explain: Callable[[FeatureContext, Any, Failed], Awaitable[None]] | None = None
     """Runs after the command has failed, and may improve the hint of the error."""
+    refused: Callable[[FeatureContext, Any], Awaitable[None]] | None = None
+    """Runs after the command has been refused, to take back what `wait` has done."""
     finish: Callable[[FeatureContext, Any], Awaitable[Iterable[str] | None]] | None = None
     """Runs after the command has succeeded, before any client gets its answer. It may return
     warnings.

@@ -87,7 +87,7 @@ class Holds:
             await self._restore_option(hold.volume)
 
     async def _expire(self, hold: Hold) -> None:
-        """End the hold of a command that was refused, which runs no further hook."""
+        """End the hold of a command that runs no further hook, as when its outcome is unknown."""
         await asyncio.sleep(LOCKS_S)
         if self._holds.get(hold.volume.name) is hold:
             await self.end(hold.volume.name)
@@ -126,4 +126,4 @@ def holding_writers(
         if applies(request):
             await context.instance(Holds).end(request.volume)
 
-    return Admission(requests=requests, wait=begin, explain=end, finish=end)
+    return Admission(requests=requests, wait=begin, explain=end, refused=end, finish=end)

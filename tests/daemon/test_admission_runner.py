@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock, call
 
 import msgspec
 import pytest
@@ -13,8 +14,10 @@ from memberships import KnownPool
 from memory_store import MemoryStore
 
 import gd2raft.daemon
+from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.daemon.admission.runner import AdmissionRunner, Resolved
+from gd2raft.extension import read_only
 from gd2raft.extension.admission import Admission
 from gd2raft.transaction.messages import Done
 
@@ -92,6 +95,18 @@ def test_a_refusal_stops_the_command() -> None:
     with pytest.raises(Refused, match="no paint"):
         initiator.run(Paint())
     assert initiator.executed == []
+
+
+@pytest.mark.parametrize("error", [Refused("no such option"), Failed("a step failed")])
+def test_a_command_that_does_not_succeed_releases_the_writers_that_it_has_held_up(
+    error: Exception, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    holds = AsyncMock(**{"begin.return_value": []})
+    initiator = Initiator(read_only.holding_writers((VolumeSet,)), error=error)
+    monkeypatch.setattr(initiator.runner.context, "instance", lambda _: holds, raising=False)
+    with pytest.raises(type(error)):
+        initiator.run(VolumeSet(volume="v", options={}))
+    assert holds.mock_calls == [call.begin("v"), call.end("v")]
 
 
 def test_a_client_without_warnings_waits_for_finish_but_not_for_warnings() -> None:

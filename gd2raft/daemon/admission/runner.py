@@ -9,7 +9,7 @@ import structlog
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.plan import Failed, Plan, Request
+from gd2raft.core.plan import Failed, Plan, Refused, Request
 from gd2raft.daemon.admission.guards import Guards
 from gd2raft.extension.admission import Admission, Review
 from gd2raft.extension.rule import Rule
@@ -86,6 +86,11 @@ class AdmissionRunner:
                 for entry in entries:
                     if entry.explain:
                         await _run_final_hook(entry.explain(context, request, error))
+                raise
+            except Refused:
+                for entry in entries:
+                    if entry.refused:
+                        await _run_final_hook(entry.refused(context, request))
                 raise
         for entry in entries:
             if entry.finish:
