@@ -52,6 +52,9 @@ def _remedy(point: str, words: Sequence[str]) -> str:
     """Return "" for a mount that the administrator has made."""
     if any(word.startswith(FOR_ANOTHER_USER) for word in words):
         return "stop and start the geo-replication session on its primary"
-    if not point.startswith(f"{GLUSTER_RUN}/") or not point.endswith("shared_storage"):
-        return ""
-    return f"run `{shared_storage.REKEY_COMMAND}`"
+    # A new password ends every mount of shared storage, and the daemon replaces only its own. It
+    # keeps a note beside the usual mount point, unless the administrator has set the volume up.
+    is_noted = point == f"{GLUSTER_RUN}/shared_storage" and os.path.exists(f"{point}.volume-id")
+    if is_noted or point == f"{GLUSTER_RUN}/shares/{shared_storage.NAME}":
+        return f"run `{shared_storage.REKEY_COMMAND}`"
+    return ""
