@@ -293,7 +293,8 @@ class Reconciler(Worker):
     ) -> list[str]:
         """Reconcile, wait for the volume's processes to settle, and return any problems.
 
-        If `bricks` is given, other bricks of the volume are not awaited.
+        If `bricks` is given, other bricks of the volume are not awaited. They are tried again all
+        the same, because the change may have removed the reason why they were refused.
         """
         await self.notify(volume)
         found = self._membership.view().volume(volume)
@@ -304,7 +305,7 @@ class Reconciler(Worker):
                 if b.peer_id == self._membership.peer_id
             ]
             keys = [path for path in mine if bricks is None or path in bricks]
-            self._processes.retry(keys)
+            self._processes.retry(mine)
             await self._bricks_fetch(volume)
             keys.append(rebalance_key(volume))
         else:

@@ -21,6 +21,12 @@ from gd2raft.gluster.generations import stamp_file
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
+NO_RETRY_BY_ITSELF = """
+from gd2raft.process.backoff import Backoff
+failed = Backoff.failed
+Backoff.failed = lambda self, now, ran_s: failed(self, now + 3600, ran_s)
+"""
+
 
 def stamp_of(directory: Path) -> Stamp:
     return until(lambda: stamp_file.latest(directory / STAMP)[1], f"{directory} has a stamp")
@@ -84,6 +90,25 @@ def test_swapped_disks_of_a_dispersed_volume_are_named_and_lose_nothing(
     # The mount may get its new graph before the bricks start, and retries every three seconds.
     until(old_mount.stat, "the old mount has reconnected")
     assert copies.files(old_mount) == copies.OLD
+
+
+def test_an_exchange_starts_the_other_brick_at_once(make_pool: MakePool) -> None:
+    """While it waited for its next attempt, health would offer to give its files up."""
+    pool = make_pool(2).start().form()
+    first, second = pool.peers
+    copies.filled(pool, "v")
+    pool.mounts[0].detach()
+    power_off(first, second)
+    swap(first.brick_directory("v"), second.brick_directory("v"))
+    for peer in pool.peers:
+        peer.altered(NO_RETRY_BY_ITSELF, after_imports=True)
+        peer.start().ready()
+    pool.whole()
+    until(lambda: len(misplaced(first)) == 2, "health names both disks")
+
+    first.gd2_done(*shlex.split(misplaced(first)[0]["command"])[1:])
+    wait_until_healthy(pool)
+    assert copies.files(pool.mount("v").path) == copies.OLD
 
 
 def test_disks_of_a_distribute_volume_that_swap_within_a_server_are_served(
