@@ -130,7 +130,18 @@ def test_the_check_of_disputes_does_not_get_between_a_check_and_its_repair(heale
     assert wait(ended, "", 101.0)
     assert not wait(ended, "", 100.0 + due_checks.DECIDE_S)
     assert not wait(ended, ended.id, 101.0)
-    assert not wait(replace(ended, for_new_brick=True), "", 101.0)
+    assert not wait(replace(ended, cause="crash"), "", 100.0)
+
+
+def test_the_result_of_a_check_of_disputes_stays_until_its_comparison_has_looked(healed):
+    healed.pool.do("volume-check", volume="v", for_new_brick=True)
+    run = records.run_of(healed.view(), "v")
+    ended = replace(run, progress=replace(run.progress, ended=100.0, counts={"size": 1}))
+    looked_at = 100.0 + 2 * new_brick_comparison.LOOK_S
+    crash = records.Due(volume="v", id="due", cause="crash", since=0.0, crashed=("peer",))
+    assert looked_at < due_checks.start_time(crash, ended, 0.0, urgent=True) <= 110.0
+    assert "another brick" in new_brick_comparison.reason_to_wait(ended, "", looked_at)
+    assert not new_brick_comparison.reason_to_wait(ended, "", 110.0)
 
 
 def pool_at(level: int, raised_from: int = 0) -> Pool:

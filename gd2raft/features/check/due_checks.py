@@ -26,7 +26,7 @@ REST_FACTOR = 50
 RETRY_S = 15.0
 """The pause after an attempt that failed, or that found a successor still being healed."""
 READ_S = 5.0
-"""The pause after an administrator's run."""
+"""The pause after a run whose result an administrator or the comparison of a new brick awaits."""
 DECIDE_S = 600.0
 """The pause if that run has listed problems. A new check would invalidate the plan being read."""
 
@@ -120,9 +120,15 @@ def urgent_cause(view: model.View, volume: model.Volume, due: Due) -> str:
     return counted(failures, "failed move") if failures else ""
 
 
-def pause_after(asked: Run) -> float:
-    """Return how long the daemon starts no run of its own after an administrator's has ended."""
-    return DECIDE_S if asked.progress.counts else READ_S
+def pause_after(run: Run) -> float:
+    """Return how long the daemon leaves an ended run in place for whoever has started it.
+
+    A comparison that misses the end of its check starts another one, which ends the automatic
+    check. Without a pause, the two could replace each other for ever.
+    """
+    if run.cause:
+        return 0.0
+    return DECIDE_S if run.progress.counts and not run.for_new_brick else READ_S
 
 
 def start_time(due: Due, last: Run | None, quiet_since: float, *, urgent: bool) -> float:
@@ -133,8 +139,8 @@ def start_time(due: Due, last: Run | None, quiet_since: float, *, urgent: bool) 
         return earliest
     progress = last.progress
     if not last.is_unasked:
-        pause_s = pause_after(last)
-    elif urgent:
+        return max(earliest, progress.ended + pause_after(last))
+    if urgent:
         # While all bricks are online, a fragment that waits for self-heal looks like a write for up
         # to 20 s. The rounds must outlast that, or health would be "healthy" without redundancy.
         awaits_heal = due.missed_since and last.healing
@@ -144,7 +150,7 @@ def start_time(due: Due, last: Run | None, quiet_since: float, *, urgent: bool) 
         pause_s = QUIET_S
     else:
         pause_s = min(REST_S_MAX, max(QUIET_S, REST_FACTOR * (progress.ended - progress.started)))
-    return max(earliest, progress.ended + pause_s)
+    return max(earliest, progress.ended + max(pause_s, pause_after(last)))
 
 
 def after(due: Due, run: Run) -> Due | None:

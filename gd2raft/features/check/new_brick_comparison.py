@@ -99,7 +99,7 @@ class Comparer:
             work.progress = _held_up(work.progress, str(error))
             pause_s = RETRY_S
         await self._save(work)
-        return pause_s
+        return LOOK_S if work.check else pause_s  # The result stays for only a few seconds.
 
     async def _ready_bricks(self, volume: model.Volume, work: Work) -> set[str]:
         """Return the ids of the set's online bricks, or none while a comparison would be premature."""
@@ -170,6 +170,7 @@ class Comparer:
                 raise Impossible(f"the older bricks differ, and their check ended: {run.stopping}")
             work.progress = replace(work.progress, disputed=())
             return
+        work.check = ""
         if run is not None and (why := reason_to_wait(run, work.old_run, time.time())):
             work.progress = _held_up(work.progress, f"the older bricks differ, and {why}")
             return
@@ -209,9 +210,10 @@ def reason_to_wait(run: records.Run, old_run: str, now: float) -> str:
     if run.is_running:
         return "" if run.cause else f"another {run.progress.action} is running"
     is_recent = run.id != old_run and now < run.progress.ended + due_checks.pause_after(run)
-    if is_recent and not run.is_unasked:
-        return "their check waits, because an administrator may be reading the last result"
-    return ""
+    if not is_recent or run.cause:
+        return ""
+    reader = "the comparison of another brick" if run.for_new_brick else "an administrator"
+    return f"their check waits, because {reader} may be reading the last result"
 
 
 def advanced(progress: Comparison, stretch: Stretch) -> Comparison:
