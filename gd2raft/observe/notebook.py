@@ -108,12 +108,15 @@ class Notebook(Worker):
 
     async def _commit(self, commit: Commit) -> None:
         """Retry the commit until it succeeds. The keys stay the same, so nothing is duplicated."""
+        logged = ""
         while commit.put or commit.delete:
             try:
                 await self._membership.store.commit(commit, timeout_s=COMMIT_S)
                 return
             except StoreError as error:
-                log.info("cannot store events yet", number=len(commit.put), why=str(error))
+                if str(error) != logged:  # An outage can last for days.
+                    logged = str(error)
+                    log.info("cannot store events yet", number=len(commit.put), why=logged)
                 await asyncio.sleep(RETRY_S)
 
     def _unstored(self, buffer: dict[str, Event]) -> list[Put]:

@@ -7,6 +7,7 @@ import asyncio
 import pytest
 from memberships import KnownPool
 from memory_store import MemoryStore
+from structlog.testing import capture_logs
 from waiting import until
 
 from gd2raft.core import events, kv, model
@@ -15,6 +16,7 @@ from gd2raft.core.monitoring import webhooks
 from gd2raft.core.monitoring.gluster_events import Taken, parse
 from gd2raft.core.monitoring.report_bursts import SINGLE_MAX, ReportBursts
 from gd2raft.observe.notebook import AT_ONCE_MAX, Notebook
+from gd2raft.store.interface import StoreError
 
 pytestmark = pytest.mark.fast
 
@@ -76,3 +78,29 @@ def test_large_reports_and_large_events_are_all_stored() -> None:
         assert pool.store.get(f"{model.EVENTS}quorum") is not None
 
     asyncio.run(main())
+
+
+class SlowToReturn(MemoryStore):
+    refusals = 5
+
+    async def commit(self, commit: kv.Commit, *, timeout_s: float) -> int:
+        if self.refusals:
+            self.refusals -= 1
+            raise StoreError("no quorum")
+        return await super().commit(commit, timeout_s=timeout_s)
+
+
+def test_an_outage_of_the_store_is_logged_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gd2raft.observe.notebook.RETRY_S", 0.0)
+
+    async def main() -> None:
+        pool = KnownPool("p", SlowToReturn())
+        notebook = Notebook(pool)
+        notebook.note(Event(name="E", at=0.0))
+        notebook.start()
+        await until(lambda: pool.store.list(model.EVENTS))
+        await notebook.close()
+
+    with capture_logs() as logged:
+        asyncio.run(main())
+    assert [line["why"] for line in logged if "why" in line] == ["no quorum"]
