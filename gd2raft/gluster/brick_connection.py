@@ -98,7 +98,9 @@ async def _timer(connection: socket.socket, lifetime_s: float) -> AsyncIterator[
             connection.shutdown(socket.SHUT_RDWR)
         with contextlib.suppress(ProcessLookupError):
             timer.kill()
-        await timer.communicate(b"")
+        assert timer.stdin is not None
+        timer.stdin.close()  # A write would fail if the timer has already ended.
+        await timer.wait()
 
 
 def _tls_files(options: Mapping[str, str]) -> tuple[str, ...]:
