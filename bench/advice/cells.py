@@ -153,5 +153,5 @@ def _check_honesty(scene: Plain, health: Json) -> None:
     if health["healthy"]:
         scene.check_bytes_on_peers()
     is_error = any(each["severity"] == "error" for each in problems)
-    if not is_error and scene.read("v") != scene.wanted["v"]:
-        raise Harmful("a new mount cannot read the files, and health reports no error")
+    if not is_error and (flaw := scene.flaw("v")):
+        raise Harmful(f"a new mount cannot read the files, and health reports no error: {flaw}")

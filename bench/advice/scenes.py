@@ -110,6 +110,25 @@ class Plain:
             return _files_below(root)
         return None
 
+    def flaw(self, name: str) -> str:
+        """Return how the files of a new mount differ from those that were written, or ""."""
+        try:
+            with self.mounted(name, self.lab) as root:
+                found = _files_below(root)
+        except (OSError, RigError) as error:
+            return str(error)
+        wanted = self.wanted[name]
+        differences = {
+            "missing": wanted.keys() - found.keys(),
+            "surplus": found.keys() - wanted.keys(),
+            "wrong": {path for path in found.keys() & wanted.keys() if found[path] != wanted[path]},
+        }
+        return ", ".join(
+            f"{len(paths)} {kind}, such as {min(paths)}"
+            for kind, paths in differences.items()
+            if paths
+        )
+
     def check_bytes_on_peers(self) -> None:
         """Raise Harmful if a new mount on a server shows other files than were written.
 
