@@ -19,14 +19,17 @@ _ANSWER = struct.Struct("=4x2s2s44x12xII")  # From inet_diag_msg: ports, uid, in
 
 
 def user_of(info: ConnectionInfo) -> int | None:
-    """Return the uid of a local client, or None if it cannot be determined.
+    """Return the uid of a local client, or None if it cannot be determined."""
+    user = user_without_search(info)
+    return by_table(info) if user is None else user
+
+
+def user_without_search(info: ConnectionInfo) -> int | None:
+    """Return the uid of a local client if the kernel can name it directly.
 
     The user of a unix socket was checked when it was accepted (see daemon/glusterd_socket.py).
     """
-    if info.is_unix:
-        return os.geteuid()
-    user = by_sock_diag(info)
-    return by_table(info) if user is None else user
+    return os.geteuid() if info.is_unix else by_sock_diag(info)
 
 
 def by_sock_diag(info: ConnectionInfo) -> int | None:
