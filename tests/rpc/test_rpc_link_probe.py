@@ -37,7 +37,8 @@ async def client_port_of(peer_id: str, *, mtu: int = 0, pool: str = POOL) -> Asy
     listener = socket.create_server((HOST, 0))
     if mtu:
         drop_incoming(listener, larger_than=mtu)
-    async with await asyncio.start_server(answer, sock=listener):
+    # Do not wait for the connections to end. The filter can keep their last packet from arriving.
+    with contextlib.closing(await asyncio.start_server(answer, sock=listener)):
         yield f"{HOST}:{listener.getsockname()[1]}"
 
 
