@@ -19,6 +19,7 @@ from bench.integrity.pacing import DEADLINE_S, Paced, Stuck
 from bench.integrity.tree import Tree, read_entry, read_tree
 from bench.integrity.versus.contest import Contender, Contest
 from bench.integrity.versus.documents import SUBDIRECTORY, Document, Documents, Race, Repeated
+from bench.integrity.versus.ledgers import Keeper
 from bench.integrity.versus.records import (
     BYTES,
     CALLS,
@@ -37,6 +38,8 @@ from bench.integrity.writer import Writer
 from bench.rig.sides import wait_for
 
 PACE_S = 0.7
+KEPT_LEDGERS, KEEPER_PACE_S = 16, 0.3
+"""A mount gives up the lock of a dispersed file after a second without a write."""
 NEW_FILES = 8
 SAMPLED = DIRECTORIES[:2]
 """A lookup can heal a name and so hide a fault. The first reading therefore spares the others."""
@@ -108,6 +111,8 @@ class Clients:
         old_files: int,
     ) -> None:
         log = open(journal, "a", buffering=1)  # noqa: SIM115 (it is open until the process exits)
+        self._log = log
+        self._keepers: list[Keeper] = []
         self._contest = Contest()
         self._contest.create(roots[-1])
         self._documents = Documents(roots[-1], subdirectory, log)
@@ -143,6 +148,16 @@ class Clients:
         self._documents.saver.set_pace(PACE_S)
         self._documents.reader.set_pace(PACE_S / 3)
 
+    def keep_ledgers(self, number: int) -> None:
+        """Let that client write to files of its own, so that a break meets a write to each."""
+        root = self._all[number].changes.root
+        self._keepers = [Keeper(root, f"ledger{n}", self._log) for n in range(KEPT_LEDGERS)]
+        for keeper in self._keepers:
+            keeper.owe(8)
+            keeper.set_pace(KEEPER_PACE_S)
+        for keeper in self._keepers:
+            keeper.wait()
+
     def work(self, turns: int) -> None:
         """Wait until each running writer has tried this many more changes."""
         goals = {client.writer: len(client.writer.records) + turns for client in self._alive()}
@@ -164,7 +179,7 @@ class Clients:
 
     def _programs(self) -> list[Paced]:
         programs: list[Paced] = [program for client in self._all for program in client.programs]
-        return [*programs, self._documents.saver, self._documents.reader]
+        return [*programs, *self._keepers, self._documents.saver, self._documents.reader]
 
     def pause(self) -> None:
         programs = self._programs()
@@ -213,7 +228,7 @@ class Clients:
 
     def changes(self) -> int:
         made = sum(record.succeeded for client in self._all for record in client.writer.records)
-        return made + len(self._contest.synced)
+        return made + len(self._contest.ledger.synced)
 
     def harm(self, root: str) -> dict[str, list[str]]:
         """Open every file of a fresh mount by name, then list it, and return the harm by kind."""
@@ -226,13 +241,15 @@ class Clients:
         savers += [self._last_draft, self._last_rename]
         found = {
             NAMES: [],
-            BYTES: self._contest.faults(root)
+            BYTES: self._contest.ledger.faults(root)
+            + [fault for keeper in self._keepers for fault in keeper.ledger.faults(root)]
             + [fault for each in documents for fault in (*each.wrong_reads, *each.faults(root))]
             + self._last_saved.wrong_reads
             + self._large.faults(root)
             + [f for c in self._all for f in c.writer.wrong_reads],
             CALLS: [error for client in self._all for error in client.errors()]
             + [error for saver in savers for error in saver.errors]
+            + [error for keeper in self._keepers for error in keeper.errors]
             + self._large.errors,
             READS: self._documents.reader.errors + self._race.first_reader.errors,
             RACES: self._race.second_reader.errors,

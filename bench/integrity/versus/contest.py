@@ -4,19 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
-import itertools
 import os
 from pathlib import Path
 from typing import TextIO
 
 from bench.integrity.pacing import Paced
+from bench.integrity.versus.ledgers import Ledger
 
 LOCK, LEDGER = "contest/lock", "contest/ledger"
-LINE_BYTES = 32
-
-
-def line(number: int) -> bytes:
-    return f"line {number}".ljust(LINE_BYTES - 1).encode() + b"\n"
 
 
 class Contest:
@@ -26,28 +21,16 @@ class Contest:
         self.holders: set[Contender] = set()
         self.dead: set[Contender] = set()
         self.granted_twice: list[str] = []
-        self.numbers = itertools.count()
-        self.synced: list[int] = []
+        self.ledger = Ledger(LEDGER)
 
     def create(self, root: str) -> None:
         Path(root, LOCK).parent.mkdir()
         for name in (LOCK, LEDGER):
             Path(root, name).touch()
 
-    def faults(self, root: str) -> list[str]:
-        try:
-            found = Path(root, LEDGER).read_bytes()
-        except OSError as error:
-            return [f"{LEDGER!r} cannot be read: {error.strerror}"]
-        lost = [n for n in self.synced if not found.startswith(line(n), n * LINE_BYTES)]
-        return [f"{LEDGER!r} lacks {len(lost)} synced lines"] if lost else []
-
 
 class Contender(Paced):
-    """In each turn, it takes or releases the lock and then writes a line, with or without it.
-
-    A line has its own offset, because O_APPEND is not atomic across GlusterFS's clients.
-    """
+    """In each turn, it takes or releases the lock and then writes a line, with or without it."""
 
     def __init__(self, name: str, root: str, contest: Contest, journal: TextIO) -> None:
         super().__init__(journal)
@@ -79,10 +62,7 @@ class Contender(Paced):
             fcntl.lockf(self._open(LOCK), fcntl.LOCK_UN)
 
     def _write(self) -> None:
-        number, fd = next(self._contest.numbers), self._open(LEDGER)
-        os.pwrite(fd, line(number), number * LINE_BYTES)
-        os.fsync(fd)
-        self._contest.synced.append(number)
+        self._contest.ledger.write_line(self._open(LEDGER))
 
     def _open(self, name: str) -> int:
         if name not in self._files:

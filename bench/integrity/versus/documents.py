@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TextIO
 
 from bench.integrity.pacing import Paced
-from bench.integrity.versus.contest import line
+from bench.integrity.versus.ledgers import line
 
 SUBDIRECTORY = "stacks/blog/data"
 NEIGHBOURS = 20

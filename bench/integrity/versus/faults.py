@@ -17,6 +17,8 @@ from bench.rig.pool import GLUSTERD
 from bench.rig.sides import NotDone
 
 BREAKS_S = ((5, 11), (12, 25))
+LONG_BREAK_S = 24
+"""It outlasts the ping timeout of `group virt`, and ends as server quorum stops the bricks."""
 REFILL_S = 20
 """The clients work for at least this long while a new brick is being filled."""
 TURNS_BEFORE_CUT = 12
@@ -70,6 +72,15 @@ def break_one(scene: Scene) -> None:
     """Cut off the peer whose client holds the lock."""
     victim = scene.random.randrange(MOUNTING_PEERS)
     _break_twice(scene, [scene.pool.hosts[victim]], victim)
+
+
+def break_in_writes(scene: Scene) -> None:
+    """Take all ports down while a client on a peer writes, so that only its local brick follows."""
+    scene.set_up()
+    writer = scene.random.randrange(MOUNTING_PEERS)
+    scene.everywhere(lambda clients: clients.keep_ledgers(writer))
+    scene.break_network(scene.pool.rig.hosts, LONG_BREAK_S)
+    scene.work(6)
 
 
 def _break_twice(scene: Scene, hosts: Sequence[Host], holder: int) -> None:
@@ -172,6 +183,7 @@ FAULTS = {
     "dead-and-reboot": Fault(dead_and_reboot),
     "break-all": Fault(break_all),
     "break-one": Fault(break_one),
+    "break-in-writes": Fault(break_in_writes),
     "power-cut-twice": Fault(power_cut_twice),
     "staggered": Fault(staggered),
     "staggered-btrfs": Fault(staggered, disks.BTRFS),
