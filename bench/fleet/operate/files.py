@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import errno
 import itertools
-import os
 import random
+import subprocess
 import threading
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from bench.integrity.pool import Mounter
 FIXED_FILES, FIXED_BYTES = 40, 256 * 1024
 CHANGING_FILES, CHANGING_BYTES = 30, 16 * 1024
 PAUSE_S = 1.0
+_DD_OPTIONS = ("iflag=fullblock", "conv=notrunc,fsync", "status=none")
 
 
 class Files:
@@ -55,15 +57,18 @@ class Files:
                     self._site.note(f"a write failed: {self.errors[-1]}")
 
     def _write(self, name: str, size: int) -> None:
-        """Create or overwrite a file. Until that succeeds, its old contents are allowed too."""
+        """Create or overwrite a file. Until that succeeds, its old contents are allowed too.
+
+        This process must not have the file open. Each command that it starts would inherit the
+        descriptor, and would wait to close it for as long as the mount pauses.
+        """
         data = self._random.randbytes(size)
         allowed = self._allowed.setdefault(name, [None, b""])
         allowed.append(data)
-        descriptor = os.open(self._root / name, os.O_WRONLY | os.O_CREAT, 0o644)
-        with open(descriptor, "wb") as file:
-            file.write(data)
-            file.flush()
-            os.fsync(descriptor)
+        words = ["dd", f"of={self._root / name}", f"bs={size}", *_DD_OPTIONS]
+        done = subprocess.run(words, input=data, capture_output=True)
+        if done.returncode:
+            raise OSError(errno.EIO, done.stderr.decode().strip())
         self._allowed[name] = [data]
         self.written += 1
 
