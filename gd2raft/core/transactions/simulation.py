@@ -34,6 +34,8 @@ class SimulatedState:
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]:
         own = {k: v for k, v in self._changed.items() if k.startswith(prefix) and k > after}
+        if not own:
+            return self._real.list(prefix, after=after, limit=limit)
         enough = None if limit is None else limit + len(own)
         merged = dict(self._real.list(prefix, after=after, limit=enough)) | own
         return [(key, item) for key in sorted(merged) if (item := merged[key])][:limit]

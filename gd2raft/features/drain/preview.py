@@ -26,8 +26,20 @@ EXAMINED_MAX = 32
 EXAMINED_AT_ONCE = 8
 EXAMINE_S = 20.0
 """A preview tries this many moves, within this time."""
+DEVICES_READ_MAX = 4000
+"""Each try reads all devices of the pool on the event loop, so a large pool gets fewer tries."""
 WAITS = ("not-filled", "no-space")
 """The forecast has already judged these refusals, and knows which of them pass."""
+
+
+def tries_among(device_count: int) -> int:
+    """Return how many moves a preview tries in a pool with this many devices.
+
+    >>> tries_among(0), tries_among(125), tries_among(1000), tries_among(10_000)
+    (32, 32, 4, 1)
+    """
+    affordable = DEVICES_READ_MAX // max(device_count, 1)
+    return min(max(affordable, 1), EXAMINED_MAX)
 
 
 async def examined(call: Call, order: PeerDrain, predicted: Forecast) -> tuple[Forecast, int]:
@@ -43,8 +55,9 @@ async def examined(call: Call, order: PeerDrain, predicted: Forecast) -> tuple[F
         async with few:
             outcomes[move.brick.id] = await _outcome(call, simulation, move)
 
+    count = tries_among(len(devices.all_devices(call.view())))
     with contextlib.suppress(TimeoutError):
-        tries = asyncio.gather(*map(examine, predicted.moves[:EXAMINED_MAX]))
+        tries = asyncio.gather(*map(examine, predicted.moves[:count]))
         await asyncio.wait_for(tries, EXAMINE_S)
     found = [outcomes.get(move.brick.id, move) for move in predicted.moves]
     moves = [each for each in found if isinstance(each, Move)]
