@@ -2,6 +2,6 @@
 
 from gd2raft import moved_modules
 
-__version__ = "1.3.0"
+__version__ = "1.4.0"
 
 moved_modules.install()
