@@ -235,7 +235,8 @@ def test_neither_a_reinstallation_nor_a_removal_brings_glusterd_back(
     machine.reboot()
     assert machine.type(f"pgrep -x glusterd || {BRICKS}").out == ""
     assert_glusterd_is_refused(machine)
-    refusal = machine.type("systemctl status --full glusterd").out
+    # `systemctl status` would also quote the unit's command, which contains both messages.
+    refusal = machine.done("journalctl --boot --unit glusterd --output cat")
     assert "install gd2raft again" in refusal and "enable --now" not in refusal, refusal
     assert "gd2 takeover" not in machine.done(f"cat /var/lib/glusterd/{MARKER}")
     machine.done(f"{INSTALL} ./now.deb")
