@@ -83,12 +83,21 @@ def test_a_writer_reads_old_data_from_a_returning_replica(make_pool: MakePool) -
                 return True
         return False
 
-    with (root / "image").open("w+b", buffering=0) as file:
-        file.write(bytes(200_000))
-        os.fsync(file)
-        pool[0].kill_process(pool.online("v")[pool[0].brick("v-1")])
-        until(lambda: "connected = 0" in state.read_text(), "the mount has lost the brick")
-        until(lambda: reads_old_data(file.fileno()), "the client reads old data", every=0.001)
+    def meets_the_fault(name: str) -> bool:
+        """A file has one chance, because a recorded missed write protects it from then on."""
+        with (root / name).open("w+b", buffering=0) as file:
+            file.write(bytes(200_000))
+            os.fsync(file)
+            pool[0].kill_process(pool.online("v")[pool[0].brick("v-1")])
+            until(lambda: "connected = 0" in state.read_text(), "the mount has lost the brick")
+            deadline = time.monotonic() + 40
+            while "connected = 0" in state.read_text():
+                assert time.monotonic() < deadline, "the mount does not reconnect"
+                if reads_old_data(file.fileno()):
+                    return True
+            return reads_old_data(file.fileno())
+
+    assert any(meets_the_fault(f"image{number}") for number in range(5))
 
 
 def test_a_repeated_migration_keeps_the_flags_of_the_first_as_the_mode(make_pool: MakePool) -> None:
