@@ -31,10 +31,10 @@ async def beat(context: FeatureContext) -> float | None:
     if not is_well(await context.health()):
         return RETRY_S
     error = await delivery.request(model.load(key, item.value, records.Heartbeat).url)
-    if bool(error) != bool(records.missed_beat(context.view())):
-        put = Put(
-            records.MISSED_BEAT, model.dump(records.MissedBeat(since=time.time(), error=error))
-        )
+    missed = records.missed_beat(context.view())
+    if error != (missed.error if missed else ""):
+        since = missed.since if missed else time.time()
+        put = Put(records.MISSED_BEAT, model.dump(records.MissedBeat(since=since, error=error)))
         same_url = (Expect(key, item.modified),)
         commit = Commit(same_url, (put,)) if error else Commit(delete=(put.key,))
         await context.store.commit(commit, timeout_s=COMMIT_S)

@@ -19,7 +19,7 @@ export const all_findings = () => (live.health ? [...live.health.findings, ...li
 let page = null;
 let draw = () => {};
 let stream = null;
-let revision = null;
+let revision = null; // Only a ping sets it, because a change can arrive between two requests of a look.
 let looked = 0;
 let pinged = 0;
 let peers_changed = 0;
@@ -62,7 +62,9 @@ function tick() {
 async function ping() {
   pinged = Date.now();
   const answer = await get("/ping").catch(() => null);
-  if (answer?.revision !== revision || answer.stale !== live.stale) return look();
+  const before = revision;
+  revision = answer?.revision;
+  if (!answer || revision !== before || answer.stale !== live.stale) return look();
   live.heard = Date.now();
   draw(); // Update the relative times.
 }
@@ -70,7 +72,6 @@ async function ping() {
 const load_health = one_at_a_time(async () => {
   try {
     const answer = await get("/v1/health");
-    revision = answer.revision;
     Object.assign(live, { health: answer.data, stale: answer.stale, problem: null, heard: Date.now() });
   } catch (error) {
     if (error.status === 401) location.reload();
