@@ -106,8 +106,8 @@ def test_replication_and_failover_work_where_the_systems_python_is_3_9(
     layer, furnish = system_python.layer("3.9", tmp_path), machine.furnish
 
     def furnish_with_old_python(host: Host, release: int | None) -> None:
+        furnish(host, release)  # Its overlays would hide an earlier mount below /home or /var.
         system_python.install(host, layer)
-        furnish(host, release)
 
     monkeypatch.setattr(machine, "furnish", furnish_with_old_python)
     with pools(GD2RAFT, GD2RAFT) as (primary, secondary):
