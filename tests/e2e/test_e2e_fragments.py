@@ -173,7 +173,13 @@ def test_unhealed_files_whose_renames_a_crash_undid_are_healed_before_their_dire
 def test_fragments_whose_owner_cannot_be_healed_are_kept_and_the_known_remedy_works(tmp_path):
     with pools(tmp_path, [PEERS], disks.XFS_WITHOUT_WSYNC) as (pool,):
         name, wanted, crashed, new = undo_renames_during_a_refill(pool, owner=1000)
-        until(lambda: all(f.stat().st_size for f in new.glob("new*/file")), "data is healed", 90)
+
+        def has_data() -> bool:
+            # The daemon starts no pass after its check has found the damage, but GlusterFS does.
+            pool.gluster("volume", "heal", name, check=False)
+            return all(file.stat().st_size for file in new.glob("new*/file"))
+
+        until(has_data, "data is healed", 90, every=3)
         until(lambda: DAMAGED in {f.code for f in pool.problems(name)}, "checked", 120, every=1)
         assert [file.stat().st_uid for file in crashed.glob("old*/file")] == [1000] * len(wanted)
 
