@@ -42,7 +42,10 @@ def test_a_few_cells_pass(capsys: pytest.CaptureFixture[str]) -> None:
 def test_the_known_faults_of_0_8_0_are_found(capsys: pytest.CaptureFixture[str]) -> None:
     cells = ["restore-disk/replica3", "georep/sharded"]
     for result in summary_of(capsys, *cells, "--against", "0.8.0")["results"]:
-        assert result["outcome"] == "FAILED" and "differences" in result["reason"], result
+        # The restored replica can cause a split-brain, which stops the writer before the comparison.
+        symptoms = ("differences", "Input/output error")
+        assert result["outcome"] == "FAILED", result
+        assert any(symptom in result["reason"] for symptom in symptoms), result
 
 
 @pytest.mark.real
