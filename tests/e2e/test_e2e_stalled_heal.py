@@ -184,7 +184,7 @@ def test_the_advice_ends_a_heal_that_the_times_of_the_fragments_block(make_pool:
     times = os.getxattr(first / "dated", "trusted.glusterfs.mdata")
     os.setxattr(first / "dated", "trusted.glusterfs.mdata", times[:-1] + bytes([times[-1] ^ 1]))
     pool[0].gd2_done("volume", "reset-brick", "v", emptied.name, "refill")
-    named = "keeps failing on '/dated'"  # OLD_FILES names that file too.
+    named = "keeps failing on /dated"  # OLD_FILES names that file too.
     until(lambda: named in pool[1].gd2("health").prose, "health names it", 60, every=1.0)
     assert "touch -r FILE FILE" in pool[1].gd2("health").prose
     file = pool.mount("v").path / "dated"
