@@ -50,12 +50,22 @@ ROWS_OF_GLUSTERD = (
     ("packets_per_set", "packets for a set"),
 )
 ALWAYS_SHOWN = "unplanned_elections"
+NOT_IN_SERIES = frozenset({"rest", "spread", "lists"})
+"""The series of many sizes, which the plot shows, leaves out these usual experiments."""
 """This row counts failures, so every series shows its own."""
 
 
 def result_path(name: str, peers: int, left_out: Sequence[str] = ()) -> Path:
-    """Return where a run is stored. A partial run of gd2raft never replaces a whole one."""
-    suffix = "-partial" if left_out and name == "peers" else ""
+    """Return where a run is stored. A partial run of gd2raft never replaces a whole one.
+
+    The plot's series has its own files, because a usual run of two sizes would cut it short.
+
+    >>> [result_path("peers", 10, out).stem for out in ([], ["fast"], ["rest", "spread", "lists"])]
+    ['peers-10', 'peers-10-partial', 'peers-10-series']
+    """
+    suffix = ""
+    if left_out and name == "peers":
+        suffix = "-series" if NOT_IN_SERIES.issubset(left_out) else "-partial"
     return report.RESULTS / f"{name}-{peers}{suffix}.json"
 
 
