@@ -795,7 +795,9 @@ class TestReplacement:
         until("the peer is offline", lambda: "PEER_OFFLINE" in str(site.json("health")))
         follower = Follower(Console(site, new.name), lambda health: print(health["findings"]))
         follower.follow()
-        assert follower.accepted == [f"peer replace {old.name} {new.name} force"]
+        # Health also offers another pass of self-heal for as long as the new brick is being filled.
+        changes = [command for command in follower.accepted if command != "volume heal data"]
+        assert changes == [f"peer replace {old.name} {new.name} force"]
         site.servers[1] = new
         site.settle()
         for server in site.servers:
