@@ -50,9 +50,9 @@ ROWS_OF_GLUSTERD = (
     ("packets_per_set", "packets for a set"),
 )
 ALWAYS_SHOWN = "unplanned_elections"
+"""This row counts failures, so every series shows its own."""
 NOT_IN_SERIES = frozenset({"rest", "spread", "lists"})
 """The series of many sizes, which the plot shows, leaves out these usual experiments."""
-"""This row counts failures, so every series shows its own."""
 
 
 def result_path(name: str, peers: int, left_out: Sequence[str] = ()) -> Path:
