@@ -14,6 +14,7 @@ import struct
 import uuid
 from collections.abc import Iterator
 
+from gd2raft.memory_files import memory_file
 from gd2raft.sunrpc.brick_files import MIGRATION_PID, Status
 
 LOG_ERRORS = 4
@@ -53,7 +54,7 @@ class Graph:
 
     def __init__(self, volfile: str) -> None:
         self._fs = _call("new", b"migration")
-        with open(os.memfd_create("volfile"), "wb", buffering=0) as file:  # It has passwords.
+        with open(memory_file("volfile"), "wb", buffering=0) as file:  # It has passwords.
             file.write(os.fsencode(volfile))
             _call("set_volfile", self._fs, b"/proc/self/fd/%d" % file.fileno())
             _call("set_logging", self._fs, b"/dev/stderr", LOG_ERRORS)

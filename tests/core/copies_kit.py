@@ -27,6 +27,7 @@ from gd2raft.features.check.rules.evidence import (
 from gd2raft.features.check.rules.judge import Judgement, judge
 from gd2raft.features.check.rules.verdicts import Choice
 from gd2raft.features.check.scan import digests
+from gd2raft.memory_files import memory_file
 
 SIZE = 2048
 DATA = random.Random(1).randbytes(SIZE)
@@ -112,7 +113,7 @@ def zeroed(content: bytes, start: int, end: int) -> bytes:
 
 @contextlib.contextmanager
 def _files(copies: Mapping[int, bytes]) -> Iterator[dict[int, int]]:
-    files = {at: os.memfd_create("copy") for at in copies}
+    files = {at: memory_file("copy") for at in copies}
     try:
         for at, file in files.items():
             os.write(file, copies[at])

@@ -27,8 +27,8 @@ def test_a_process_is_signalled_and_its_exit_is_reported(
     built_without: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if built_without:
-        monkeypatch.delattr(os, "pidfd_open")
-        monkeypatch.delattr(signal, "pidfd_send_signal")
+        monkeypatch.delattr(os, "pidfd_open", raising=False)
+        monkeypatch.delattr(signal, "pidfd_send_signal", raising=False)
     with subprocess.Popen(["sleep", "60"]) as process:
         pidfd = pidfd_open(process.pid)
         try:

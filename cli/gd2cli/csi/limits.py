@@ -14,6 +14,7 @@ from gd2cli.settings import Settings
 from gd2cli.transport.client import Client
 from gd2cli.transport.wire import Endpoint, Tls
 from gd2raft.core.volumes.option_values import TRUE_WORDS
+from gd2raft.memory_files import memory_file
 
 SECRET_KEYS = ("user", "secret", "ca.crt")
 ANON_UID = "server.anonuid"
@@ -92,6 +93,6 @@ class Limits:
 
 @functools.cache
 def _as_file(certificate: str) -> str:
-    descriptor = os.memfd_create("ca.crt")
+    descriptor = memory_file("ca.crt")
     os.write(descriptor, certificate.encode())
     return f"/proc/self/fd/{descriptor}"

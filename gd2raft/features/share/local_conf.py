@@ -7,6 +7,7 @@ import re
 from typing import NamedTuple
 
 from gd2raft.features.share import files, programs
+from gd2raft.memory_files import memory_file
 from gd2raft.steps.step import StepFailed
 
 FIXED = files.FIXED_GLOBALLY | files.FIXED_IN_SHARES
@@ -19,7 +20,7 @@ class Settings(NamedTuple):
 
 async def read() -> Settings:
     """Return the global modules, and the settings that shares ignore for the sake of safety."""
-    with open(os.memfd_create("smb.conf"), "w") as conf:
+    with open(memory_file("smb.conf"), "w") as conf:
         path = f"/proc/{os.getpid()}/fd/{conf.fileno()}"
         given = FIXED | {"include": str(files.INCLUDED)}
         print("[global]", *map(" = ".join, given.items()), sep="\n", file=conf, flush=True)

@@ -126,6 +126,8 @@ class Server:
 
     def _fork(self, request: dict[str, Any], answers: int, out: int, err: int) -> bool:
         """Fork the program, and return True in the child."""
+        from gd2raft.process.pidfd import pidfd_open  # not before STATEMENT has run
+
         try:
             if request["namespaces_of"]:  # Only children join a pid namespace.
                 enter(request["namespaces_of"], "pid")
@@ -140,7 +142,7 @@ class Server:
                     os.close(descriptor)
                 become(request, out, err)
                 return True
-            program = Program(pid, answers, os.pidfd_open(pid))
+            program = Program(pid, answers, pidfd_open(pid))
             for descriptor in (program.answers, program.ended):
                 self._running[descriptor] = program
                 self._waiting.register(descriptor, select.POLLIN)
