@@ -45,7 +45,8 @@ def token(secret: str, method: str, path: str) -> str:
 def _token(secret: str, method: str, path: str, now: int) -> str:
     """Cache tokens, because signing takes the client about as long as a read takes the daemon."""
     qsh = hashlib.sha256(f"{method}&{path}".encode()).hexdigest()
-    return jwt.encode({"iss": "gd2", "exp": now + TOKEN_LIFETIME_S, "qsh": qsh}, secret, "HS256")
+    claims = {"iss": "gd2", "exp": now + TOKEN_LIFETIME_S, "qsh": qsh}
+    return jwt.encode(claims, jwt.Key.from_secret(secret))
 
 
 class RestFailed(RuntimeError):

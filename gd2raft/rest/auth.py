@@ -158,6 +158,14 @@ def _claims(token: str, secret: Key) -> dict[str, Any]:
 _known: dict[tuple[str, Key], tuple[dict[str, Any], int]] = {}
 
 
+def key_for(token: str, secret: bytes) -> jwt.Key:
+    """Bind a secret to the algorithm that a token names, which must be one of ALGORITHMS."""
+    algorithm = jwt.get_unverified_header(token).get("alg")
+    if algorithm not in ALGORITHMS:
+        raise jwt.InvalidAlgorithmError
+    return jwt.Key.from_secret(secret, algorithm)
+
+
 def _read(token: str, secret: Key) -> dict[str, Any]:
     options: Any = {
         "require": ["iss", "exp", "qsh"],
@@ -165,15 +173,15 @@ def _read(token: str, secret: Key) -> dict[str, Any]:
         "verify_sub": False,
         "verify_jti": False,
     }
+    claims: dict[str, Any]
     try:
         if isinstance(secret, PublicKey):
             _verify(token, secret)
             options |= {"verify_signature": False}
             options |= dict.fromkeys(("verify_exp", "verify_iat", "verify_nbf"), True)
-            secret = b""
-        claims: dict[str, Any] = jwt.decode(
-            token, secret, algorithms=list(ALGORITHMS), leeway=LEEWAY_S, options=options
-        )
+            claims = jwt.decode(token, leeway=LEEWAY_S, options=options)
+        else:
+            claims = jwt.decode(token, key_for(token, secret), leeway=LEEWAY_S, options=options)
     except jwt.ExpiredSignatureError:
         raise refusal(
             "the token has expired", f"create a new token; {_clocks()}", "clock"

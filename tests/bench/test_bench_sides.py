@@ -27,7 +27,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         code, body = 200, {{"method": self.command, "body": json.loads(data) if data else None, "from": self.client_address[1]}}
         if self.path != "/ping":
             token = self.headers["Authorization"].removeprefix("Bearer ")
-            claims = jwt.decode(token, {SECRET!r}, ["HS256"], options={{"require": ["exp"]}})
+            claims = jwt.decode(token, jwt.Key.from_secret({SECRET!r}), options={{"require": ["exp"]}})
             if claims["iss"] != "gd2" or claims["qsh"] != hashlib.sha256(f"{{self.command}}&{{self.path}}".encode()).hexdigest():
                 code, body = 401, {{"errors": [{{"code": 1, "message": "bad token"}}]}}
         if self.path == "/v1/volumes/nosuch":

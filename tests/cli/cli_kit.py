@@ -161,7 +161,7 @@ def wrong_token(seen: ReceivedRequest) -> str:
         return "unauthorized: a token is needed"
     try:
         claims = jwt.decode(
-            text, SECRET, algorithms=["HS256"], options={"require": ["iss", "exp", "qsh"]}
+            text, jwt.Key.from_secret(SECRET), options={"require": ["iss", "exp", "qsh"]}
         )
     except jwt.PyJWTError as problem:
         return f"unauthorized: {problem}"

@@ -67,7 +67,7 @@ class Receiver:
         threading.Thread(target=self._server.serve_forever, daemon=True).start()
 
     def take(self, body: dict[str, Any], authorization: str) -> int:
-        claims = jwt.decode(authorization.removeprefix("Bearer "), SECRET, algorithms=["HS256"])
+        claims = jwt.decode(authorization.removeprefix("Bearer "), jwt.Key.from_secret(SECRET))
         assert (claims["iss"], claims["sub"]) == ("gluster", body["event"])
         if self.away:
             self.refused += 1

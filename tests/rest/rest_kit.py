@@ -489,9 +489,8 @@ def make_token(
         f"{method}&{path.partition('?')[0]}".encode("utf-8", "surrogateescape")
     ).hexdigest()
     payload = {"iss": "gd2", "exp": int(time.time()) + 60, "qsh": qsh, **claims}
-    return jwt.encode(
-        {k: v for k, v in payload.items() if v is not None}, secret, algorithm=algorithm
-    )
+    key = None if algorithm == "none" else jwt.Key.from_secret(secret, algorithm)
+    return jwt.encode({k: v for k, v in payload.items() if v is not None}, key, algorithm)
 
 
 def read_all(sock: socket.socket) -> bytes:

@@ -31,8 +31,7 @@ def token(
     given = {"iss": role, "iat": NOW, "exp": NOW + 1, "qsh": qsh, **claims}
     return jwt.encode(
         {k: v for k, v in given.items() if v is not None},
-        key or getattr(KEYS, str(role), KEYS.admin),
-        algorithm=algorithm,
+        jwt.Key.from_secret(key or getattr(KEYS, str(role), KEYS.admin), algorithm),
     )
 
 
@@ -91,7 +90,8 @@ def test_an_empty_key_grants_no_access() -> None:
 @pytest.mark.parametrize("role", ["gd2", "root", "", "Admin", 1, ["admin"]])
 def test_another_issuer_is_unknown(role: Any) -> None:
     unsigned_checks = jwt.encode(
-        {"iss": str(role) if not isinstance(role, str) else role, "exp": NOW + 1}, KEYS.admin
+        {"iss": str(role) if not isinstance(role, str) else role, "exp": NOW + 1},
+        jwt.Key.from_secret(KEYS.admin),
     )
     assert reason(unsigned_checks) == "Unknown user"
 

@@ -19,7 +19,7 @@ import jwt
 import msgspec
 
 from gd2raft.core.plan import Refused
-from gd2raft.rest.auth import ALGORITHMS, Unauthorized, qsh_fits
+from gd2raft.rest.auth import ALGORITHMS, Unauthorized, key_for, qsh_fits
 
 IAT_LEEWAY_S = 120
 SECONDS_MAX = 1 << 53
@@ -77,7 +77,7 @@ def _claims(token: str, keys: Keys, secret: bytes) -> dict[str, Any]:
         checks: Any = {
             f"verify_{claim}": False for claim in ("exp", "iat", "nbf", "aud", "iss", "sub", "jti")
         }
-        claims: dict[str, Any] = jwt.decode(token, key, algorithms=list(ALGORITHMS), options=checks)
+        claims: dict[str, Any] = jwt.decode(token, key_for(token, key), options=checks)
     except Unauthorized:
         raise
     except jwt.InvalidAlgorithmError:

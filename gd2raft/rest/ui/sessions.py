@@ -164,7 +164,7 @@ def _session(call: Call, token: str) -> tuple[str, Access] | None:
     if (account := accounts.account_of(call.api, name)) is None:
         return None
     try:
-        jwt.decode(token, account.secret, algorithms=["HS256"], audience=AUDIENCE, issuer=name)
+        jwt.decode(token, jwt.Key.from_secret(account.secret), audience=AUDIENCE, issuer=name)
     except Exception:  # PyJWT raises many kinds of error on malformed input, as in auth.py.
         return None
     return name, account.access
@@ -207,5 +207,5 @@ def _tokens(cookies: str) -> list[str]:
 
 def _cookie(user: str, secret: bytes) -> str:
     claims = {"iss": user, "aud": AUDIENCE, "exp": int(time.time()) + SESSION_S}
-    token = jwt.encode(claims, secret, algorithm="HS256")
+    token = jwt.encode(claims, jwt.Key.from_secret(secret))
     return f"{COOKIE}={token}; Path=/; Max-Age={SESSION_S}; HttpOnly; SameSite=Strict"

@@ -141,7 +141,7 @@ def token_for(webhook: Webhook, message: dict[str, Any]) -> str:
         "iat": message["ts"],
         "exp": int(time.time()) + TOKEN_S,
     }
-    return jwt.encode(claims, webhook.secret, algorithm="HS256")
+    return jwt.encode(claims, jwt.Key.from_secret(webhook.secret))
 
 
 @ROUTES.read("GET /v1/events/webhook", "webhook-list", list[str], role="admin", parameters=READ)

@@ -52,7 +52,9 @@ class Heketi:
         }
         connection = peer.connection(30.0)
         try:
-            headers = {"Authorization": "bearer " + jwt.encode(claims, self.key, algorithm="HS256")}
+            headers = {
+                "Authorization": "bearer " + jwt.encode(claims, jwt.Key.from_secret(self.key))
+            }
             connection.request(method, path, json.dumps(body if body is not None else {}), headers)
             answer = connection.getresponse()
             return (
