@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import importlib.util
+import itertools
 import re
 import shutil
 import subprocess
@@ -54,16 +55,19 @@ def package_name(requirement: str) -> str:
 def locked_entries(extra: str) -> dict[str, str]:
     """Return the lock file's entries for the daemon, the build tools and `extra`, by package.
 
-    The "via" comment of an entry lists the packages that depend on it.
+    The "via" comment of an entry lists the packages that depend on it. If the version of a package
+    depends on Python's, its entry holds all versions, and pip chooses one by their markers.
     """
     import tomllib  # An older Python lacks it, and must get as far as check_python.
 
-    entries = {package_name(e): e for e in re.split(r"\n(?=\S)", LOCK_FILE.read_text().strip())}
+    pins = re.split(r"\n(?=\S)", LOCK_FILE.read_text().strip())
+    pins = [pin for pin in pins if "; sys_platform == 'win32' " not in pin]
+    entries = {name: "\n".join(group) for name, group in itertools.groupby(pins, package_name)}
     if extra == "dev":
         return entries
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     direct = project["dependencies"] + project["optional-dependencies"].get(extra, [])
-    users = {name: entry.partition("# via ")[2].split(", ") for name, entry in entries.items()}
+    users = {name: entry.rpartition("# via ")[2].split(", ") for name, entry in entries.items()}
     users["pysocks"] = ["selenium"]  # It asks for urllib3[socks], and "via" omits extras.
     wanted = {*BUILD_TOOLS, *map(package_name, direct)}
     while more := {name for name in entries.keys() - wanted if wanted.intersection(users[name])}:
@@ -77,8 +81,11 @@ def missing_entries(venv: Path, extra: str) -> dict[str, str]:
     finished = venv.glob("lib/*/site-packages/*.dist-info/INSTALLER")
     found = (file.parent.stem.rpartition("-") for file in finished)
     installed = {f"{package_name(name)}=={version}" for name, _, version in found}
-    entries = locked_entries(extra).items()
-    return {name: entry for name, entry in entries if entry.split()[0] not in installed}
+    return {
+        name: entry
+        for name, entry in locked_entries(extra).items()
+        if installed.isdisjoint(re.findall(r"(?m)^\S+", entry))
+    }
 
 
 def read_stamp(venv: Path) -> dict[str, str]:

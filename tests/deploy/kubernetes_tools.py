@@ -72,7 +72,7 @@ def _go_mod(directory: Path) -> str:
     """Describe a module for all programs, because `go install` refuses their `replace` lines."""
     kubernetes = f"k8s.io/kubernetes@v1.{LIBRARIES}"
     theirs = Path(_run(directory, "go", "list", "-m", "-f", "{{.GoMod}}", kubernetes)).read_text()
-    lines = ["module lab", "go 1.26.0", f"require {kubernetes.replace('@', ' ')}"]
+    lines = ["module lab", "go 1.27.0", f"require {kubernetes.replace('@', ' ')}"]
     lines += [f"require {module} {version}" for module, version in GO_PROGRAMS.values()]
     # Kubernetes requires its own libraries at v0.0.0, which is not a published version.
     for library in re.findall(r"(\S+) => \./staging", theirs):

@@ -169,8 +169,9 @@ def test_the_demo_gets_the_daemons_dependencies_and_the_build_tools_only(module)
         return {module.package_name(name)}.union(*map(needed, direct))
 
     wanted = needed("gd2raft") - {"gd2raft"} | set(module.BUILD_TOOLS)
-    # The lock is made for Python 3.11. Later versions do without typing-extensions.
-    assert set(module.locked_entries("")) == wanted | {"typing-extensions"}
+    # The lock serves Python 3.11 too. Later versions do without typing-extensions.
+    # It also records that apprise asks for tzdata on Windows.
+    assert set(module.locked_entries("")) == wanted | {"typing-extensions", "tzdata"}
 
 
 def test_the_first_tier_gets_no_type_checker_plotter_or_browser(module):
@@ -212,6 +213,20 @@ def test_a_later_command_installs_only_what_is_missing_and_says_so(module, insta
     module.ensure_python_packages(module.VENV, "test")
     assert set(installed) == set(module.locked_entries("test")) - set(module.locked_entries(""))
     assert f"into .venv: {' '.join(installed)}\n" in capsys.readouterr().err
+
+
+def test_a_package_is_installed_once_if_its_version_depends_on_python(module, installed):
+    pins = [
+        f"yarl=={version} ; python_full_version {limit} \\\n    --hash=sha256:0  # via aiohttp"
+        for version, limit in (("98", "< '3.12'"), ("99", ">= '3.12'"))
+    ]
+    others = [entry for name, entry in module.locked_entries("dev").items() if name != "yarl"]
+    module.LOCK_FILE.write_text("\n".join([*others, *pins]))
+    assert module.missing_entries(module.VENV, "") == {"yarl": "\n".join(pins)}
+    chosen = module.VENV / "lib/python3.11/site-packages/yarl-98.dist-info"
+    chosen.mkdir()
+    (chosen / "INSTALLER").touch()
+    assert module.missing_entries(module.VENV, "") == {}
 
 
 def test_only_changed_packages_are_installed_again(module, installed):
