@@ -175,6 +175,16 @@ def test_a_link_file_from_before_the_sets_were_renumbered_is_no_damage(named: st
     assert outcome(judge(two_sets(of_another_file, GOOD)))[0] == ("remove", (0, 1))
 
 
+@pytest.mark.parametrize("named", ["s1", "s2"], ids=["the file's set", "an earlier set"])
+def test_a_link_file_that_an_open_descriptor_has_written_to_is_no_damage(named: str) -> None:
+    written = Copy(GOOD.data[:-10], mode=LINK_FILE, placement=named)
+    assert outcome(judge(two_sets(written, GOOD))) == []
+    longer = written.but(data=GOOD.data + b"more")
+    assert outcome(judge(two_sets(longer, GOOD))) == ("link-file", "")
+    of_another_file = written.but(gfid="h", linked_as="h")
+    assert outcome(judge(two_sets(of_another_file, GOOD))) == ("link-file", "")
+
+
 def test_only_an_exact_duplicate_in_another_set_is_removed_without_a_choice() -> None:
     assert outcome(judge(two_sets(GOOD, GOOD)))[0] == ("remove", (2, 3))
     assert outcome(judge(two_sets(GOOD, BAD))) == ("duplicate", "")

@@ -38,15 +38,13 @@ def judge(
         if alike:
             detail = "the file exists in several subvolumes"
         return Spread("duplicate", detail, tuple(real))
-    targets = {(subvolumes[set_index], entry.gfid): entry for set_index, entry in real.items()}
-    gfids = {entry.gfid for entry in real.values()}
+    targets = {entry.gfid: entry for entry in real.values()}
     stale = []
     for set_index, link in links.items():
-        # The commit of a shrink renumbers the sets, so empty link files can name the wrong one. A
-        # client then searches all sets for the file, and corrects the link file.
-        if link.gfid in gfids and set_index not in filled:
-            continue
-        target = targets.get((link.placement, link.gfid))
+        # A link file can name the wrong set, because its file has moved again or the commit of a
+        # shrink has renumbered the sets. A client then searches all sets for the file.
+        target = targets.get(link.gfid)
+        # A descriptor that was open during a move writes to the link file, and then to the file.
         if target is None or (set_index in filled and link.size > target.size):
             stale.append(set_index)
     last = tuple(set_index for set_index in stale if set_index in filled)
