@@ -175,6 +175,7 @@ class Items:
     """An ordered map from keys to versioned values. The caller assigns the revisions.
 
     The sorted index is updated lazily, because most peers apply many changes and rarely list keys.
+    A listing therefore changes the index, and is not safe in a second thread (see store/listing.py).
     """
 
     def __init__(self, items: dict[str, Versioned] | None = None) -> None:
@@ -274,6 +275,10 @@ class KeyValueState:
         self._applied = 0  # The number of applied operations, used as the clock for session expiry.
 
     # reading
+
+    @property
+    def items(self) -> Items:
+        return self._items
 
     def get(self, key: str) -> Versioned | None:
         return self._items.by_key.get(key)

@@ -31,6 +31,7 @@ from gd2raft.store.etcd.messages import (
 )
 from gd2raft.store.etcd.mirror import OUT_OF_RANGE, Mirror, Replaced
 from gd2raft.store.interface import NoLeader, NoQuorum, StoreError, StoreStatus
+from gd2raft.store.listing import listed
 from gd2raft.store.raft.disk import Disk
 from gd2raft.store.watch import HistoryWatch
 from gd2raft.tasks import cancel_tasks, loop_time
@@ -308,7 +309,7 @@ class EtcdStore:
     def list(
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]:
-        return self._mirror.items.list(prefix, after=after, limit=limit)
+        return listed(self._mirror.items, prefix, after, limit)
 
     def watch(self, prefix: str = "", from_revision: int | None = None) -> HistoryWatch:
         return self._mirror.history.watch(prefix, from_revision)

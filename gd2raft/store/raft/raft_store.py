@@ -19,6 +19,7 @@ from functools import partial
 
 from gd2raft.core.kv import Commit, Event, Put, Result, Versioned
 from gd2raft.store.interface import NoLeader, StoreError, StoreStatus
+from gd2raft.store.listing import listed
 from gd2raft.store.raft import adoption, batch, forwarding, messages, wal
 from gd2raft.store.raft import read_index as reads
 from gd2raft.store.raft.callbacks import Links
@@ -233,7 +234,7 @@ class RaftStore:
     def list(
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]:
-        return self._local.state_machine.state.list(prefix, after=after, limit=limit)
+        return listed(self._local.state_machine.state.items, prefix, after, limit)
 
     @property
     def last_events(self) -> Sequence[Event]:
