@@ -173,7 +173,7 @@ ssize_t pwrite64(int fd, const void *data, size_t size, off_t offset) {
 
 ssize_t pwrite(int fd, const void *data, size_t size, off_t offset) { return pwrite64(fd, data, size, offset); }
 
-/* What Python's os.pwritev calls. */
+/* What Python's os.pwritev calls, unless it was built for an older C library. */
 ssize_t pwritev64v2(int fd, const struct iovec *pieces, int count, off_t offset, int flags) {
     static gatherer real;
     size_t size = 0;
@@ -184,3 +184,5 @@ ssize_t pwritev64v2(int fd, const struct iovec *pieces, int count, off_t offset,
     remember(fd, size, offset);
     return real(fd, pieces, count, offset, flags);
 }
+
+ssize_t pwritev64(int fd, const struct iovec *pieces, int count, off_t offset) { return pwritev64v2(fd, pieces, count, offset, 0); }

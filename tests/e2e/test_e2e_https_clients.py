@@ -104,7 +104,7 @@ def test_an_own_certificate_is_served_and_replaced_without_a_restart(make_pool: 
     assert added.returncode == 0, added.stderr
     key.write_text("half of a renewal")
     assert shown(peer) == first
-    assert "cannot use cert-file and key-file" in peer.log.read_text()
+    until(lambda: "cannot use cert-file and key-file" in peer.log.read_text(), "it is logged")
     health_says(peer, "HTTPS_CERTIFICATE", str(key), "cannot be used")
     site_certificate(peer)
     until(lambda: "HTTPS_CERTIFICATE" not in str(peer.get("/v1/health")), "the warning ends")

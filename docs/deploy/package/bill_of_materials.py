@@ -32,7 +32,7 @@ def component(wheel: Path) -> Component:
 
 def licences(metadata: Message) -> list[Component]:
     """Prefer an SPDX expression, which older wheels keep in `License`, to classifiers and text."""
-    text = str(metadata["License-Expression"] or metadata["License"] or "").strip()
+    text = str(metadata.get("License-Expression") or metadata.get("License") or "").strip()
     with contextlib.suppress(InvalidLicenseExpression):
         return [{"expression": canonicalize_license_expression(text)}]
     classifiers = (each.split(" :: ") for each in metadata.get_all("Classifier", []))
