@@ -111,6 +111,7 @@ def test_the_tests_pass_without_root_and_without_glusterfs() -> None:
         output = system.run("su newcomer -c './dev test'")
         (skipped,) = (line for line in output.splitlines() if line.startswith("Skipped tests:"))
         reasons = set(re.findall(r"because ([^;.]+)", skipped))
+        reasons.discard("this kernel lets only root filter a TCP socket")  # Older kernels allow it.
         assert reasons == {
             "they need root",
             "GlusterFS's gsyncd is not installed",
