@@ -36,7 +36,7 @@ from gd2raft.sunrpc.lookups import Lookups
 from gd2raft.sunrpc.oncrpc import CALL, message_type
 from gd2raft.sunrpc.procedures import Procedures, fetchspec, spec_hash, statedump
 from gd2raft.sunrpc.records import RecordError
-from gd2raft.sunrpc.socket_owner import user_without_search
+from gd2raft.sunrpc.socket_owner import user_of
 from gd2raft.sunrpc.xdr import XdrError
 from gd2raft.tasks import Tasks, cancel_tasks, loop_time
 
@@ -149,9 +149,7 @@ class SunRpcServer:
         except OSError as error:
             self._log.debug("connection lost before it was served", cause=str(error))
             return None
-        # The kernel knows the owner of a socket only for as long as the process lives. Searching
-        # /proc/net for one that has gone would hold up the loop, so that more clients give up.
-        user = user_without_search(info) if info.is_local else None
+        user = user_of(info) if info.is_local else None
         of_root = user in (0, os.geteuid())
         budget = self._own_budget if of_root else self._budget
         connection = Connection(info, reader, writer, self._limits, time.time(), budget, of_root)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import ipaddress
 import os
 import socket
@@ -11,6 +12,7 @@ import struct
 from gd2raft.sunrpc.backend import ConnectionInfo
 
 _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST = 4, 20, 1
+_LOOPBACK = "127.0.0.1"
 _ANY = 0xFFFFFFFF
 _HEADER = struct.Struct("=IHHII")  # nlmsghdr
 _ENDS = struct.Struct("!HH16s16s")  # The first fields of inet_diag_sockid
@@ -19,17 +21,36 @@ _ANSWER = struct.Struct("=4x2s2s44x12xII")  # From inet_diag_msg: ports, uid, in
 
 
 def user_of(info: ConnectionInfo) -> int | None:
-    """Return the uid of a local client, or None if it cannot be determined."""
-    user = user_without_search(info)
-    return by_table(info) if user is None else user
-
-
-def user_without_search(info: ConnectionInfo) -> int | None:
-    """Return the uid of a local client if the kernel can name it directly.
+    """Return the uid of a local client, or None if it cannot be determined.
 
     The user of a unix socket was checked when it was accepted (see daemon/glusterd_socket.py).
     """
-    return os.geteuid() if info.is_unix else by_sock_diag(info)
+    if info.is_unix:
+        return os.geteuid()
+    user = by_sock_diag(info)
+    # The kernel knows the owner of a socket only for as long as the process lives. Searching
+    # /proc/net for one that has gone would hold up the loop, so that more clients give up.
+    with contextlib.suppress(OSError):
+        if user is None and not has_sock_diag():
+            return by_table(info)
+    return user
+
+
+@functools.cache
+def has_sock_diag() -> bool:
+    """Return whether the kernel names the owner of a connection of our own. Raises OSError.
+
+    A kernel without the tcp_diag module gives the same answer as for a socket that has gone.
+    """
+    with (
+        socket.create_server((_LOOPBACK, 0)) as listener,
+        socket.create_connection(listener.getsockname(), timeout=1) as client,
+    ):
+        client_port, our_port = client.getsockname()[1], listener.getsockname()[1]
+        info = ConnectionInfo(
+            0, _LOOPBACK, client_port, _LOOPBACK, is_local=True, local_port=our_port
+        )
+        return by_sock_diag(info) is not None
 
 
 def by_sock_diag(info: ConnectionInfo) -> int | None:

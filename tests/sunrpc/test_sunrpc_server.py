@@ -259,7 +259,7 @@ def test_connections_over_the_limit_are_refused_and_freed_slots_are_reused(
 ) -> None:
     async def main() -> None:
         async with running(Limits(connections_max=2)) as h:
-            monkeypatch.setattr(server, "user_without_search", lambda info: 65534)
+            monkeypatch.setattr(server, "user_of", lambda info: 65534)
             first, second = await h.client(), await h.client()
             assert await first.alive() and await second.alive()
             assert await (await h.client()).closed_by_server()
