@@ -21,7 +21,7 @@ from gd2raft.core.transactions.requests import ADDED, digest, encoded
 
 pytestmark = pytest.mark.fast
 
-ADDED_FROM_THE_START = {("VolumeRekey", "force")}
+ADDED_FROM_THE_START = {("VolumeRekey", "force"), ("Faults", "broken"), ("Faults", "behind")}
 """Marked ADDED in the first release that had their request, so no release sends their default."""
 
 
