@@ -4,8 +4,6 @@ A benchmark is a module with `main(arguments) -> exit code`. Every benchmark als
 `--debian 13`, which runs it with that release's GlusterFS.
 """
 
-from __future__ import annotations
-
 import importlib
 import signal
 import sys

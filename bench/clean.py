@@ -4,8 +4,6 @@ It finds processes and mounts by the run's directory in their command lines and 
 stops them by pid. It imports only the standard library, so that it works without a .venv.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -95,7 +93,7 @@ def owner_alive(directory: Path) -> int:
     try:
         pid = int((directory / ("bench.pid" if of_bench else "demo.pid")).read_text())
         words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
     return (
         pid

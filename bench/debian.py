@@ -12,8 +12,6 @@ what they are, so the same command lines work before and after. Processes that r
 their old programs, as they do when a real system is upgraded.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import fcntl
@@ -74,7 +72,7 @@ def running() -> int:
     """Return the Debian release that this process sees, or 0 on another system."""
     try:
         return int(Path("/etc/debian_version").read_text().partition(".")[0])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
 
 

@@ -4,8 +4,6 @@
 directory.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

@@ -4,8 +4,6 @@ A benchmark that consists of cells stores each attempt of a cell, and is listed 
 any other benchmark, an attempt is a whole run with --write-docs, which `record` stores.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import shlex

@@ -4,8 +4,6 @@ It is for init scripts and containers. Like glusterd, it reads glusterd.vol, mov
 background, returns when the daemon serves requests, and writes a pid file.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import fcntl

@@ -5,8 +5,6 @@ loop knows, such as the online peers, takes a `frozen` view, and passes both to 
 work must not use the store or any other part of the daemon.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import functools

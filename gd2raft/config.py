@@ -4,8 +4,6 @@ The keys have GlusterD2's names. Every key is also a flag, and a flag overrides 
 ConfigError is one line that names the key, its source and the allowed values.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import functools

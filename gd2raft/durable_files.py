@@ -5,8 +5,6 @@ commits (fsync, rename, fsync of the directory). `create_durably` costs one (fsy
 the directory), and suits a new file whose reader can detect a torn write.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import threading

@@ -1,7 +1,5 @@
 """What the daemon offers to admission checks, queries, services and controllers."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Protocol, TypeVar

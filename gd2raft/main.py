@@ -1,7 +1,5 @@
 """The `gd2raft` command: reads the configuration and runs the daemon, or explains why it cannot."""
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import sys

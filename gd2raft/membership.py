@@ -5,8 +5,6 @@ another pool or is detached, so query it every time. Only objects that live no l
 may cache an answer.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from gd2raft.core import model

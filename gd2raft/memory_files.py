@@ -1,7 +1,5 @@
 """Creates files that exist only in memory, for programs and libraries that insist on a path."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 

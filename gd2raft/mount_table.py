@@ -1,7 +1,5 @@
 """Lists mounts from the kernel's mount table, because accessing a file system could hang."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

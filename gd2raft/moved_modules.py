@@ -5,8 +5,6 @@ When you move or rename one of these modules, add a line to `MOVED`. The old pat
 same module object as the new path. Code in this repository always uses the new path.
 """
 
-from __future__ import annotations
-
 import sys
 from importlib import import_module
 from importlib.machinery import ModuleSpec

@@ -4,8 +4,6 @@
 connections and hands them over unread. It knows nothing about a protocol beyond its first bytes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import functools

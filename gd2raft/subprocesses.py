@@ -3,8 +3,6 @@
 Callers turn the outcome into their own errors. Long-lived processes belong to `process/`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

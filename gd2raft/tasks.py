@@ -4,8 +4,6 @@ Long-running work runs under `supervised`, so that it cannot die silently. A `Wo
 task, and a `KeyedQueue` runs one for each item that has work.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Hashable

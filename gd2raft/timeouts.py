@@ -5,8 +5,6 @@ scale an interval at which it sends, or a time on which another peer relies, suc
 store/raft/mirror.py.
 """
 
-from __future__ import annotations
-
 MULTIPLIER_MAX = 20
 
 _multiplier = 1

@@ -5,8 +5,6 @@ a skip would hide that the main job was never tested. The tiers are defined in t
 fixtures belong beside the tests that use them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import gc

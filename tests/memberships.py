@@ -3,8 +3,6 @@
 The test sets which peers are online, and whether the state is current.
 """
 
-from __future__ import annotations
-
 from collections.abc import Set
 from dataclasses import dataclass, field
 from typing import Any

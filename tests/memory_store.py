@@ -1,7 +1,5 @@
 """An in-memory `Store` for tests and tools. It persists nothing."""
 
-from __future__ import annotations
-
 import asyncio
 
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Result, Versioned, check_limits

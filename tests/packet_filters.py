@@ -1,7 +1,5 @@
 """Breaks a real TCP connection on the loopback device, with a socket filter."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import socket

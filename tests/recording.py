@@ -3,8 +3,6 @@
 A long test that has passed or failed at this commit keeps that result, so a run can be resumed.
 """
 
-from __future__ import annotations
-
 import datetime
 from collections.abc import Generator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs controllers with the daemon's runner, on a store in memory."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable, Mapping

@@ -8,8 +8,6 @@ Without arguments, a run covers one tier. With files or directories, it covers t
 system tests. A long test runs when it is named, or when GD2_LONG is set.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter

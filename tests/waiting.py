@@ -1,7 +1,5 @@
 """`until` for tests that run in an event loop, which kit.waiting.until would block."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import Callable

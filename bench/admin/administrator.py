@@ -1,7 +1,5 @@
 """Carries events out, with the precautions that they need, and judges each command's outcome."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """The model: what each volume and each snapshot must hold, and the writers that change it."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Check 5: ordinary commands delete everything, and nothing is left that the manual does not keep."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

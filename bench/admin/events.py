@@ -4,8 +4,6 @@ Arguments that differ between two runs are placeholders in braces, which are fil
 command is typed. `{v1.2}` is the third brick of the volume v1.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 import re

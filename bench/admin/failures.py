@@ -1,7 +1,5 @@
 """What a run has found, and the known faults that it has excused."""
 
-from __future__ import annotations
-
 import enum
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Causes a fault, unless a set could not spare it. Each function returns whether it did."""
 
-from __future__ import annotations
-
 from bench.admin.contents import Contents
 from bench.admin.events import Event, Kind, server_name
 from bench.admin.kept_files import SAMPLE

@@ -1,7 +1,5 @@
 """Checks 1, 2 and 4, which follow each burst once the administrator has typed health's advice."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path

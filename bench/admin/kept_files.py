@@ -4,8 +4,6 @@ The manual promises that for a brick in a directory that is not a clone's. A dry
 for any brick.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Check 3: a refused command has changed nothing, and one that ran did what its dry run said."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

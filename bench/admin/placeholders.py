@@ -1,7 +1,5 @@
 """Fills in the arguments that differ between two runs of the same trace."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

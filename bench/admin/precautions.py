@@ -4,8 +4,6 @@ These rules come from the manual. They are applied when an event is carried out,
 drawn, so that they also hold for health's advice and for a trace that has been cut down.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

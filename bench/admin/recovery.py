@@ -1,7 +1,5 @@
 """Ends a burst: the servers return, work in progress ends, and health's advice is typed."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import subprocess

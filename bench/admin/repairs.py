@@ -1,7 +1,5 @@
 """Reads the commands that a repair prints for the files that it will not change unasked."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

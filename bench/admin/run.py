@@ -5,8 +5,6 @@ commands' outcomes and the logs. At the end it deletes everything and looks for 
 does not repeat the daemons' timing, on which later draws depend. A trace repeats the same events.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import shutil

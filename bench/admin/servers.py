@@ -4,8 +4,6 @@ Each server has an XFS disk for directories and for a loop device, and a btrfs d
 snapshots. The btrfs disk keeps everything in a power cut, because it has no equivalent of `wsync`.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import http.server

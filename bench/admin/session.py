@@ -1,7 +1,5 @@
 """One run on new servers, with events that are drawn or come from a trace."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys
@@ -70,7 +68,7 @@ class Session:
             except Exception as error:  # The attempt and its trace must be stored.
                 traceback.print_exc()
                 self._report(Failure(Check.RIG, f"the run cannot continue: {error!r}"))
-            except (KeyboardInterrupt, SystemExit):
+            except KeyboardInterrupt, SystemExit:
                 signal.signal(signal.SIGTERM, signal.SIG_IGN)  # The attempt must still be stored.
                 result.was_interrupted = True
                 self._report(Failure(Check.RIG, "the run was interrupted"))

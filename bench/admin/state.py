@@ -1,7 +1,5 @@
 """A pool's state at one revision, read from its export."""
 
-from __future__ import annotations
-
 from bench.admin.events import server_index
 from bench.integrity.volume_types import VolumeType
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """The events of a run as text, and the search for those of them that matter for a failure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple

@@ -5,8 +5,6 @@ snapshot can be judged whenever it appears. They can also continue with files th
 as in a clone.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 import stat

@@ -1,7 +1,5 @@
 """Lists the cells, and judges one of them on a pool of its own."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The permanent faults. Each one yields whenever the administrator is to deal with it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from bench.advice.lab import Lab

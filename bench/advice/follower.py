@@ -4,8 +4,6 @@ The follower takes the first command that changes something and that it has not 
 in only new hosts, disks and paths. After a refusal it follows the hint, and repeats the command.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import time

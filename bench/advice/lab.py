@@ -4,8 +4,6 @@ A lost server's processes are killed, but its address still refuses connections.
 cell the clients' timeouts, which `bench outage` measures.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import subprocess

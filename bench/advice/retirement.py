@@ -4,8 +4,6 @@ The administrator types what `DISK_FAILING` advises. Whether that is carried out
 refused, clients must keep their files, and the disk must be free once the server has returned.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Virtual servers that are snapshotted one after the other, and later all reverted."""
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import Iterator

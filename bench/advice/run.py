@@ -5,8 +5,6 @@ reads every file and snapshot. It is harmful if health says "healthy" while a ne
 reads a wrong byte, or if a reverted brick is refilled needlessly. A run with stored attempts continues with the missing cells.
 """
 
-from __future__ import annotations
-
 import argparse
 import fnmatch
 import json

@@ -1,7 +1,5 @@
 """What the pool is doing when its hardware fails, and what must work afterwards."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import random

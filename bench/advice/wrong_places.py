@@ -1,7 +1,5 @@
 """Faults in which no data is lost, but a disk, a machine or an export comes back in a wrong place."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Iterator

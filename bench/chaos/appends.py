@@ -5,8 +5,6 @@ key to be absent, so a write that was applied twice is answered with a conflict.
 know which faults are injected.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time
@@ -126,7 +124,7 @@ class Appender:
         while time.monotonic() < deadline:
             try:
                 answer = await self._attempt(operation)
-            except (RpcError, OSError, StoreError, TimeoutError):
+            except RpcError, OSError, StoreError, TimeoutError:
                 self._drop()
                 maybe = True
                 continue

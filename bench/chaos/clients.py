@@ -5,8 +5,6 @@ unknown, it is retried with the same key on another peer. An outcome that stays 
 as such in the history. This file must not know which faults are injected.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json
@@ -109,7 +107,7 @@ def kind_of(answer: RestResponse) -> str:
     try:
         (error,) = answer.body["errors"]
         code, message = str(error["fields"]["code"]), str(error["message"])
-    except (TypeError, KeyError, ValueError):
+    except TypeError, KeyError, ValueError:
         code, message = "", json.dumps(answer.body)
     return f"{answer.status} {code}".strip() + (
         f": {message[:200]}" if answer.status >= 500 or not code else ""
@@ -260,7 +258,7 @@ class Client:
             answer = self._rest.ask(
                 self._choose(), "GET", f"/v1/volumes/{register}?consistency=linearizable"
             )
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             answer = None
         if answer is None or answer.status != 200:
             self._results.forget(number)
@@ -279,7 +277,7 @@ class Client:
         life, asked = daemon.life, time.monotonic()
         try:
             answer = self._rest.ask(daemon, "GET", f"/v1/volumes/{register}")
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             self._results.note("local read unanswered")
             return
         if answer.status != 200:

@@ -5,8 +5,6 @@ acknowledged command must have taken effect, no refused one may have, and none m
 transaction or claim behind. This file must not know which faults are injected.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Mapping

@@ -6,8 +6,6 @@ target and the duration, but not the daemons' reactions, so a repeated run is si
 identical. This file must not know what clients do.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 import signal

@@ -4,8 +4,6 @@ They follow the conventions of faults.py, and raise NotDone on a violation. Each
 pool, so that the check knows which servers run and which of them reach each other.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import random

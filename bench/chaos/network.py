@@ -8,8 +8,6 @@ needed. A host always reaches itself, because clients run beside their daemon.
 This file must not know what the packets contain.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import heapq

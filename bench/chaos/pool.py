@@ -4,8 +4,6 @@ Each runs in a host of a rig, with its state on its own small tmpfs. This file m
 fault is injected, or what the clients see.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import os

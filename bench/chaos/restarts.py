@@ -3,8 +3,6 @@
 This file must not know what clients do or what is checked at the end.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import random

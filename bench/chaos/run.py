@@ -5,8 +5,6 @@ which the pool must recover. Finally it undoes all faults, waits for an idle poo
 everything. A failing run keeps its files and prints their location.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import json

@@ -4,8 +4,6 @@ Every check returns a list of violation messages. This file must not know which 
 injected.
 """
 
-from __future__ import annotations
-
 import hashlib
 import http.client
 from collections import defaultdict

@@ -4,8 +4,6 @@ Each baseline reads the three bricks in parallel, as the check does. The bricks 
 cache for both. The exit code is 1 only if a check reports a problem, because no brick is damaged.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

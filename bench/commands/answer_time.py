@@ -3,8 +3,6 @@
 The command's own startup and exit take a hundred times as long as most replies, and vary by half.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 import time

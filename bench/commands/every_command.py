@@ -5,8 +5,6 @@ bitrot on it. The volume is empty, so that the command is timed rather than the 
 `rebalance stop` therefore finds a rebalance that has finished.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

@@ -4,8 +4,6 @@ glusterd's procedures and keys were observed with a proxy between `gluster` 10.3
 This file must not know what is measured.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 

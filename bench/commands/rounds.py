@@ -1,7 +1,5 @@
 """One round of `bench commands`: create, start, set, info, stop and delete of a volume."""
 
-from __future__ import annotations
-
 import functools
 import time
 from collections.abc import Callable

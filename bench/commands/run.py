@@ -11,8 +11,6 @@ acknowledgement. Its work is then checked on every peer and in the process table
 fails if it was not done.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import dataclasses

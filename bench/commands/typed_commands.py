@@ -4,8 +4,6 @@ Each list is ordered so that all its commands succeed. V stands for the volume, 
 brick, and HOST for that brick's peer.
 """
 
-from __future__ import annotations
-
 SUFFIX = ", by gluster"
 PLAIN = (
     "pool list",

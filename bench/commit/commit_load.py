@@ -12,8 +12,6 @@ succeeded began and ended (CLOCK_MONOTONIC), so that the caller, who kills a lea
 the first one after it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -4,8 +4,6 @@ Both use fsync and mutual TLS 1.3, and keep their data below one directory. This
 what is measured.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json
@@ -196,7 +194,7 @@ class Ours(Processes):
             raise NotDone(f"the daemon {number} ended: {self.log_tail(number)}")
         try:
             ask(self.addresses[number], CLIENT_PORT, "GET", "/ping")
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
         return True
 
@@ -229,7 +227,7 @@ class Ours(Processes):
                     or [p["online"] for p in peers] != [True] * SIZE
                 ):
                     return False
-        except (NotDone, OSError, http.client.HTTPException):
+        except NotDone, OSError, http.client.HTTPException:
             return False
         return True
 

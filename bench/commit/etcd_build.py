@@ -3,8 +3,6 @@
 `go install` refuses the module because of its replace directives, so it gets a main package here.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

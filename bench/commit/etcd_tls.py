@@ -1,7 +1,5 @@
 """etcd with its own TLS, as strong as ours: mutual, P-256, between members and from clients."""
 
-from __future__ import annotations
-
 import secrets
 import ssl
 from collections.abc import Sequence

@@ -7,8 +7,6 @@ Put is here. RFC 9113 (frames), RFC 7541 (headers, only literals are sent, none 
 gRPC specification "PROTOCOL-HTTP2", and etcd's rpc.proto are the sources.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 import struct

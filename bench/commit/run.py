@@ -6,8 +6,6 @@ that speaks the side's own protocol to the leader (commit_load.py). A side that 
 than its revision grew by fails the benchmark.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -3,8 +3,6 @@
 This file must not know what is measured.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 from collections.abc import Callable, Collection, Iterable

@@ -1,7 +1,5 @@
 """Writes files directly to bricks as GlusterFS stores them, which is much faster than a mount."""
 
-from __future__ import annotations
-
 import os
 import uuid
 from collections.abc import Sequence

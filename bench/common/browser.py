@@ -1,7 +1,5 @@
 """The dashboard in a real Chromium, for tests, benchmarks and pictures."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Callable, Iterator

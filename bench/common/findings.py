@@ -3,8 +3,6 @@
 This file must not know what is measured.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterator, Mapping, Sequence

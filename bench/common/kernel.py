@@ -3,8 +3,6 @@
 This file must not know what is measured.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket

@@ -4,8 +4,6 @@ Bricks, self-heal daemons, rebalance processes and mounts keep running. This fil
 else happens.
 """
 
-from __future__ import annotations
-
 import http.client
 import random
 import threading

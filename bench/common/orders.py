@@ -4,8 +4,6 @@ A command keeps its Idempotency-Key while its outcome is unknown. A failed comma
 with a new key. This file must not know what commands mean.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import random

@@ -4,8 +4,6 @@ The exit status is 0 if nothing was violated, 1 after a violation or an incomple
 benchmark cannot run here. This file must not know what is run.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json

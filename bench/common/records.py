@@ -3,8 +3,6 @@
 Attempts are only ever appended. This file must not know what is measured.
 """
 
-from __future__ import annotations
-
 import argparse
 import datetime
 import re

@@ -3,8 +3,6 @@
 Samples are in seconds and are shown in milliseconds. This file must not know what was measured.
 """
 
-from __future__ import annotations
-
 import contextlib
 import datetime
 import hashlib

@@ -4,8 +4,6 @@ Times are CLOCK_MONOTONIC, which is the same for the whole machine. Each peer ha
 revision and the times of the last REMEMBERED revisions.
 """
 
-from __future__ import annotations
-
 import mmap
 import struct
 from pathlib import Path

@@ -4,8 +4,6 @@ Each has its own address (127.27.x.y, or 28 to 30) and directories. This file st
 by pid, queries them over REST, and reads their kernel counters. It must not know what is measured.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import http.client
@@ -379,7 +377,7 @@ class Crowd:
         try:
             connection.request("GET", "/ping")
             return connection.getresponse().status == 200
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
         finally:
             connection.close()

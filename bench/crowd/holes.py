@@ -4,8 +4,6 @@ Otherwise each small object that a child allocates would land in a hole, and cop
 children could share. This file must not know what the process is.
 """
 
-from __future__ import annotations
-
 import ctypes
 import gc
 import os

@@ -5,8 +5,6 @@ for this, so the mark is written into the lower half of the reference count, whi
 first field. This needs Python 3.12. This file must not know what the process is.
 """
 
-from __future__ import annotations
-
 import ctypes
 import gc
 import sys

@@ -4,8 +4,6 @@ Daemons and hook scripts read the lists of processes and of mounts. If all peers
 a peer's cost would grow with the crowd.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import subprocess

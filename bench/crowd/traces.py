@@ -3,8 +3,6 @@
 bench/clean.py does the clean-up, and cannot import this module.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

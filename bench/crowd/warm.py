@@ -4,8 +4,6 @@ Python then specialises code, fills caches and does lazy imports once for all ch
 must not know what is measured.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import http.client

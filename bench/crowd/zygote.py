@@ -11,8 +11,6 @@ Each daemon gets a probe. It records when the peer reached each revision (board.
 message counters to a file on SIGUSR2. On CLOSE_UNUSED, it lets unused connections expire early.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ctypes

@@ -1,7 +1,5 @@
 """Plants each cause for real. A planter starts the clients, and returns the right subject."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import subprocess

@@ -5,8 +5,6 @@ answer is right if its first cause has the planted kind and subject. On a sound 
 if it blames no brick and no link.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import dataclasses

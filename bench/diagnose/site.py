@@ -1,7 +1,5 @@
 """Three servers and three clients, each a machine of one rig, and a volume that all clients mount."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import random

@@ -1,7 +1,5 @@
 """What the clients do. Each workload yields after every step, and runs in a process of its own."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import multiprocessing
@@ -13,7 +11,7 @@ from pathlib import Path
 from bench.rig.sides import NotDone
 
 WAIT_S = 60.0
-Work = Generator[None, None, None]
+Work = Generator[None]
 BLOCK, MIB = os.urandom(64 << 10), os.urandom(1 << 20)
 
 

@@ -5,8 +5,6 @@ situation, one client fills its caches and the other makes every kind of change,
 After a disconnection, the three seconds start when the reader has reconnected.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import functools

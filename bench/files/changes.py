@@ -4,8 +4,6 @@ Each case has a directory with the same few names. The change is also made in a 
 which is the reference. Only a look that starts after the limit can fail, so a slow machine cannot.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

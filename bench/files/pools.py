@@ -1,7 +1,5 @@
 """The pools and mounts of `bench files` and `bench caches`."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -4,8 +4,6 @@ One client mounts a replica 3 volume of each kind, and the three take turns in e
 of the read-mostly volume has the options that the group asks for, and the others have none.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import shutil

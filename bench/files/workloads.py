@@ -1,7 +1,5 @@
 """The workloads of `bench files`. Their docstrings are published with the results."""
 
-from __future__ import annotations
-
 import io
 import json
 import random

@@ -1,7 +1,5 @@
 """What a simulated peer with working bricks answers to the queries of the real daemons."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The commands of an administrator, and the clients that use a pool in the background."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Three real voters that store a fleet, with stand-ins for its other peers."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import http.client

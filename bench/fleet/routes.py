@@ -1,7 +1,5 @@
 """Turns every GET route of the OpenAPI document into requests about things that a fleet has."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator, Mapping

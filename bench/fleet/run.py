@@ -6,8 +6,6 @@ SIMULATED (bench/peers/stand_ins.py), and so are their devices and bricks.
 With --operate, it runs an administrator's jobs on a smaller pool in which everything is real.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import logging

@@ -1,7 +1,5 @@
 """The records of a large pool's devices and volumes, and of a zone's outage. There is no I/O here."""
 
-from __future__ import annotations
-
 import itertools
 import random
 import uuid

@@ -3,8 +3,6 @@
 A refusal would be quick too, so each answer must show that the whole zone was examined.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple
 

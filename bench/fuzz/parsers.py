@@ -3,8 +3,6 @@
 tests/bench/test_bench_fuzz.py checks their errors and memory. `bench fuzz` measures their time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

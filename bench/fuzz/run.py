@@ -5,8 +5,6 @@ for a command, so nothing that it receives can change the machine. The run ends 
 or --seconds, and exits with 1 if it found something.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """The measurements of `./dev bench georep`."""
 
-from __future__ import annotations
-
 import contextlib
 import filecmp
 import os

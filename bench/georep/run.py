@@ -4,8 +4,6 @@ It measures the time to set up a session, the lag of single writes, and the cost
 It also counts the paths that differ between the primary and the secondary.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Sets up a session in the two ways that the manuals describe: with a token, or with `gluster`."""
 
-from __future__ import annotations
-
 import json
 
 from bench.rig.pool import COMMAND_S, Pool

@@ -1,7 +1,5 @@
 """Writes sample trees, and compares two trees by contents, owners, modes, links and attributes."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import random

@@ -5,8 +5,6 @@ whose numbers vary (LOOSE) are compared without numbers. For commands that list 
 activity (SAMPLED), only the kinds of lines are compared.
 """
 
-from __future__ import annotations
-
 import re
 import xml.etree.ElementTree as ET
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Four machines that run glusterd or gd2raft, on which a scene is played."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ It reports the commands whose output or exit code differs, and how long they tak
 each scene once, and its output is cached until the scene's steps change.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import statistics

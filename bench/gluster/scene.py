@@ -11,8 +11,6 @@
 Reads and refused commands are given once more with --xml. Bricks are in /run/b.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import time

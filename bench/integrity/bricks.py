@@ -1,7 +1,5 @@
 """Reads the copies on a volume's bricks, and compares each one with the files that it stands for."""
 
-from __future__ import annotations
-
 import functools
 import os
 import stat

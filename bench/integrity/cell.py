@@ -1,7 +1,5 @@
 """One operation on one volume: the means to run it, and the verdict on the data."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

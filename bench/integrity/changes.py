@@ -4,8 +4,6 @@ A generator yields steps. It sees the model as it is after its previous step, an
 if a step fails. Every step ends with the fsync calls that make it durable.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import enum

@@ -1,7 +1,5 @@
 """`volume check` and `volume repair` on a volume that is in use."""
 
-from __future__ import annotations
-
 import json
 import os
 import uuid

@@ -4,8 +4,6 @@ A second set can hide the directories. The empty files keep self-heal busy with 
 client creates the directory of the shards on a new brick before self-heal does.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from dataclasses import dataclass, field

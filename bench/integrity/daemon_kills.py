@@ -4,8 +4,6 @@ Bricks keep running, so no call of a client may fail. The commands go through RE
 Idempotency-Key makes it safe to repeat a command whose daemon has died.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import sys

@@ -4,8 +4,6 @@ Each disk is a file system on a loop device. Its image is in a tmpfs that only t
 everything disappears with the peer's namespaces.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import struct

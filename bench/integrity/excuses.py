@@ -5,8 +5,6 @@ limit put at risk. It returns the paths whose difference these changes explain. 
 unreadable file is never among them.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 

@@ -5,8 +5,6 @@ eight bit planes of 64 bytes. Brick N stores the polynomial whose coefficients a
 chunks, evaluated at N + 1. All stripes are computed at once, as one large integer for each column.
 """
 
-from __future__ import annotations
-
 CHUNK = 512
 PLANE_BITS = 8 * 64
 REDUCTION = (0, 2, 3, 4)

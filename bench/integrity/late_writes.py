@@ -4,8 +4,6 @@ A client clears its marks a second after a write. A brick that loses the write a
 current, although the fsync on the other bricks has promised the bytes to the application.
 """
 
-from __future__ import annotations
-
 import os
 from functools import partial
 

@@ -5,8 +5,6 @@ narrowly as the judge can, and the manual describes it. Any other difference fai
 No limit excuses a lost or unreadable file, or anything that an application's own check reports.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Operations that change which processes manage and serve the bricks."""
 
-from __future__ import annotations
-
 from bench.integrity.cell import Cell
 from bench.integrity.pool import Pool
 from bench.rig import machine

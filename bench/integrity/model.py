@@ -6,8 +6,6 @@ may be incomplete: each of its bytes and attributes is old or new, and everythin
 A change that failed with an error stays incomplete in the same way.
 """
 
-from __future__ import annotations
-
 import itertools
 import stat
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The operations, which are the rows of the table."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from dataclasses import dataclass

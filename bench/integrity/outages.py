@@ -1,7 +1,5 @@
 """Operations in which peers go offline, lose power or come back from the past."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -1,7 +1,5 @@
 """Repeats an action in a thread, at a pace that the operation under test chooses."""
 
-from __future__ import annotations
-
 import threading
 import time
 from abc import ABC, abstractmethod

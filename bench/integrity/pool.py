@@ -1,7 +1,5 @@
 """The pool that the cells of one row share: its machines, disks, health and client."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import itertools
@@ -295,7 +293,7 @@ class Pool(RigPool):
             secret = host.path(f"{disks.STATE}/auth").read_text().strip()
             with contextlib.closing(ours.Inside(host)) as connection:
                 return ours.decoded(ours.request(connection, secret, method, path, None, host.name))
-        except (OSError, http.client.HTTPException, ours.RestFailed):
+        except OSError, http.client.HTTPException, ours.RestFailed:
             return None
 
     def _problems_under_glusterd(self, volume: str) -> list[Finding]:

@@ -1,7 +1,5 @@
 """Operations that add, remove and exchange a volume's bricks."""
 
-from __future__ import annotations
-
 import xml.etree.ElementTree as ET
 
 from bench.integrity import disks
@@ -53,7 +51,7 @@ def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = 1) -> None:
         try:
             cell.change_bricks(*command, "commit")
             break
-        except (Refused, NotDone):  # The commit's search for remaining files is not in a dry run.
+        except Refused, NotDone:  # The commit's search for remaining files is not in a dry run.
             if not busy:
                 cell.workload.separate_symlinks()
             cell.pool.gd2(*command, "stop")

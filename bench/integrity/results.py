@@ -1,7 +1,5 @@
 """The outcome of a cell, and the forms in which a run is reported."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple

@@ -3,8 +3,6 @@
 Usage: python -m bench.integrity.row DIRECTORY DAEMON SEED OPERATION TYPE...
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import queue

@@ -1,7 +1,5 @@
 """`./dev bench integrity`: choose the cells, run their rows in parallel, and report."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Geo-replication to a second pool: a change of roles, and what can disturb a session."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Operations that copy a volume at one instant, while a write is always in flight."""
 
-from __future__ import annotations
-
 from bench.integrity import limits
 from bench.integrity.cell import Cell
 from bench.integrity.volume_types import VolumeType

@@ -1,7 +1,5 @@
 """Describes a directory tree. The model, a mount and a brick all use this form."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterable

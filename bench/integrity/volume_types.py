@@ -1,7 +1,5 @@
 """The volume types, which are the columns of the table."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 

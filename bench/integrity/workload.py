@@ -4,8 +4,6 @@ The workloads run in a process of their own on the client machine. A process tha
 cannot hold their files open, because each child would flush them and block while a brick is down.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys

@@ -1,7 +1,5 @@
 """Makes the changes of the model, and records their outcomes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple, TextIO
 

@@ -1,7 +1,5 @@
 """Interrupts our own mover after each of its steps, while a client's change waits for the file."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json

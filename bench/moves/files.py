@@ -1,7 +1,5 @@
 """What the programs were promised about each file, and how a mount differs from that."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

@@ -1,7 +1,5 @@
 """The rows with conditions under which one of our movers has done harm or has not finished."""
 
-from __future__ import annotations
-
 import os
 import time
 

@@ -3,8 +3,6 @@
 Starting a command flushes their open files, so only the writer of images does that.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import functools

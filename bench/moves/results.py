@@ -1,7 +1,5 @@
 """The stored attempts of `bench moves`, their verdicts and their table."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from bench.common import records, report

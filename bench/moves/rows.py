@@ -1,7 +1,5 @@
 """What happens to a volume. Each function is a row of the table."""
 
-from __future__ import annotations
-
 import json
 import math
 import os

@@ -4,8 +4,6 @@ A cell is named ROW/TYPE/MOVER. The mover is `glusterd`, gd2raft's `default`, or
 user.careful-migration `on`. A run with stored attempts continues with the missing ones.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import dataclasses

@@ -1,7 +1,5 @@
 """One volume with its mounts and programs, and the commands that grow and shrink it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -3,8 +3,6 @@
 Each job leaves state on the bricks and in the clients, which only a later job can bring to light.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import time

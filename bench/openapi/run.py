@@ -5,8 +5,6 @@ docs/design/heketi.md). The daemon gets generated requests, so it runs in its ow
 file system that is read-only except for its own directory.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -6,8 +6,6 @@ import anything of this project. From the environment: GD2_SECRET_FILE, and GD2_
 admin for heketi's endpoints).
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

@@ -3,8 +3,6 @@
 Values are tried one at a time, because an option can disable the xlator that reads another.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections.abc import Iterator

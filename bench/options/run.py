@@ -1,7 +1,5 @@
 """`bench options`: finds values that only glusterd accepts, or that make a volume unusable."""
 
-from __future__ import annotations
-
 import argparse
 import re
 import sys
@@ -93,7 +91,7 @@ def _refusal(pool: theirs.RealGlusterd, volume: str, name: str, value: str) -> s
         pool.connection.set_many(volume, [(name, value)])
     except GlusterdRefused as error:
         return " ".join(str(error).split())
-    except (GlusterdBroken, OSError):
+    except GlusterdBroken, OSError:
         pool.revive()
         return "glusterd crashes"
     return ""

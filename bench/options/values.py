@@ -1,7 +1,5 @@
 """Which values of an option are worth trying, by its type."""
 
-from __future__ import annotations
-
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.options import Option, default_of
 

@@ -1,7 +1,5 @@
 """The faults of the benchmark. Each lasts for the duration of a context."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Runs writers on all volumes of a pool, and verifies their data through another client."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """A pool of each side: three peers, two client machines, and one volume of each redundant type."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Mapping, Sequence

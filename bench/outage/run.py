@@ -6,8 +6,6 @@ machine's packets are dropped. The sides run at the same time, because they most
 On the third side, one disk is then frozen, and later throttled under heavy writes.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import itertools

@@ -1,7 +1,5 @@
 """The trials. Each causes one fault, and measures all volumes of the pool at the same time."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 import uuid

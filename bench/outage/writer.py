@@ -6,8 +6,6 @@ This is a separate process, because a process with open files on a stalled mount
 programs: the child blocks when it closes its copies of the descriptors.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -4,8 +4,6 @@ Each side runs its own version of the benchmark in a new process, because the be
 daemons from itself. The sides run one after the other, since each needs the whole machine.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import io

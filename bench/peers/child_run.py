@@ -1,7 +1,5 @@
 """Runs `bench peers` in a new process, so that no run inherits another's code or priority."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os
@@ -30,5 +28,5 @@ def measure(root: Path, peers: int, options: argparse.Namespace, *more: str) -> 
             process.terminate()  # Unlike SIGKILL, this lets it stop its daemons.
     try:
         return dict(json.loads(output.splitlines()[-1]))
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         raise NotDone("the run gave no results; the messages above give the cause") from None

@@ -3,8 +3,6 @@
 A peer leaves while commands continue, and all others get new keys. It rejoins afterwards.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import time

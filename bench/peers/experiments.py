@@ -3,8 +3,6 @@
 Each experiment records its results, and leaves a pool that the next one can use.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import functools

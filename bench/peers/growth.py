@@ -5,8 +5,6 @@ measured on them. The other peers are SIMULATED (stand_ins.py), and so is the wa
 through the whole tree (simulation/tree.py).
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import functools

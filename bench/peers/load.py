@@ -1,7 +1,5 @@
 """Records where the time of a measurement went: CPU time and run-queue wait, by role."""
 
-from __future__ import annotations
-
 import contextlib
 import statistics
 import time

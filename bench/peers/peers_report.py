@@ -1,7 +1,5 @@
 """The tables and the plot of `bench peers`, from the results that are stored in bench/results."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 This file must not know the experiments.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json
@@ -296,6 +294,6 @@ class Pool(Findings):
                         6.0,
                     )
                     return time.monotonic() - began
-                except (NotDone, OSError, http.client.HTTPException):
+                except NotDone, OSError, http.client.HTTPException:
                     time.sleep(0.02)
         raise NotDone(f"no write within {seconds} s")

@@ -6,8 +6,6 @@ counts the packets with a payload on each peer's link, and their bytes, for glus
 self-heal daemons together. This file must not know our daemon.
 """
 
-from __future__ import annotations
-
 import argparse
 import functools
 import shutil

@@ -7,8 +7,6 @@ bench/results. Bricks are real ones. With --glusterd it is the opponent's pool i
 (rivals.py).
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import datetime

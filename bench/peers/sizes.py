@@ -1,7 +1,5 @@
 """`bench peers --peers SMALL,...,LARGE`: runs several sizes, and compares the outer two."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

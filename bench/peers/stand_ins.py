@@ -6,8 +6,6 @@ receives and sends what it would in a pool of that size. Stand-ins apply nothing
 They accept connections only after `serve`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import uuid

@@ -5,8 +5,6 @@ whole pool for each brick. Neither should depend on the width of the volume. Wit
 volume is only created, inspected, changed and deleted, which a machine can do with a thousand peers.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import math

@@ -1,7 +1,5 @@
 """`bench peers --wide --glusterd`: what a peer of the same wide volume costs with glusterd."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import statistics

@@ -1,7 +1,5 @@
 """`bench peers --wide --peers SMALL,LARGE`: how the costs grow with the width of a volume."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

@@ -4,8 +4,6 @@ A reboot is played in systemd's order: the units stop, the network goes down, an
 is killed. The run directory is emptied before the machine comes back.
 """
 
-from __future__ import annotations
-
 import abc
 import re
 import time

@@ -4,8 +4,6 @@ It runs on gd2raft and on the real glusterd, with pools of two and of three peer
 failed or lost writes, and the longest time that one write took.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import statistics

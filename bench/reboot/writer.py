@@ -1,7 +1,5 @@
 """A client that writes continuously, times each write, and can verify what was acknowledged."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import threading

@@ -5,8 +5,6 @@ time, and is upgraded for the second. The time runs from `replace-brick` until `
 which today includes the comparison of the new brick.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import time

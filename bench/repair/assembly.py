@@ -3,8 +3,6 @@
 The files hold random bytes, so a chunk is recognised by its offset and its value, under any name.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 

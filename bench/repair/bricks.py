@@ -1,7 +1,5 @@
 """Reads bricks and trees into memory, so that every verdict is a pure function."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

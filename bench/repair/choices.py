@@ -1,7 +1,5 @@
 """Chooses a source for an open problem, as an administrator who knows the truth would."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from bench.repair.bricks import Brick, State, is_within

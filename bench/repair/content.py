@@ -1,7 +1,5 @@
 """The bytes of a sparse file, as the chunks that are not zero."""
 
-from __future__ import annotations
-
 import errno
 import os
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Compares the copies of one place in one set with what they were before the faults."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator
 

@@ -1,7 +1,5 @@
 """Rounds in which the pool learns of a crash, and repairs what it dares without being asked."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Collection, Iterator, Sequence

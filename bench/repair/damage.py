@@ -1,7 +1,5 @@
 """The faults. Each function damages one place on one brick, and `faults.py` lists them."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import random

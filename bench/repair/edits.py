@@ -1,7 +1,5 @@
 """Changes one brick behind GlusterFS's back."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

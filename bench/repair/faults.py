@@ -1,7 +1,5 @@
 """The catalogue of faults, and the choice of one to three of them for a round."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import NamedTuple
@@ -170,7 +168,7 @@ class Blow(NamedTuple):
             try:
                 self.fault.apply(damage.Hit(truth, brick, self.place, random.Random(self.seed)))
                 done.append(str(brick))
-            except (FileNotFoundError, FileExistsError):
+            except FileNotFoundError, FileExistsError:
                 done.append(f"{brick} (in part or not at all)")
         path = truth.path_of(self.place)
         target = self.place if path == self.place else f"{self.place} of {path}"

@@ -3,8 +3,6 @@
 Every step runs on the mount and on a plain directory, which is the truth.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

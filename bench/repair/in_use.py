@@ -3,8 +3,6 @@
 The client that wrote the file leaves without a sync, so its last shards stay marked as dirty.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

@@ -1,7 +1,5 @@
 """The volume types that the rounds take in turn."""
 
-from __future__ import annotations
-
 from bench.integrity.volume_types import VolumeType
 
 SHARD_BYTES = 4 << 20

@@ -1,7 +1,5 @@
 """The check and the repair of one volume, as a client of the REST API sees them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """What can be expected of a repair, given the damaged bricks and the truth."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from bench.repair.assembly import Stock

@@ -1,7 +1,5 @@
 """The result of a round, and the totals of a run."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """One round: build a tree, damage the bricks, repair without and with choices, and judge."""
 
-from __future__ import annotations
-
 import random
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`./dev bench repair`: run rounds side by side on one pool, and report."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import itertools

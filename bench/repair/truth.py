@@ -1,7 +1,5 @@
 """What the judge knows about a round, and the repair does not."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from bench.integrity.volume_types import VolumeType

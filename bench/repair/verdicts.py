@@ -3,8 +3,6 @@
 Each function yields one sentence for each thing that is wrong.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from bench.repair.assembly import Stock

@@ -1,7 +1,5 @@
 """A real volume that serves one round at a time."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil
@@ -181,7 +179,7 @@ class Volume:
                 shutil.rmtree(entry) if entry.is_dir(follow_symlinks=False) else os.unlink(entry)
             wait_for("the bricks are empty", is_empty, 3, every=0.5)
             self.settle()
-        except (OSError, NotDone):
+        except OSError, NotDone:
             return False
         for brick in self.bricks:
             shutil.rmtree(brick / bricks.KEPT, ignore_errors=True)

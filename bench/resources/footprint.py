@@ -3,8 +3,6 @@
 Three servers of each kind form an empty pool.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import functools

@@ -4,8 +4,6 @@ The volumes are created for real, and not started, because 6,000 bricks would no
 --started compares 100 started volumes with 10 instead, and measures an idle pool with one.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

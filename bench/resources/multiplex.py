@@ -6,8 +6,6 @@ while it is measured. Both are measured with a process for each brick and with
 cluster.brick-multiplex on.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import contextlib

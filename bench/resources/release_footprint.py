@@ -3,8 +3,6 @@
 Both sides run from compiled sources with the same Python and libraries, in alternating rounds.
 """
 
-from __future__ import annotations
-
 import functools
 import io
 import statistics

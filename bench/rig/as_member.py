@@ -1,7 +1,5 @@
 """Calls the peer RPC as a member does, with the identity and key in a peer's state directory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from gd2raft.certificates.peer_tls import PeerTls, open_tls

@@ -4,8 +4,6 @@ gd2raft's state and the bricks are in each host's directory, so they have the sa
 outside. The peers know each other by address.
 """
 
-from __future__ import annotations
-
 from bench.rig import ours
 from bench.rig.namespaces import Rig
 from bench.rig.pool import GD2RAFT, GLUSTERD, Done, Pool

@@ -2,8 +2,6 @@
 place, gives out.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 

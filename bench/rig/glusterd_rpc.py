@@ -9,8 +9,6 @@ This file must not know namespaces or benchmarks. It shares no code with the dae
 must not be mirrored here.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 import time

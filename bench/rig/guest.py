@@ -8,8 +8,6 @@ A guest never shuts down cleanly. Running another command with the same director
 reboot after a power cut, and only what the first command synced is still there.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

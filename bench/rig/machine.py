@@ -4,8 +4,6 @@ Every directory that geo-replication writes to is an overlay, so users, keys and
 files that a test creates exist only on that host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

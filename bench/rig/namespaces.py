@@ -16,8 +16,6 @@ rig has its own bridge in its own namespace, so all rigs can use the same addres
 This file must know neither GlusterFS's protocols nor our daemon.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import os

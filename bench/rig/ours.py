@@ -4,8 +4,6 @@ HTTP/1.1 connection per peer.
 This file must not import the daemon: it measures what a client of the REST API gets.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib
@@ -164,7 +162,7 @@ class Peer:
             self._connection.request("GET", "/ping")
             reply = self._connection.getresponse()
             reply.read()
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             self._connection.close()
             return False
         self.id = reply.headers.get("X-Gluster-Peer-Id", "")
@@ -185,7 +183,7 @@ class Peer:
             return decoded(
                 request(self._connection, self._secret, method, path, body, self.host.name)
             )
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             self._connection.close()
             raise
 
@@ -194,7 +192,7 @@ class Peer:
         try:
             self.forget_secret()
             return self.call("GET", "/v1/cluster/status")
-        except (RestFailed, OSError, http.client.HTTPException):
+        except RestFailed, OSError, http.client.HTTPException:
             return None
 
     def close(self) -> None:
@@ -290,7 +288,7 @@ class Gd2raft:
         peer.forget_secret()
         try:
             status, peers = peer.call("GET", "/v1/cluster/status"), peer.call("GET", "/v1/peers")
-        except (RestFailed, OSError, http.client.HTTPException):
+        except RestFailed, OSError, http.client.HTTPException:
             # it is joining: 401 until it has the pool's secret, 503 until it knows a leader
             return False
         peer.id = status["peer-id"]  # a new one after a detach

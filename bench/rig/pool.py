@@ -12,8 +12,6 @@ sshd, but no server can log in to another until `machine.allow_login` is called.
 A benchmark that prepares its servers in another way derives its pool from `Pool` or `BarePool`.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import subprocess

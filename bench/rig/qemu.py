@@ -5,8 +5,6 @@ this machine's files at the same paths, and keeps its changes in memory. It has 
 network except its own loopback. Use guest.py if a kernel without special hardware is enough.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shutil

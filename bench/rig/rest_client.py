@@ -3,8 +3,6 @@
 Each connection is made in its daemon's network. This file must not know the requests or faults.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 from collections.abc import Mapping, Sequence
@@ -58,7 +56,7 @@ class RestClient:
         except ValueError as error:
             connection.close()
             raise http.client.HTTPException(f"a broken answer: {error}") from error
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             connection.close()
             raise
 

@@ -4,8 +4,6 @@ A side is a pool of peers, each a Host of the side's own Rig. This file must not
 protocol.
 """
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """glusterd's side: a pool of real glusterds from the Debian package, each in its own namespace."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Clients that use the share while servers fail, and the judge of what they were promised."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import shlex

@@ -4,8 +4,6 @@ Each is a host of a rig with an overlay of one shared root. Its kernel is this m
 of power keeps the page cache.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

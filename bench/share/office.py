@@ -1,7 +1,5 @@
 """Three servers with a started replica 3 volume, and a fourth machine as their client."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -4,8 +4,6 @@ Three Debian 13 machines with systemd serve a replica 3 volume. Linux's CIFS cli
 through the floating address, and four other clients compete for one file through all servers.
 """
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import sys

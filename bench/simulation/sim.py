@@ -5,8 +5,6 @@ logs' invariants and the linearizability of the clients' histories. A failing ru
 the violation, and the command that replays it.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import logging

@@ -6,8 +6,6 @@ so a change begins when the leader has applied it. No CPU is ever busy, so the t
 hops and timers. A pool on one small machine is slower (see `bench peers`).
 """
 
-from __future__ import annotations
-
 import argparse
 import functools
 import heapq

@@ -1,7 +1,5 @@
 """Measures the CPU time of the operations that depend on the number of a volume's files."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

@@ -1,7 +1,5 @@
 """Counts the files that are examined after a reboot, and again after a restart of all daemons."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import signal

@@ -3,8 +3,6 @@
 `FACTS` describes the method. The disks are in memory, and need four times the size of the files.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

@@ -3,8 +3,6 @@
 The exit code is 1 only if an operation has a wrong result. A missed goal is shown in the table.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A replica 3 volume with many files, on three peers that each have their own XFS."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 from collections.abc import Callable, Iterator

@@ -3,8 +3,6 @@
 It prints its samples as one line of JSON.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -4,8 +4,6 @@ On each back end it compares an empty brick with one that holds many files. On L
 gd2raft with glusterd. LVM runs in a guest kernel, so its times compare only with each other.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import statistics

@@ -1,7 +1,5 @@
 """A mounted volume on which snapshots are timed while a client writes, with either daemon."""
 
-from __future__ import annotations
-
 import os
 import threading
 import time

@@ -1,7 +1,5 @@
 """The work that continues through all rounds: commands, log rotation and sampling."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

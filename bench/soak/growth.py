@@ -4,8 +4,6 @@ The first quarter is left out, because caches fill during it. A mean is used bec
 and the log files rise and fall many times in a quarter.
 """
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Sequence
 from typing import NamedTuple

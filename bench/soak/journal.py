@@ -1,7 +1,5 @@
 """Records what a run has done, and lets it continue after a failure."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

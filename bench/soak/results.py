@@ -1,7 +1,5 @@
 """The result of a soak, as a table, as JSON and as a part of bench/RESULTS.md."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """One round of the soak: a snapshot, a reboot, the verdict on both sites, and a check."""
 
-from __future__ import annotations
-
 import itertools
 import random
 import time

@@ -1,7 +1,5 @@
 """`./dev bench soak`: run the rounds for the given time, and report."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """Measures what the daemon and the self-heal daemon of a machine use."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import os
@@ -35,7 +33,7 @@ def measure(pool: Pool, host: Host) -> dict[str, float]:
         for name, pids in processes(pool, host).items():
             if pids:
                 values |= {f"{name} {what}": value for what, value in _usage(host, pids).items()}
-    except (OSError, KeyError, http.client.HTTPException, ours.RestFailed):
+    except OSError, KeyError, http.client.HTTPException, ours.RestFailed:
         return {}
     return values
 

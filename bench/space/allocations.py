@@ -5,8 +5,6 @@ devices' directories, the peers' mount tables, and the kernel's loop devices, wh
 behind each mount. This file must not know which commands ran.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections import Counter

@@ -6,8 +6,6 @@ compared. At the end, all volumes are deleted under kills, and everything must b
 start.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import shutil

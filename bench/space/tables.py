@@ -3,8 +3,6 @@
 This file must not know how they were measured.
 """
 
-from __future__ import annotations
-
 import datetime
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -5,8 +5,6 @@ from there. An acknowledged change that is missing is a violation. This file mus
 happens.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 import threading

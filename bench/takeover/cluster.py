@@ -7,8 +7,6 @@ all the time.
 The machines are namespaces (bench/rig/namespaces.py); glusterd's configuration is each one's own.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

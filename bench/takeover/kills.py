@@ -3,8 +3,6 @@
 `./dev bench takeover --kills` tries all points.
 """
 
-from __future__ import annotations
-
 from bench.rig.namespaces import Host
 from bench.takeover.cluster import Cluster, config
 

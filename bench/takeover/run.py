@@ -4,8 +4,6 @@ A client of each volume writes and verifies throughout. The processes, the volfi
 24007, and `gluster volume info`, `status` and `get all` must be the same before and after.
 """
 
-from __future__ import annotations
-
 import argparse
 import difflib
 import itertools

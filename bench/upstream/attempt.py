@@ -1,7 +1,5 @@
 """Runs one test in a sandbox and reads the result from its TAP output."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

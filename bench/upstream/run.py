@@ -6,8 +6,6 @@ A test that fails with gd2raft is then run with glusterd. The exit status is 0 i
 listed in bench/upstream/known.toml, or if glusterd fails at the same check.
 """
 
-from __future__ import annotations
-
 import argparse
 import compileall
 import json

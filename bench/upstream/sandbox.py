@@ -7,8 +7,6 @@ This guards against the habits of the tests, not against malice, because they ru
 This file runs as a script and imports only the standard library.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import resource

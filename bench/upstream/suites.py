@@ -1,7 +1,5 @@
 """Sorts GlusterFS's tests into the suites whose results are reported separately."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Counts the results of a run, and compares gd2raft's failures with glusterd's results."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

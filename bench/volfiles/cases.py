@@ -5,8 +5,6 @@ Some commands are deliberately invalid, and both sides must refuse them. This fi
 a command is sent or what it should do.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

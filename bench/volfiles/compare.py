@@ -4,8 +4,6 @@ Volfiles are equal when they are the same graph: blocks in order, types, subvolu
 options as sets.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from types import MappingProxyType

@@ -6,8 +6,6 @@ commands, and printed with the command that replays it. Intended differences are
 compare.INTENDED, and counted.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import datetime

@@ -7,8 +7,6 @@ like and every volfile of it, with what is random (ids, credentials, working dir
 by words. This file must not know what is right.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -4,8 +4,6 @@ Two volumes take turns. Their XFS bricks are on loop devices and differ only in 
 cost is that of flushing the disk, so put --folder on the kind of disk that holds your bricks.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import statistics

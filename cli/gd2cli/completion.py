@@ -4,8 +4,6 @@ The placeholders of a command's grammar, such as VOLUME, say which names fit at 
 daemon that does not answer within TIMEOUT_S only means that no names are offered.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -106,5 +104,5 @@ def _names(placeholder: str, typed: Sequence[str], settings: Callable[[], Settin
         found = sources[placeholder](get) if placeholder in sources else []
         # The shell reads one name per line, and may insert it without quotes.
         return [name for name in found if re.fullmatch(r"[\w.:/@+-]+", name)]
-    except (Problem, WordError, LookupError, TypeError):
+    except Problem, WordError, LookupError, TypeError:
         return []

@@ -5,8 +5,6 @@ Each context is a directory below ~/.config/gd2/contexts that only its owner can
 `current` beside those directories names the context that applies by default.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -5,8 +5,6 @@ command that would change this machine instead, by writing a file or running a p
 before it does so.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import sys

@@ -1,7 +1,5 @@
 """Accept global options anywhere on the command line, as in `gd2 volume list --json`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from gd2cli.words import WordError

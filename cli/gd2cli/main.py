@@ -4,8 +4,6 @@ A full disk, a closed pipe or Ctrl-C must never cause a traceback. For a fast st
 imports only click and a few small modules until the command is known.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from typing import TYPE_CHECKING, Any

@@ -4,8 +4,6 @@ This is the only place in gd2 that may search the text of a daemon's messages. E
 the last release that needs it.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 _DEGRADING = ("VOLUME_DEGRADED", "BRICK_STALE", "BRICK_HANGS", "SPLIT_BRAIN", "HEAL_PENDING")

@@ -5,8 +5,6 @@ to a Spec. Discovery is slow and built-in commands take precedence, so entry poi
 only for help or for a command that is not built in.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Scripts rely on the exit codes. The text states what failed, where, why, and what to do next.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -180,7 +178,7 @@ def _others(fields: Mapping[str, Any]) -> list[str]:
 
     try:
         texts = json.loads(fields.get("all", ""))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return []
     return [_text(text) for text in texts[1 : 1 + OTHERS_MAX]] if isinstance(texts, list) else []
 

@@ -3,8 +3,6 @@
 Results are printed only here.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat
@@ -217,7 +215,7 @@ def has_terminal() -> bool:
     """Return whether a person can see a question and answer it."""
     try:
         return sys.stdin.isatty() and sys.stderr.isatty()
-    except (AttributeError, ValueError):  # A stream is missing or closed.
+    except AttributeError, ValueError:  # A stream is missing or closed.
         return False
 
 
@@ -225,7 +223,7 @@ def read_answer() -> str:
     """Read a line from standard input, or return "" if none can be read."""
     try:
         return sys.stdin.readline() if sys.stdin is not None else ""
-    except (OSError, ValueError):  # It is closed, is a directory, or does not contain text.
+    except OSError, ValueError:  # It is closed, is a directory, or does not contain text.
         return ""
 
 

@@ -3,8 +3,6 @@
 They are validated once, from the options and the environment, and trusted afterwards.
 """
 
-from __future__ import annotations
-
 import codecs
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Parse the sizes on a command line."""
 
-from __future__ import annotations
-
 from gd2cli.words import WordError
 
 

@@ -3,8 +3,6 @@
 Each command module lists its Specs in a table named COMMANDS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 

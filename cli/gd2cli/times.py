@@ -1,7 +1,5 @@
 """Parse durations and format elapsed times. This module performs no I/O."""
 
-from __future__ import annotations
-
 import re
 from datetime import datetime
 

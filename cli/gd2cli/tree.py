@@ -3,8 +3,6 @@
 A command's module is imported only to run it or show its help, which keeps `gd2 --help` fast.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -8,8 +8,6 @@ This module performs no I/O and does not use click. It must not know what a comm
 the server accepts beyond keywords and numbers.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import NamedTuple

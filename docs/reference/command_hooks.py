@@ -1,7 +1,5 @@
 """Finds the files that attach a check or a change to each effect and command, for command-hooks.md."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Finds the symbolic error codes in the daemon's source, with the messages that use them."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterable, Iterator

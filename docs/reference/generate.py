@@ -5,8 +5,6 @@ keys, the codes of health, the table of options and the routes of REST.
 option or route: what is there is asked.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

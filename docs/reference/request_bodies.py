@@ -1,7 +1,5 @@
 """Lists the fields of each request body in an OpenAPI document, as rows for reference/rest.md."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Lets MkDocs build the unchanged manual as a site that needs neither a server nor a network."""
 
-from __future__ import annotations
-
 import html
 import json
 import posixpath

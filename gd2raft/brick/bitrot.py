@@ -1,7 +1,5 @@
 """Reads what bitrot detection has recorded on a file. The functions raise OSError."""
 
-from __future__ import annotations
-
 import struct
 
 from gd2raft.brick.tree import attribute

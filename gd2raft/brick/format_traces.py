@@ -3,8 +3,6 @@
 The cost does not grow with the number of files. The functions block and raise OSError.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os
@@ -31,7 +29,7 @@ def read(brick: str) -> Traces:
         if not has_names:
             return Traces(hashes=_hashes(brick))
         found = sample.first_files(brick, FILES_MAX, SAMPLE_S)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return Traces(sharded=has_shards(brick))
     files, sharded = {}, has_shards(brick)
     for gfid, status in found.files.items():
@@ -53,7 +51,7 @@ def has_shards(brick: str) -> bool:
     try:
         with os.scandir(f"{brick}/.shard") as entries:
             return any(shard_of(f"/.shard/{entry.name}") for entry in entries)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
 
 

@@ -8,8 +8,6 @@ volume. Such an entry is obsolete and is left out here. A self-heal daemon drops
 volume that has only one copy left has no such daemon.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

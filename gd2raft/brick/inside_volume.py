@@ -4,8 +4,6 @@ Anyone who can mount a volume can create a link that points out of it, and the d
 Every path that a user names within a volume must therefore be opened here. This module blocks.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

@@ -8,8 +8,6 @@ Index entries are hard links to a base file, and each brick process creates its 
 entries that earlier processes left can therefore be told apart by that file's time.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -7,8 +7,6 @@ version. A missing or short attribute counts as zeros.
 The functions that take a file do not follow symbolic links, and raise OSError.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 

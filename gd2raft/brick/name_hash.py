@@ -8,8 +8,6 @@ On ARM it is signed only from GlusterFS 10.4 and 11.1 on, so names that end outs
 possible hashes. This module computes the one of the installed GlusterFS, unless asked for the other.
 """
 
-from __future__ import annotations
-
 import ctypes
 import functools
 import platform

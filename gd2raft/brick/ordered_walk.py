@@ -3,8 +3,6 @@
 File names can be any bytes, so paths are Latin-1 text. They begin with a slash.
 """
 
-from __future__ import annotations
-
 import bisect
 import os
 from collections.abc import Callable, Iterator
@@ -52,5 +50,5 @@ def _children(root: bytes, directory: str) -> list[tuple[str, bool]]:
             return sorted(
                 (c.name.decode("latin-1"), c.is_dir(follow_symlinks=False)) for c in found
             )
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []

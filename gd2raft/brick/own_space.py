@@ -1,7 +1,5 @@
 """Adds up what a copy of a brick needs, for a brick that shares its disk with other files."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time
@@ -35,7 +33,7 @@ def measure(brick: str, limit_s: float) -> Space | None:
         directory = pending.pop()
         try:
             entries = os.scandir(directory)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return None  # A client may have renamed it to a place that has already been visited.
         with entries:
             for entry in entries:

@@ -1,7 +1,5 @@
 """Writes self-heal's pending marks directly on a brick. All functions block."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

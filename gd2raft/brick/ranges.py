@@ -1,7 +1,5 @@
 """Computes the digest of one range of a copy or a fragment. All functions block."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import functools

@@ -8,8 +8,6 @@ A file that appears later changes the directory of its handle. A search that has
 brought up to date by reading only the changed ones among these directories.
 """
 
-from __future__ import annotations
-
 import errno
 import functools
 import os
@@ -186,7 +184,7 @@ def _data(files: Iterable[bytes]) -> Iterator[tuple[bytes, os.stat_result, bool]
         try:
             info = os.lstat(file)
             linked = LINK_TO in os.listxattr(file, follow_symlinks=False)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             continue
         if not (info.st_mode == stat.S_IFREG | stat.S_ISVTX and (linked or not info.st_size)):
             yield file, info, linked or is_stub(info)

@@ -3,8 +3,6 @@
 Gfids are random, so the first files are a fair sample, and the bricks of a set yield the same one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 import os

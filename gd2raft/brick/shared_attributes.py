@@ -1,7 +1,5 @@
 """Tells the attributes that all copies of a file share from those that belong to one brick."""
 
-from __future__ import annotations
-
 import os
 import stat
 

@@ -3,8 +3,6 @@
 `Tree.parent_of` changes the working directory, so only the worker may call it, which has one thread.
 """
 
-from __future__ import annotations
-
 import bisect
 import contextlib
 import errno
@@ -158,7 +156,7 @@ class Tree:
                 return path or "/"
             try:
                 *_, gfid, name = os.readlink(self.handle(gfid)).decode("latin-1").split("/")
-            except (FileNotFoundError, ValueError):
+            except FileNotFoundError, ValueError:
                 return None
             path = f"/{name}{path}"
         return None

@@ -5,8 +5,6 @@ self-heal nor health would learn that another copy is stale. The search visits e
 .glusterfs, a part at a time, and a file on the brick holds its position.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

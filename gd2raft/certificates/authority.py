@@ -6,8 +6,6 @@ key to distribute, lose or renew. The authority does not expire. The certificate
 expire only if they are presented to outside clients.
 """
 
-from __future__ import annotations
-
 import datetime
 import hashlib
 import ipaddress

@@ -6,8 +6,6 @@ seconds, so the child stays alive briefly. If cryptography is already loaded, as
 which many peers are forked, it is used directly.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import json

@@ -5,8 +5,6 @@ both as JSON. No secret ever appears on a command line or in a file. The module 
 because it is started often.
 """
 
-from __future__ import annotations
-
 import datetime
 import json
 import sys

@@ -1,7 +1,5 @@
 """The administrator's own certificate for HTTPS, from the keys cert-file and key-file."""
 
-from __future__ import annotations
-
 import os
 import ssl
 from datetime import datetime, timedelta

@@ -11,8 +11,6 @@ These certificates never expire. The pool's state decides who is a member, and a
 not cut a peer off from the others.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools

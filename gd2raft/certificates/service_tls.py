@@ -9,8 +9,6 @@ Without a certificate the port has no TLS, but everything else keeps working. On
 the state directory, so a copy of ca.pem is kept in the run directory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json
@@ -158,5 +156,5 @@ class ServiceTls:
             digest = self._digest()
             intact = "files" not in made or made["files"] == digest  # Earlier releases fsynced.
             return intact and made["for"] == shown.digest() and RENEW_BEFORE_S < left_s <= VALID_S
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             return False

@@ -5,8 +5,6 @@ names that GlusterFS expects. The certificates never expire. They are rewritten 
 authority changes (see core/security/volume_authority.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import secrets

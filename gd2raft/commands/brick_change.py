@@ -4,8 +4,6 @@ They find the brick concerned and the bricks from which its replacement can be h
 performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

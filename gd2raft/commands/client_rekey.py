@@ -4,8 +4,6 @@ Between start and commit, bricks accept both the old and the new certificates. S
 core/security/volume_authority.py.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """volume reset all: restore pool-wide options to their defaults."""
 
-from __future__ import annotations
-
 from gd2raft.commands import refusals
 from gd2raft.commands.hooked import pool_wide
 from gd2raft.commands.volume_reset import check_chosen

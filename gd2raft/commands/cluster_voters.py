@@ -3,8 +3,6 @@
 The leader's autopilot applies these settings.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core import model, plan

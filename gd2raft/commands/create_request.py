@@ -1,7 +1,5 @@
 """The request of `volume create`, which the layout and sizing modules also read."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from gd2raft.core.plan import Request

@@ -1,7 +1,5 @@
 """device add: register a disk or directory of a peer as storage for automatically placed bricks."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ An online device receives new bricks and an offline device does not. The bricks 
 are also moved to other devices (see daemon/controllers/device_evacuation.py).
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.commands import lookup

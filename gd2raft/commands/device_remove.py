@@ -1,7 +1,5 @@
 """device remove: remove a device that has no bricks from the pool."""
 
-from __future__ import annotations
-
 import shlex
 
 from gd2raft.commands import lookup, refusals

@@ -3,8 +3,6 @@
 The space allocated to bricks does not change.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.commands import lookup, refusals

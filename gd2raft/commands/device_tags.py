@@ -1,7 +1,5 @@
 """device tags: label devices so that a volume can select the devices that it is placed on."""
 
-from __future__ import annotations
-
 import re
 from typing import Literal
 

@@ -4,8 +4,6 @@ The checks run when the daemon starts, so that a mistake is found before anyone 
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The facts about a probed daemon that the initiator adds to a request."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

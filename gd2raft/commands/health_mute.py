@@ -1,7 +1,5 @@
 """health mute: temporarily exclude findings with a given code from the health status."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta

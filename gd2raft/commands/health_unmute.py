@@ -1,7 +1,5 @@
 """health unmute: include findings with a muted code in the health status again."""
 
-from __future__ import annotations
-
 from gd2raft.core import plan
 from gd2raft.core.findings import catalog
 from gd2raft.core.monitoring import mutes

@@ -6,8 +6,6 @@ before the commit, after all checks, as in glusterd. The "post" scripts need no 
 command's stored result names the peers that must run them.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.commands.step_kinds import RUN_HOOKS, RunHooks

@@ -6,8 +6,6 @@ formatted. The bricks of a lost device move when the administrator adds another 
 features/snapshot/succession.py does the same for disk copies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace

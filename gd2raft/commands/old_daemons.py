@@ -8,8 +8,6 @@ source volume (model.Volume.origin). A daemon that predates clones would generat
 different names, and a replica would then miss the heals that are pending for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from gd2raft.commands.step_kinds import COPY_STORAGE

@@ -4,8 +4,6 @@ The checks decide which peers may join, and which options and op-versions every 
 module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

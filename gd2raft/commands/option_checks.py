@@ -3,8 +3,6 @@
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from gd2raft.commands import op_versions, refusals, subvolume_options

@@ -3,8 +3,6 @@
 These groups exist alongside the ones that ship with GlusterFS.
 """
 
-from __future__ import annotations
-
 import re
 
 from gd2raft.commands import refusals

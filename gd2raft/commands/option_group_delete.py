@@ -1,7 +1,5 @@
 """Delete an option group. Volumes to which it was applied keep their options."""
 
-from __future__ import annotations
-
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 

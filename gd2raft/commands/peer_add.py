@@ -5,8 +5,6 @@ the request as `found`. The leader then decides from that data alone, so the pla
 without a network.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated, Any
 

@@ -8,8 +8,6 @@ Two peers must never share an address, even briefly, because clients would mista
 for those of the other. Two peers that have swapped addresses are therefore updated in one commit.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

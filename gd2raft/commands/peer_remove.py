@@ -4,8 +4,6 @@ A drained peer takes its empty devices with it.
 If the peer is a voter, it gives up its vote before this plan is made.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from gd2raft.commands import lookup

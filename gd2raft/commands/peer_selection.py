@@ -3,8 +3,6 @@
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Refused, Request

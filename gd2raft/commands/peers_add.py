@@ -4,8 +4,6 @@ A join takes three commits, which every peer applies, so the cost of adding peer
 grows with the square of the pool size. Adding a hundred peers together also takes three commits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated
 

@@ -3,8 +3,6 @@
 Only `NewGraph` is derived elsewhere (gluster/client_graph.py), because it takes a volfile to tell.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 import msgspec

@@ -3,8 +3,6 @@
 With fix-layout, only the directory layouts are updated and no files are moved.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from gd2raft.commands import lookup, shrink

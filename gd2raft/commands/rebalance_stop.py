@@ -1,7 +1,5 @@
 """rebalance stop: stop the rebalance processes once they finish the files that they are moving."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup
 from gd2raft.commands.job_start import moved_to
 from gd2raft.commands.step_kinds import STOP_JOB, StopJob

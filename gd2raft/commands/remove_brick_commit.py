@@ -6,8 +6,6 @@ the brick directories. Reducing the replica count requires force, and a complete
 remaining bricks.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

@@ -3,8 +3,6 @@
 The bricks stay in the volume until remove-brick commit.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

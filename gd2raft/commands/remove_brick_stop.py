@@ -1,7 +1,5 @@
 """remove-brick stop: cancel a removal. Files that were already migrated are not moved back."""
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.commands import lookup, shrink

@@ -3,8 +3,6 @@
 The remove-brick commands share this module, which performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

@@ -5,8 +5,6 @@ the devices that the plan uses are read again, so that the commit fails if they 
 that use different devices therefore do not conflict. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 from collections.abc import Callable, Iterable, Sequence

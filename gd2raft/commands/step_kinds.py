@@ -3,8 +3,6 @@
 The code that runs on a peer for each step is in gd2raft/steps.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from gd2raft.core.extensions import moved_names

@@ -4,8 +4,6 @@ With a wrong name, no client can mount the volume. Like glusterd, we accept any 
 xlator is turned off.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from gd2raft.core.model import Volume

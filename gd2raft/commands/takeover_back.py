@@ -1,7 +1,5 @@
 """takeover back: freeze the pool's state, so that every peer returns the same state to glusterd."""
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core import plan

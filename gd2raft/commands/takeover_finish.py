@@ -1,7 +1,5 @@
 """takeover finish: make the takeover final, so that the pool cannot return to glusterd."""
 
-from __future__ import annotations
-
 from gd2raft.core import plan
 from gd2raft.core.glusterd import glusterd_versions, takeover
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View

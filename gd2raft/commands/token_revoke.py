@@ -1,7 +1,5 @@
 """token revoke: delete an API token, so that no peer accepts it any longer."""
 
-from __future__ import annotations
-
 from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
 from gd2raft.core.security import api_tokens

@@ -4,8 +4,6 @@ If the command's changes are not committed yet, the command is undone as far as 
 remaining undo work is recorded for each peer. If they are committed, the leader only stops waiting.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.commands import lookup

@@ -4,8 +4,6 @@ This is meant for a disk or peer that will never return. Whatever was not undone
 not retried, and no longer blocks other commands.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup
 from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View

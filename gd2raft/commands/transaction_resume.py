@@ -3,8 +3,6 @@
 The leader notices the changed record and resumes the transaction.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.commands import lookup

@@ -1,7 +1,5 @@
 """user set: change a user's role or volume. The user's secret stays valid."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.commands import lookup

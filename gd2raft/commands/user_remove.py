@@ -1,7 +1,5 @@
 """user remove: delete a user, which invalidates the user's secret, sessions and API tokens."""
 
-from __future__ import annotations
-
 from gd2raft.commands.user_renew import user_named
 from gd2raft.core import plan, users
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View

@@ -1,7 +1,5 @@
 """user renew: issue a new secret for a user and invalidate the old one and all API tokens."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

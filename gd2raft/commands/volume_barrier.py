@@ -1,7 +1,5 @@
 """volume barrier: make bricks hold back acknowledgements, as for a snapshot, or release them."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup, refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View

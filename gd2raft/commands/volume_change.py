@@ -1,7 +1,5 @@
 """Building blocks for the plans of commands that change a volume."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

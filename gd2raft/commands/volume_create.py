@@ -3,8 +3,6 @@
 Subvolumes and size are GlusterD2's request forms. The brick list with counts is glusterd's.
 """
 
-from __future__ import annotations
-
 import re
 
 import msgspec

@@ -4,8 +4,6 @@ The data and the volume-id marks stay on the bricks. Bricks on devices and those
 exception. They are destroyed with their data, so that the space can be reused.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup, shrink, sizing
 from gd2raft.commands.hooked import around
 from gd2raft.commands.job_start import forgotten

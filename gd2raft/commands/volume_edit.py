@@ -1,7 +1,5 @@
 """volume edit: change the user-defined metadata of a volume."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from gd2raft.commands import lookup

@@ -1,7 +1,5 @@
 """volume profile start: make every brick record call counts and latencies."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.monitoring.throughput import OPTIONS

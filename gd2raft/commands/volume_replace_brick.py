@@ -9,8 +9,6 @@ heals pending for the old brick apply to the new one. The order is:
 4. Commit the new brick to the state, and so to every volfile.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

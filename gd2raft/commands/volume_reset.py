@@ -1,7 +1,5 @@
 """volume reset: restore options of a volume to their defaults."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup, op_versions, option_checks, refusals
 from gd2raft.commands.hooked import around
 from gd2raft.commands.volume_change import change_volume

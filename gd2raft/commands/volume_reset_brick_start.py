@@ -3,8 +3,6 @@
 The brick remains part of the volume.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

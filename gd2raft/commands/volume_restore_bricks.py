@@ -4,8 +4,6 @@ The bricks come from the list that the surviving bricks keep (core/volumes/brick
 directory is changed. Each brick's stamp is checked as usual when the brick starts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """volume set: set options of one volume. Either all of them are set or none is."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

@@ -1,7 +1,5 @@
 """volume stop: mark the volume as stopped and have the peers stop its bricks."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup, shrink
 from gd2raft.commands.hooked import around
 from gd2raft.commands.volume_change import change_volume

@@ -1,7 +1,5 @@
 """webhook add: send the pool's events to a URL."""
 
-from __future__ import annotations
-
 import base64
 import re
 from typing import Annotated

@@ -1,7 +1,5 @@
 """webhook remove: stop sending events to a URL."""
 
-from __future__ import annotations
-
 from gd2raft.commands.webhook_add import check_url
 from gd2raft.core import plan
 from gd2raft.core.monitoring.webhooks import REACHED, WEBHOOKS

@@ -5,8 +5,6 @@ A peer has one id and any number of names and addresses. They are compared in a 
 pass in what they have resolved.
 """
 
-from __future__ import annotations
-
 import functools
 import ipaddress
 import re

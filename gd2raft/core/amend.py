@@ -1,7 +1,5 @@
 """Lets a feature extend or refuse the plan of a command that it does not own."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple

@@ -3,8 +3,6 @@
 Each change is classified once, not once per listener, which matters in a large pool.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Each event has a subject and a participle, from which both outcomes are built. D
 does not mention follows in parentheses. The text is not stored, so it can change in any release.
 """
 
-from __future__ import annotations
-
 import string
 from collections.abc import Mapping
 from typing import NamedTuple

@@ -11,8 +11,6 @@ Events use glustereventsd's names where possible. KINDS has the messages of what
 observe, and event_sentences.py describes the events of commands.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
@@ -239,7 +237,7 @@ def _message(name: str, data: Mapping[str, str]) -> str:
     sender = SENDERS.get(data.get("client-pid", ""), "a client")
     try:
         return KINDS[name].text.format_map({"sender": sender, **data})
-    except (KeyError, ValueError, IndexError):
+    except KeyError, ValueError, IndexError:
         return ""
 
 

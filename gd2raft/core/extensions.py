@@ -1,7 +1,5 @@
 """Loads what other packages offer through entry points (docs/porting-guide.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from importlib import import_module
 from importlib.metadata import entry_points

@@ -4,8 +4,6 @@ Each code is defined beside its check, in core/monitoring or in a feature. Codes
 scripts, alert rules and runbooks rely on them. docs/reference/health.md is generated from them.
 """
 
-from __future__ import annotations
-
 import enum
 import functools
 import re

@@ -5,8 +5,6 @@ of all features. The plans are merged, so that all of their changes are committe
 all.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any

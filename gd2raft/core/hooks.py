@@ -10,8 +10,6 @@ for it. Each of those peers builds the arguments from its own state. This module
 scripts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Literal
 

@@ -4,8 +4,6 @@ Unknown fields are kept at every depth, and follow their object if it moves with
 module does not know what the records mean.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Declares which record is stored under a key prefix, and finds the secret fields of a record."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from typing import Any, get_args

@@ -14,8 +14,6 @@ If there are too many sessions, the least recently used one is dropped and its o
 refused. The outcome of its unanswered operations is then reported as unknown.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Mapping, Sequence
 from typing import Literal

@@ -29,8 +29,6 @@ Every change under a prefix also writes the prefix's guard key. A commit can the
 nothing under the prefix has changed by checking one key.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Protocol, TypeVar

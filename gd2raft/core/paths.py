@@ -3,8 +3,6 @@
 The peer that owns the disk must resolve symbolic links and mounts first.
 """
 
-from __future__ import annotations
-
 
 def within(outer: str, inner: str) -> bool:
     """

@@ -13,8 +13,6 @@ core/transactions/transaction.py carries out a plan in five stages:
 5. One commit releases the locks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Generic, TypeVar
 

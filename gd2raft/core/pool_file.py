@@ -11,8 +11,6 @@ and None. The members of a union must differ in shape: a single value, a list or
 view always shows the state after all earlier actions of the plan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import Any

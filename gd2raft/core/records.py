@@ -4,8 +4,6 @@ model.py defines where they are stored and how they are read. The rest of the da
 through that module, as in `model.Volume`.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Iterator
 from typing import Annotated, Literal

@@ -4,8 +4,6 @@ They keep their released values. A module that once had one of them forwards to 
 `__getattr__`, so `from MODULE import NAME` keeps working. Do not use them in new code.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from gd2raft.core import model

@@ -3,8 +3,6 @@
 Tuples are immutable, so callers cannot observe the cache.
 """
 
-from __future__ import annotations
-
 import functools
 
 NAMES_SHARED_MAX = 256

@@ -4,8 +4,6 @@ A file may have a byte order mark, or be UTF-16 as written by Windows PowerShell
 cannot be identified and are rejected.
 """
 
-from __future__ import annotations
-
 import codecs
 
 MARKS = (

@@ -6,8 +6,6 @@ has found is true, but it proves nothing about the rest. So a command that could
 and names its override, and a count is shown as unknown.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 

@@ -11,8 +11,6 @@ Keys:
     users/NAME      User
 """
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple, get_args
 
 from gd2raft.core import model

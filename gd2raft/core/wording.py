@@ -1,7 +1,5 @@
 """Formats counts and long lists for messages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 

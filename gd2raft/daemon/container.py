@@ -5,8 +5,6 @@ process 1, its crash would stop all I/O. Process 1 therefore only reaps orphans,
 and stops first the daemon and then the bricks when the container is stopped.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import select

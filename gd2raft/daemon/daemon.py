@@ -1,7 +1,5 @@
 """The daemon's lifecycle: the order in which its parts start and stop."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc

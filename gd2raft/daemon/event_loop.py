@@ -6,8 +6,6 @@ between fork and exec, which can deadlock on another thread's lock. This module 
 what runs on the loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The daemon's implementation of `FeatureContext` (gd2raft/feature_context.py)."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Serves the Unix socket at which the local `gluster`, glfsheal and gfapi expect glusterd."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Makes glibc return freed memory to the system. With other C libraries this does nothing."""
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 

@@ -1,7 +1,5 @@
 """The methods of the peer RPC that compare histories and confirm the second copy."""
 
-from __future__ import annotations
-
 import hmac
 
 from gd2raft.core.security.former_peers import FORMER_PEERS

@@ -6,8 +6,6 @@ aiohttp reads the system's CA certificates (2.5 MB), which only a request over H
 This module also makes the C library return freed memory.
 """
 
-from __future__ import annotations
-
 import importlib
 import ssl
 import sys

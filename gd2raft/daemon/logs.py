@@ -5,8 +5,6 @@ Lines wait in memory while the disk hangs. Those that do not fit there or cannot
 and their number is logged once the file is writable again.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import logging

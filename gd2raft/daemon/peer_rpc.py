@@ -4,8 +4,6 @@ This module converts between RPC messages and the daemon's types. Other componen
 methods through `handlers()`, which parts/ registers. The client side is in peers/peer_client.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable
 
 import msgspec

@@ -5,8 +5,6 @@ a space, pidof also compares the kernel's name for the process, which is the onl
 killall use. The first argument therefore becomes "NAME as /OTHER".
 """
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The daemon's side of the REST routes for recovery (`Recovery` in rest/recovery_backend.py)."""
 
-from __future__ import annotations
-
 from gd2raft.peers.history.history_choice import HistoryChoice
 from gd2raft.peers.history.last_survivor import LastSurvivor
 from gd2raft.peers.history.recovery_listener import RecoveryListener

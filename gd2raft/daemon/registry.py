@@ -3,8 +3,6 @@
 The daemon builds the registry once and hands its parts down, so no lower layer names a feature.
 """
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 from collections.abc import Callable, Iterable, Sequence

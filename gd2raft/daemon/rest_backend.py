@@ -1,7 +1,5 @@
 """The daemon's implementation of the REST backend (`Api` in rest/backend.py)."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

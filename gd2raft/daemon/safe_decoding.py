@@ -5,8 +5,6 @@ complete. A second thread that uses the type meanwhile crashes the process. The 
 in msgspec itself, because an extension that calls them would crash the daemon just the same.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import threading

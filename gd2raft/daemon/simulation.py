@@ -4,8 +4,6 @@ A simulation runs the admission checks and the plan of each command, and keeps t
 memory. Nothing is sent to the leader, so a leader that runs an older version cannot execute it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 import uuid

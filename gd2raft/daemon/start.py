@@ -2,8 +2,6 @@
 daemon, and the client port.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -4,8 +4,6 @@ They are datagrams to the socket named by NOTIFY_SOCKET, and nothing is sent if 
 sd_notify(3) and sd_watchdog_enabled(3). This module must not depend on what the daemon does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -6,8 +6,6 @@ secure-access, GlusterFS processes get the machine's glusterfs.pem, which is the
 they trust. They are recognized by a TLS hello that names no protocol (ALPN).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

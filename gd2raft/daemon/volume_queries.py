@@ -4,8 +4,6 @@ These are brick status, job progress and the queries in gluster/built_in_queries
 answered locally, and other peers are queried by RPC.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from collections.abc import Set as AbstractSet

@@ -5,8 +5,6 @@ inode space of arbiters, one volume group per device and one thin pool per brick
 difference is that pools have no metadata spare, so a brick uses exactly the space in its record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from gd2raft.commands.step_kinds import MakeStorage

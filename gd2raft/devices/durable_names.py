@@ -3,8 +3,6 @@
 A brick ignores a client's fsync of a directory, so its file system must not need one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from gd2raft.mount_table import Mount

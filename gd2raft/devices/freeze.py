@@ -5,8 +5,6 @@ does the freezing, so that a crash of the daemon cannot leave it frozen. That pr
 system when its time is up or its input is closed, which also happens when the daemon exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

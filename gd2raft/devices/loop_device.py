@@ -5,8 +5,6 @@ when its file system is complete, and an incomplete image is recreated. A marker
 directory names its device and peer, so that two devices never share a directory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno
@@ -273,7 +271,7 @@ def make_nodes() -> None:
 def read_mark(directory: str) -> Mark | None:
     try:
         return msgspec.json.decode(Path(directory, MARK).read_bytes(), type=Mark)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except (OSError, msgspec.MsgspecError) as error:
         raise UnreadableMark(

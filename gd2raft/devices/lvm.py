@@ -5,8 +5,6 @@ its disk is found by the name of the volume group, which contains the device's i
 the disk itself.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

@@ -1,7 +1,5 @@
 """Queries LVM for the disks and logical volumes of devices. Each field is a column of LVM's."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TypeVar
 

@@ -5,8 +5,6 @@ the blocks of snapshots. It can therefore fill up while `df` shows free space, a
 down.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

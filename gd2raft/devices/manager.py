@@ -6,8 +6,6 @@ daemon that dies in between continues at its next start. Nothing is deleted whil
 may be out of date. A replaced brick is only unmounted until its successor is full.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence

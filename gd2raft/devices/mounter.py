@@ -1,7 +1,5 @@
 """Mounts each brick in a task of its own, so that a hanging disk delays only its own bricks."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 from collections.abc import Awaitable, Callable, Iterable

@@ -1,7 +1,5 @@
 """Mounts and unmounts a brick's file system, and creates and removes its mount point."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Iterable

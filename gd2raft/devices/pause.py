@@ -8,8 +8,6 @@ even if the daemon and the timer are killed together.
 Bricks that share a process share its pause, which ends when the last of them is released.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import fcntl

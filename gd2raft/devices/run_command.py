@@ -3,8 +3,6 @@
 This module must not depend on the purpose of any command.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex

@@ -4,8 +4,6 @@ Disks get swapped, and administrators name the wrong peer. Neither may look like
 because the advice for a lost disk gives its data up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """Admission is the work that the initiator does around a command, outside its pure plan."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Checks a feature when the daemon starts, so that a mistake is found before anyone uses it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import UnionType
 from typing import Union, get_args, get_origin

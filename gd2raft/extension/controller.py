@@ -1,7 +1,5 @@
 """A controller is background work that brings the world in line with the stored state."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Hashable, Iterable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The rule for deleting files by age: trust the clock first, and record what was deleted."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Sequence

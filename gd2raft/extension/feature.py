@@ -1,7 +1,5 @@
 """The manifest in which a feature lists everything that it adds to the daemon."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any
 

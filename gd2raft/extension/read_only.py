@@ -7,8 +7,6 @@ lock of everything that is being changed, and keep it until all bricks refuse ch
 A client that begins to change another file in that moment is not held up.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import uuid
@@ -64,7 +62,7 @@ class Holds:
             async with asyncio.timeout(SETTLE_S):
                 await hold.coordinator.order_all("hold")
                 await hold.coordinator.settle("lock")
-        except (CommandError, QueryFailed, TimeoutError):
+        except CommandError, QueryFailed, TimeoutError:
             return [
                 f"the writers of the dispersed volume {name} could not be paused first, so what "
                 f"they were changing may be unreadable; run `gd2 volume check {name} --wait`"

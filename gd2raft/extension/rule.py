@@ -1,7 +1,5 @@
 """A rule guards an effect, whichever command, interface or background job causes it."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any
 

@@ -4,8 +4,6 @@ A run that fails is retried until it succeeds. The reason is stored in the sched
 feature's health check finds it. After a late success, the stored text only describes the past.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

@@ -4,8 +4,6 @@ A process does not request the volfile of a member that is attached to it. The v
 the request, so the RPC server must be told to notify the process of later changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Collection

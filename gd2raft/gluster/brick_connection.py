@@ -4,8 +4,6 @@ Locks on a brick last as long as their connection. A timer process shuts the soc
 time is up or the daemon dies, so clients do not stay blocked even if the daemon hangs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

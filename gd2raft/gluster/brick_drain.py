@@ -13,8 +13,6 @@ finishes its changes and unlocks, and its next change of that inode has to wait.
 volume_drain.py coordinates the bricks of a volume through the query of this module.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -4,8 +4,6 @@ The supervisor knows a brick by its path. The brick's process signs in with, and
 for, the name of its top xlator. The two differ if the brick has an alias (commands/brick_aliases.py).
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from gd2raft.core.volumes.peer_bricks import BrickIndex

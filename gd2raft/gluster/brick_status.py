@@ -3,8 +3,6 @@
 Blocking calls run in a thread.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections import Counter

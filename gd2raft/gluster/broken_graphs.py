@@ -5,8 +5,6 @@ quota, bitrot and scrub daemons then run without its volume until the volume is 
 self-heal graphs already fail in a process of their own (process/shared_processes.py).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple

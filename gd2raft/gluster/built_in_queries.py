@@ -1,7 +1,5 @@
 """The built-in queries. Features add theirs through `Feature.queries`."""
 
-from __future__ import annotations
-
 from gd2raft.gluster import brick_drain
 from gd2raft.gluster.diagnostics import (
     bricks,

@@ -4,8 +4,6 @@ That version may differ from the installed one, because clients run on other mac
 keep running through an upgrade.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.volumes import gluster_versions
 from gd2raft.process import procfs

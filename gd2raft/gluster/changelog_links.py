@@ -6,8 +6,6 @@ then reads the replaced one through its link (`changelog_files.overwritten`). Th
 directory of their day, so they are deleted together with that day's changelogs.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tells whether a change of the state gives a volume's clients a new graph."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 The client writes the dump on its own machine, in /var/run/gluster.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 
@@ -42,7 +40,7 @@ async def _addresses(host: str) -> set[str]:
             found = await asyncio.get_running_loop().getaddrinfo(
                 host, None, type=socket.SOCK_STREAM
             )
-    except (OSError, UnicodeError, ValueError):
+    except OSError, UnicodeError, ValueError:
         raise QueryFailed(
             f"the client's host name {host!r} cannot be resolved", "give its address instead"
         ) from None

@@ -1,7 +1,5 @@
 """The file from which a daemon learns that its machine has crashed or lost power."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 
@@ -53,7 +51,7 @@ def read(state_dir: Path) -> tuple[Note, bool]:
         saved = msgspec.json.decode((state_dir / FILE).read_bytes(), type=Note)
     except FileNotFoundError:
         pass
-    except (OSError, UnicodeError, msgspec.MsgspecError):
+    except OSError, UnicodeError, msgspec.MsgspecError:
         return Note(boot, changed_since=alive_at - WRITEBACK_S, unproven=True), True
     since = (saved.changed_since if saved.due else 0.0) or alive_at - WRITEBACK_S
     boots = {**saved.earlier, saved.boot: alive_at}

@@ -4,8 +4,6 @@ GlusterFS cannot list them, because the code behind `volume status fd` is compil
 functions block.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

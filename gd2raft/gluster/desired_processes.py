@@ -6,8 +6,6 @@ them. The result for each volume is therefore cached until one of its inputs cha
 does not start or stop anything.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from pathlib import Path

@@ -4,8 +4,6 @@ A brick in a directory gets the same path on the new peer. If that peer's disk w
 brick would fill the file system below it, so the path must be under the mount point of the old one.
 """
 
-from __future__ import annotations
-
 import shlex
 
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick

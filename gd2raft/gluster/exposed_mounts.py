@@ -4,8 +4,6 @@ Such a mount was made by an earlier release, by glusterd or from /etc/fstab. Onl
 hide the password, and that would drop its locks, so the administrator chooses the time.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 

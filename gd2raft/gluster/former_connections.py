@@ -9,8 +9,6 @@ The pool does not know the address of a revoked client, so its name is briefly l
 auth.ssl-allow instead.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from fnmatch import fnmatchcase
@@ -168,7 +166,7 @@ class FormerConnections:
         """
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=dict[str, int])
-        except (OSError, msgspec.DecodeError):
+        except OSError, msgspec.DecodeError:
             return {}
 
 

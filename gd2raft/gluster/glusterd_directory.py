@@ -4,8 +4,6 @@ The files consist of KEY=VALUE lines, and glusterd 9 to 11 differ only in their 
 writing preserve unknown keys. This module must not interpret the keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

@@ -13,8 +13,6 @@ belong to no package, so they outlast the removal of gd2raft and the reinstallat
 * The drop-in has the unit's commands. Its name sorts last, so it overrides a site's drop-ins.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

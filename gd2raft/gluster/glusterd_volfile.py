@@ -1,7 +1,5 @@
 """Reads the options in glusterd's configuration file, glusterd.vol."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 VOLFILE = "/etc/glusterfs/glusterd.vol"

@@ -6,8 +6,6 @@ can copy a damaged replica of a dirty file over the good ones. glusterd avoids t
 the bricks on all peers first. Our peers stop theirs independently, so each one waits here.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

@@ -7,8 +7,6 @@ with glusterd, a peer that is offline or whose daemon dies does not run them lat
 not depend on commands.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

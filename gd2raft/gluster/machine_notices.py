@@ -4,8 +4,6 @@ They cover unwritable directories, lost sockets, unusable options, broken hook s
 outdated processes. These functions block on file access and run in a thread.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ Any one file in a backlog can be the one of which too few copies are left, so a 
 nothing. The callers judge each page separately, and must handle a search that ends early.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import AsyncIterator, Callable, Collection

@@ -5,8 +5,6 @@ finds too few bricks gives up within a second, and its mount stays failed until 
 intervenes. This module must not depend on how a volfile is generated.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -6,8 +6,6 @@ a brick leaves its process when an option changes that would also affect the oth
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 from collections.abc import Mapping

@@ -6,8 +6,6 @@ new volfile. A changed graph cannot, because the daemon would then listen or wor
 line therefore contains a digest of the graph, so that a new graph replaces the process.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Sequence
 

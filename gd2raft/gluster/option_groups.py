@@ -4,8 +4,6 @@
 thread.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

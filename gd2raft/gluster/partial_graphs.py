@@ -1,7 +1,5 @@
 """Volfiles for the daemon's own mounts that have only one xlator of a client and those below it."""
 
-from __future__ import annotations
-
 import re
 
 PREFIX = "gd2-repair/"

@@ -4,8 +4,6 @@ A running brick gets new flags at its next start. A service is restarted when it
 rebalance gets none: changing a log setting must not interrupt a migration.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import TypeVar
 

@@ -6,8 +6,6 @@ volfile changed, and volfile_server.py serves their requests. This module must n
 state came about.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
@@ -401,7 +399,7 @@ class Reconciler(Worker):
                 volume, self.volfiles.names.name_of(path), StatusOf.CLIENTS
             )
             return int(reply.output.get("clientcount", "0"))
-        except (BrickOpFailed, ValueError):
+        except BrickOpFailed, ValueError:
             return 0
 
     def _remember(self, bricks: list[BrickSpec], services: list[Spec]) -> None:

@@ -12,8 +12,6 @@ the leader's leases while they suffice, unless `timeoutmultiplier` lengthens the
 timeouts. It holds connections only to peers that it had to ping.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

@@ -1,7 +1,5 @@
 """The processes and volfiles that features add on this peer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 

@@ -3,8 +3,6 @@
 The rule is `availability.awaited_by_move`. This module gathers its evidence.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from gd2raft.core import model

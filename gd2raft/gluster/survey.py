@@ -4,8 +4,6 @@ Maintenance, snapshots, the evacuation of devices and the commands that remove a
 their facts here. Only health does not, because it must not query every peer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Serves `lazy-open off` in the graph that a switch delivers, and takes it back afterwards."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass

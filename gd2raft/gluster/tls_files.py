@@ -3,8 +3,6 @@
 GlusterFS starts a brick even without usable certificates, and the brick then refuses every client.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 import ssl
@@ -70,7 +68,7 @@ def secure_access_outdated(view: model.View) -> str:
         return ""  # Version 0.2.0 did not record clients.
     try:
         shown = _certificates(Path(path := _default("pem")).read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""  # secure_access_trouble reports this.
     clients = volume_authority.valid_clients(view, authority) if authority else []
     issuers = {key_digest(der) for client in clients for der in _certificates(client.issuer)}
@@ -110,7 +108,7 @@ def certificate_ends(options: Mapping[str, str]) -> float:
     path = options.get("ssl.own-cert") or _default(FILES["ssl.own-cert"])
     try:
         return _ends(path).timestamp() if path else 0.0
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0.0
 
 

@@ -1,7 +1,5 @@
 """Finds out from a brick's log which clients failed the TLS handshake, and why."""
 
-from __future__ import annotations
-
 import os
 import re
 

@@ -1,7 +1,5 @@
 """Checks that this machine has the xlators that `user.xlator.NAME` adds to bricks. This blocks."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Answers the query with which a command waits until its change has reached the processes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

@@ -4,8 +4,6 @@ This implements sunrpc's Backend. Volfiles are generated from the current state.
 not start or stop processes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import heapq

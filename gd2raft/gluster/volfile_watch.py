@@ -3,8 +3,6 @@
 This module only reads. It must not depend on a volfile's contents or on how it is generated.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import Callable, Collection

@@ -3,8 +3,6 @@
 This module must not depend on processes or connections.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Collects what this peer knows about a volume's clients, from its bricks and from port 24007."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Mapping

@@ -5,8 +5,6 @@ that they are settled (see brick_drain.py). If one is not, all continue and keep
 more of the clients are waiting in each round.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import Sequence

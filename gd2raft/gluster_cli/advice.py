@@ -6,8 +6,6 @@ glusterd's own wording always stays on the first line, because scripts match it.
 sentence and show the error text only in XML. `PRINTED` lists the exceptions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

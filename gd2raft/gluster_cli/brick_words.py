@@ -4,8 +4,6 @@ REST has already refused the request. Each function returns glusterd's message, 
 has none for that case.
 """
 
-from __future__ import annotations
-
 from gd2raft.core.plan import CommandError
 from gd2raft.core.pool import older_messages
 from gd2raft.gluster_cli.call import GlusterCall

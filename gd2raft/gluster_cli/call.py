@@ -1,7 +1,5 @@
 """`GlusterCall`: one `gluster` command, with helpers that read its arguments and send REST requests."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ As with glusterd, the file has details only for this peer's own bricks. A hung p
 delay a scrape.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

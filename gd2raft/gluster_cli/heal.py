@@ -3,8 +3,6 @@
 For `heal info` and `heal split-brain`, `gluster` runs glfsheal, which only fetches a volfile.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 

@@ -7,8 +7,6 @@ This is a separate program that uses only the standard library. It follows C poi
 GlusterFS whose memory layout differs from versions 10 and 11 may crash it.
 """
 
-from __future__ import annotations
-
 import ctypes
 import itertools
 import json

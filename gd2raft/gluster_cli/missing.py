@@ -1,7 +1,5 @@
 """The response for features that gd2raft lacks."""
 
-from __future__ import annotations
-
 from gd2raft.gluster_cli.call import NOT_SUPPORTED, GlusterCall, Refusal
 from gd2raft.gluster_cli.wire import Values
 

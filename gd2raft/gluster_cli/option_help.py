@@ -1,7 +1,5 @@
 """Handles `gluster volume set help` and `help-xml`."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import subprocess

@@ -4,8 +4,6 @@ The list was observed with glusterd 10.3 and 11.1. It omits some existing option
 others twice. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 _LISTED = """
 cluster.lookup-unhashed cluster.lookup-optimize cluster.rmdir-optimize
 cluster.min-free-disk cluster.min-free-inodes

@@ -4,8 +4,6 @@ This module makes no decisions and performs no I/O. REST has already refused the
 function returns glusterd's message, or "" if glusterd has none for that reason.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 
@@ -189,7 +187,7 @@ def out_of_range(option: Option, key: str, value: str) -> str:
         return f"'{float(value.rstrip('%')):f}' {where} is out of range [0 - 100]"
     try:
         number = int(NUMBERS[option.type](value))
-    except (KeyError, ValueRefused):
+    except KeyError, ValueRefused:
         return ""
     if number < 0 and option.type == "time":
         return ""

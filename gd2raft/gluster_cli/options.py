@@ -1,7 +1,5 @@
 """Handles `gluster volume set`, `get` and `reset`, for one volume or for the pool (`all`)."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import itertools

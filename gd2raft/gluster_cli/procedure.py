@@ -1,7 +1,5 @@
 """Describes one procedure of the RPC program that the `gluster` command calls."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from typing import NamedTuple
 

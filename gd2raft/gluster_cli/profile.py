@@ -1,7 +1,5 @@
 """Handles `gluster volume profile` and `gluster volume top`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

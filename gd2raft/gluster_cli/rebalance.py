@@ -1,7 +1,5 @@
 """Handles `gluster volume rebalance` and `remove-brick ... status|stop`, which share an RPC."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -5,8 +5,6 @@ command keeps running if its user stops waiting, and repeating the command retur
 first attempt.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 

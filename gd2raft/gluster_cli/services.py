@@ -4,8 +4,6 @@ gd2raft runs them on the peers that have the volume's bricks. glusterd runs them
 the list also includes those that glusterd left running at a takeover.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.volumes.volume_services import expected
 from gd2raft.gluster_cli.call import GlusterCall

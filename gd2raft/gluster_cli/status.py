@@ -1,7 +1,5 @@
 """Handles `gluster volume status`, including the details that the bricks report."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Mapping

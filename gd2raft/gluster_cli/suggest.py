@@ -3,8 +3,6 @@
 The closest section is chosen first, and then the closest names within it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 COMPARED_MAX = 100

@@ -1,7 +1,5 @@
 """Handles the `gluster system:: ...` commands, which describe this peer."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from functools import partial
 

@@ -4,8 +4,6 @@ A handler translates the request's dict into REST requests and returns the dict 
 prints.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Tracks commands that keep running after their user gave up, so that a retry runs them once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """Handles `gluster volume statedump`, `log rotate`, `clear-locks` and `sync`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from gd2raft.commands import lookup

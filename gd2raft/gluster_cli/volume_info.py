@@ -1,7 +1,5 @@
 """Handles `gluster volume info` and `gluster volume list`."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.glusterd import workdir
 from gd2raft.gluster_cli.call import NO_VOLUME, GlusterCall, Refusal

@@ -4,8 +4,6 @@ Nearly all procedures exchange a dict, and a few have structures of their own. T
 no I/O and knows nothing about individual commands.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 import msgspec

@@ -4,8 +4,6 @@ The tables are keyed by REST's stable error codes. An error that is not in the t
 message and hint.
 """
 
-from __future__ import annotations
-
 import errno
 from collections import defaultdict
 from collections.abc import Callable, Mapping

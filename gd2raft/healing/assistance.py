@@ -1,7 +1,5 @@
 """Records each change that the daemon makes on a brick to help self-heal."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.observe import journal

@@ -8,8 +8,6 @@ GlusterFS only logs a file that it fails to heal. The controller counts the pass
 survives, so that health can name such files.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

@@ -7,8 +7,6 @@ cannot create its journal.
 Only the accusing replicas know which names have changed, so they send them to the accused ones.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Marks a directory of a brick, so that self-heal copies all its names to the other bricks."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterable

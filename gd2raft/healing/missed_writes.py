@@ -8,8 +8,6 @@ The other replicas therefore set the mark that the client is about to set. Self-
 again while a client is still waiting to reconnect, so all clients get the brick's port together.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

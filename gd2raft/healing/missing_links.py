@@ -8,8 +8,6 @@ The source therefore takes its mark back. Self-heal then looks for the link, mar
 creates it. Until then, the mark on the link's directory records that the name is missing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

@@ -11,8 +11,6 @@ self-heal copies the file. For a second after such a write, another descriptor c
 from there, and SQLite then loses a commit.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Starts a pass of the self-heal daemon over the heal index, and decides when that is allowed."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Keeps clients from learning a brick's port until it is safe for them to connect."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

@@ -6,8 +6,6 @@ self-heal finds the same directory on all bricks, and never enters it. Two repli
 there the empty brick accuses the full one, and self-heal deletes all shards.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import uuid

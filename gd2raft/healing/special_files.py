@@ -4,8 +4,6 @@ Such a file has no data, so self-heal never clears that counter. Yet self-heal i
 creates a missing pipe, socket or device. The file would stay in the heal index for ever.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """Reads a brick's heal index for heal_progress.py, and names its files. All functions block."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

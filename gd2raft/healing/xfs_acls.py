@@ -5,8 +5,6 @@ attributes are all equal, so it fails on such a file for ever. Other file system
 no meaning, and can therefore store what XFS would show.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import struct

@@ -4,8 +4,6 @@ The feed also delivers these entries, but it can be slow. It batches entries und
 passes through other peers, which may be busy. Large entries arrive only through the feed.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 

@@ -6,8 +6,6 @@ followers therefore disconnects those that belong elsewhere in the tree. They th
 own upstream, as they do after any lost connection.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Protocol

@@ -5,8 +5,6 @@ far behind, it must fetch a log snapshot. If it is too slow, it is disconnected 
 Voters subscribe only for the soft state and the lease, and receive no entries.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import deque

@@ -8,8 +8,6 @@ breaks, the follower tries the next candidate after a random delay. The verdict 
 upstream means that this peer was detached while it was offline.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Awaitable, Callable, Sequence

@@ -4,8 +4,6 @@ Every peer of such a pool reads etcd directly, so the peers do not forward, foll
 that tries to, because it is configured differently, receives an error that explains the mismatch.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Sequence
 
 from gd2raft.core.kv import Put

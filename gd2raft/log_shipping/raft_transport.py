@@ -7,8 +7,6 @@ peer does not know the leader's address yet. And a peer that is unreachable at i
 may have moved, in which case its vote may be needed to commit the new address.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable

@@ -3,8 +3,6 @@
 The learner pulls the snapshot in chunks, over the connection on which it asked to follow.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Protocol
 

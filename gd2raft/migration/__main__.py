@@ -1,7 +1,5 @@
 """Reads a WorkerConfig, carries out its task, and stops at the next safe point when its input is closed."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import sys

@@ -1,7 +1,5 @@
 """Lists the files of a brick on this peer, without keeping more than one path in memory."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

@@ -4,8 +4,6 @@ A graph reports success when enough bricks agree. These connections hold the loc
 each single brick has. Calls raise ConnectionError or TimeoutError if a brick is lost.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -1,7 +1,5 @@
 """Copies a file's data and attributes into its link file, which stays a link file meanwhile."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable, Iterator
 

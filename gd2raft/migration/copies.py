@@ -1,7 +1,5 @@
 """One file on one set: what its bricks show, its locks, and the changes that a move makes to it."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import stat

@@ -3,8 +3,6 @@
 All calls block, and raise OSError.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import errno

@@ -5,8 +5,6 @@ zeros, which a compressing file system stores as a hole. The file has zeros ther
 fragments to rebuild it have.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import statistics

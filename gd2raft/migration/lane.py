@@ -1,7 +1,5 @@
 """Moves one file after the other, with connections and a journal that no other thread uses."""
 
-from __future__ import annotations
-
 import stat
 import time
 from pathlib import Path

@@ -4,8 +4,6 @@ Each move keeps the order of its own steps. A file system stores the changes of 
 with one flush. A brick ties locks and notices to a connection, so each lane has its own.
 """
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Callable
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait

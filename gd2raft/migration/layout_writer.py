@@ -5,8 +5,6 @@ which loses the save. Such a create waits for the lock on the layout. We hold th
 client's kernel must look the directory up again, which also refreshes the layout.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import itertools

@@ -7,8 +7,6 @@ During a shrink, GlusterFS's process writes every layout again, without protecti
 is harmless only if it arrives at the same ranges, so we choose a layout that its rules reproduce.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 

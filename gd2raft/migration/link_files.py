@@ -1,7 +1,5 @@
 """Removes and redirects link files, which only point to the set that has the data."""
 
-from __future__ import annotations
-
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.migration.connection import BrickSet, VolumeConnection
 from gd2raft.migration.copies import Copies, Name, is_link

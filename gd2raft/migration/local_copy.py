@@ -1,7 +1,5 @@
 """Reads from the brick on this peer what GlusterFS's protocol does not tell about a file."""
 
-from __future__ import annotations
-
 import os
 
 from gd2raft.brick.tree import recorded_entries

@@ -1,7 +1,5 @@
 """What the daemon and its worker tell each other, as lines of JSON."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Literal
 

@@ -22,8 +22,6 @@ can update its marks (`trusted.afr.*`, `trusted.ec.*`) after a call has returned
 waits until those locks are free before it relies on what the bricks show.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time
@@ -153,7 +151,7 @@ class Move(contextlib.ExitStack):
         self.locks.expect_clients_on_target()
         try:
             self.publish(status.mode, status)
-        except (OSError, Postponed):
+        except OSError, Postponed:
             # Our locks end with our connections. If no brick of the target answers, clients may
             # have written to it, so an undo could lose their data. The recovery decides then.
             errors = self.volume.attempt(b.look_up(ROOT_GFID) for b in self.target.set.bricks)

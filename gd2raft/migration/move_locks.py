@@ -1,7 +1,5 @@
 """Holds the clients' own locks while one file moves, and notices a client that waits for them."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Finds the misplaced files on this peer's bricks, and decides which of them move in which pass."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

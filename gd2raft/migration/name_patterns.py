@@ -4,8 +4,6 @@ DHT matches the patterns with the C library. Its result depends on the locale if
 UTF-8, so Python's own regular expressions would place some names on another set.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import locale

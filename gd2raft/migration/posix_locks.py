@@ -6,8 +6,6 @@ and answer with EREMOTE. They keep that in memory under the file's gfid, so it a
 copy that arrives later.
 """
 
-from __future__ import annotations
-
 from gd2raft.migration.connection import BrickSet, VolumeConnection, results_or_raise
 
 META_LOCK = "glusterfs.lock-migration-meta-lock"

@@ -5,8 +5,6 @@ the link files before it starts. We also remove those of the old layout, because
 name can fail with "File exists" for ever.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import functools

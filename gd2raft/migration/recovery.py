@@ -3,8 +3,6 @@
 The journal only names the file. What the bricks show decides which copy stays.
 """
 
-from __future__ import annotations
-
 import stat
 
 from gd2raft.brick.marks import LINK_TO

@@ -1,7 +1,5 @@
 """Reports the worker's progress to its daemon, and ends a worker that hangs."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import os

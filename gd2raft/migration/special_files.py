@@ -3,8 +3,6 @@
 A link file cannot turn into one of these, so the file exists on both sets for a moment.
 """
 
-from __future__ import annotations
-
 import stat
 import struct
 

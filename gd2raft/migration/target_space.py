@@ -5,8 +5,6 @@ move looks again after each part, and gives up if the rest no longer fits. That 
 and so it also works for sparse files and on file systems that cannot reserve space.
 """
 
-from __future__ import annotations
-
 from gd2raft.core.volumes.free_space import MIN_FREE, RESERVE, reserved
 from gd2raft.migration.connection import BrickSet, Postponed
 from gd2raft.migration.messages import WorkerConfig

@@ -1,7 +1,5 @@
 """Cuts the worker's graphs out of the clients' volfile. They have no caches and do not heal."""
 
-from __future__ import annotations
-
 import re
 
 OWN = "-gd2mover"

@@ -6,8 +6,6 @@ thread kills the worker, which releases its locks on all bricks that still work.
 any other crash of the worker.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -3,8 +3,6 @@
 These functions block. disk_watch.py decides when to call them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import math

@@ -4,8 +4,6 @@ Only profiled volumes (`gd2 volume profile VOLUME start`) are sampled, whether o
 watching. No data is sent until it is requested. The task sleeps while no volume is profiled.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import deque

@@ -3,8 +3,6 @@
 The counts are stored conditions, so they outlast a restart of the daemon and of the machine.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Mapping
 from datetime import UTC, datetime
 

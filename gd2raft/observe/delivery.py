@@ -7,8 +7,6 @@ after the position was last stored are delivered twice, with the same id. The le
 the oldest events, and records in the same commit how many of them each webhook missed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

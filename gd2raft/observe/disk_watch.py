@@ -6,8 +6,6 @@ unavailable. Each disk is checked separately, so a hung disk hides nothing about
 The task sleeps while there are no bricks.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

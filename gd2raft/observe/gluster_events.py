@@ -5,8 +5,6 @@ self-heal daemon and client does. Datagrams beyond a machine's rate limit are dr
 that second.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import Counter

@@ -5,8 +5,6 @@ the disk hangs. An idle brick gets a probe, which causes no I/O. This does not d
 inside the brick's process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Records the events that no command records, such as purges and expiries."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

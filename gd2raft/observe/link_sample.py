@@ -5,8 +5,6 @@ data. It comes from copying a brick without its hard links, or without .glusterf
 files, so a sample is enough. A check finds the single ones.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -3,8 +3,6 @@
 A brick with broken links is sampled again until they are repaired. Otherwise the task sleeps.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Mapping

@@ -5,8 +5,6 @@ Processes are checked whenever one changes, and disk_watch.py checks the files. 
 while there are no bricks.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Iterator, Mapping

@@ -6,8 +6,6 @@ cannot flood the log. Similar events are merged. GlusterFS's reports have their 
 own commits, so that they neither displace other events nor share a revision with them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import secrets

@@ -1,7 +1,5 @@
 """Combines the components that record events into one part of the daemon."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from gd2raft.core import model

@@ -4,8 +4,6 @@ A mount sends the same "down" event when it retires an old graph as when it is c
 event that was attributed to an old graph is verified here.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence

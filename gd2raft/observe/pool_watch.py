@@ -3,8 +3,6 @@
 It also records the end of a job, which the last peer to finish reports.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ Without a quorum, no event can be stored and there is no leader to deliver it. E
 cannot reach the others therefore sends the alarm itself, outside the order of the stored events.
 """
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from typing import Any

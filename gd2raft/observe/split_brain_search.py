@@ -5,8 +5,6 @@ two bricks each get one lock, both skip the file for ten minutes. This search ne
 self-heal daemon, and it changes nothing. Split-brains of directories are left to GlusterFS.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

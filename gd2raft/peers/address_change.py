@@ -9,8 +9,6 @@ directory was copied. A peer that is still reachable at its recorded address has
 it sees a different address locally because of name resolution or NAT.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random
@@ -172,7 +170,7 @@ class Movers:
             if error.code == RUNS_TWICE:
                 raise Conflict(error.message, code=RUNS_TWICE) from error
             return None
-        except (RpcError, OSError, TimeoutError):
+        except RpcError, OSError, TimeoutError:
             return None
 
     async def _at(self, peer_id: str, address: str) -> AddressProbe:

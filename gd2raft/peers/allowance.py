@@ -1,7 +1,5 @@
 """Limits the rate of the connectivity checks for `health`, which a dashboard calls constantly."""
 
-from __future__ import annotations
-
 import time
 
 CHECKS_PER_S, CHECKS_SAVED_MAX = 1.0, 150

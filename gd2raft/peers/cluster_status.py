@@ -1,7 +1,5 @@
 """Builds the body of GET /v1/cluster/status from this peer's local state."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from typing import Any

@@ -3,8 +3,6 @@
 replication/feed.py decides what is sent to them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from functools import partial

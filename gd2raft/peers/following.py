@@ -3,8 +3,6 @@
 This implements the Guide and Sink interfaces of log_shipping/follower.py, which owns the connection.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Sequence
 from typing import Protocol

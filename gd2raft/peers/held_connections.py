@@ -6,8 +6,6 @@ The connection must be opened before the daemon stalls, because only the handsha
 is at the other end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Set as AbstractSet
 
 from gd2raft.membership import Membership

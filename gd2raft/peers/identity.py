@@ -5,8 +5,6 @@ only by replacing `peer.json` atomically. Each pool's log is in raft/POOL-ID, so
 joining or leaving leaves the peer in one pool or the other, never in a mixture of both.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

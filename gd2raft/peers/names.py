@@ -5,8 +5,6 @@ callers wait at most `LOOKUP_S` by default, and the last result is used while th
 This module must not depend on what the names are used for.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import OrderedDict
@@ -159,7 +157,7 @@ def addresses_of(host: str, family: int = socket.AF_UNSPEC) -> tuple[str, ...]:
     """Return the addresses of a host name, or an empty tuple if it does not resolve."""
     try:
         infos = socket.getaddrinfo(host, None, family, socket.SOCK_STREAM)
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return ()
     return tuple(dict.fromkeys(canonical(str(info[4][0])) for info in infos))
 
@@ -168,6 +166,6 @@ def full_name(name: str) -> str:
     """Return the fully qualified name (node1.example.org for node1), or "" if it is unknown."""
     try:
         infos = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM, flags=socket.AI_CANONNAME)
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return ""
     return infos[0][3]

@@ -1,7 +1,5 @@
 """Describes this peer to others, in the connection handshake and in replies to a probe."""
 
-from __future__ import annotations
-
 import os
 import secrets
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 The server side is in daemon/peer_rpc.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Mapping, Sequence
@@ -318,7 +316,7 @@ class PeerClient:
                 await connection.call(methods.PEER_STATE, methods.Empty(), timeout_s=ALIVE_S)
             finally:
                 connection.drop("asked")
-        except (RpcError, OSError, TimeoutError):
+        except RpcError, OSError, TimeoutError:
             return False
         return True
 
@@ -346,7 +344,7 @@ class PeerClient:
             return await self._connections.call(
                 address, method, request, timeout_s, expect_peer_id=peer_id, patience_s=patience_s
             )
-        except (DialFailed, HelloRefused):
+        except DialFailed, HelloRefused:
             if not (back := self._server.connections_from(peer_id)):
                 raise
             # The peer is not at its recorded address. It may have moved and may even be the leader.

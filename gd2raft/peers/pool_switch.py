@@ -3,8 +3,6 @@
 Replacing the identity file is the single step that decides which pool the peer belongs to.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 import socket

@@ -4,8 +4,6 @@ Only the network is tested, so a slow daemon or a stopped brick is not a failure
 not depend on which other peers run checks (core/monitoring/reachability.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Awaitable, Iterable, Sequence

@@ -5,8 +5,6 @@ than anyone waits for a status. Only queries that change nothing are relayed, be
 asked repeats a query directly for every answer that is missing.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from collections.abc import Set as AbstractSet

@@ -6,8 +6,6 @@ is equally valid (Raft thesis, section 6.4). Later reads go directly to the lead
 upstream cannot delay them.
 """
 
-from __future__ import annotations
-
 import contextlib
 
 from gd2raft.log_shipping.follower import Follower

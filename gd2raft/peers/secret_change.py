@@ -5,8 +5,6 @@ shortly afterwards, when the other peers have learned of it too, and accepts the
 few more seconds. See also core/security/secret_rotation.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import Callable, Coroutine, Sequence

@@ -5,8 +5,6 @@ peers/pool_switch.py opens the Raft store, because it has the network transport.
 are imported only when they are used.
 """
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 from collections.abc import Callable

@@ -5,8 +5,6 @@ while, or immediately on the administrator's request. It never does so while the
 This module must not depend on what the features are (core/pool/feature_levels.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Set
 

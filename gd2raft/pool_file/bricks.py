@@ -5,8 +5,6 @@ within a set, does not matter. A set in the file continues the existing set with
 bricks. Any other set in the file is added, and an existing set that is not continued is removed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 

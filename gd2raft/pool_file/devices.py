@@ -1,7 +1,5 @@
 """The `devices` of a peer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Annotated, Literal
 

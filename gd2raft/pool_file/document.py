@@ -1,7 +1,5 @@
 """The whole pool file: its type, its export and its actions, combined from all sections."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Annotated, Any
 

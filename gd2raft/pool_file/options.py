@@ -1,7 +1,5 @@
 """The `options` of the pool and of each volume."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator, Mapping
 

@@ -4,8 +4,6 @@
 `010` never apply. The type that a key expects decides what its text means.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from typing import Any

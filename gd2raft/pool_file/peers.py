@@ -1,7 +1,5 @@
 """The `peers` section, with each peer's zone and devices."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated, Literal
 

@@ -1,7 +1,5 @@
 """Generates the JSON Schema of the pool file, for editors."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec import inspect

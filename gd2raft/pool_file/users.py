@@ -1,7 +1,5 @@
 """The `users` section. The file holds roles, and the pool generates each user's secret."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated, Literal
 

@@ -1,7 +1,5 @@
 """The built-in keys of an entry under `volumes`. Changes to its bricks are in bricks.py."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Annotated, Any, Literal
 

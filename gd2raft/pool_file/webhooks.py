@@ -1,7 +1,5 @@
 """The `webhooks` section."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from typing import Annotated, Literal

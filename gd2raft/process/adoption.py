@@ -1,7 +1,5 @@
 """Finds the processes that an earlier daemon, or glusterd, left running. This module blocks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

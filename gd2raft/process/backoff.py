@@ -1,7 +1,5 @@
 """Computes when to restart a failing process. The current time is passed in."""
 
-from __future__ import annotations
-
 from gd2raft.process.specs import Timing
 
 

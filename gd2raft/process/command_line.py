@@ -5,8 +5,6 @@ and it matches a spec if -p is exactly that spec's pid file. All adopting and ki
 rule.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 from collections.abc import Sequence
@@ -339,7 +337,7 @@ def _as_in_spec(words: Sequence[str]) -> list[str]:
 def _after(words: Sequence[str], flag: str) -> str:
     try:
         return words[words.index(flag) + 1]
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return ""
 
 

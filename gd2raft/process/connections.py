@@ -4,8 +4,6 @@ A killed process keeps its sockets until its last thread has left the kernel. Th
 while a thread waits for a hung disk, so its clients would keep waiting.
 """
 
-from __future__ import annotations
-
 import errno
 import ipaddress
 import os

@@ -1,7 +1,5 @@
 """Tells which paths would disappear with the container that the daemon runs in."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

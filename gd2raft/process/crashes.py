@@ -4,8 +4,6 @@ A fatal signal and the kernel's lack of memory prove a fault. A bare SIGKILL may
 An adopted process has no exit code that we can read, but a fatal signal leaves a trace in its log.
 """
 
-from __future__ import annotations
-
 import calendar
 import contextlib
 import re

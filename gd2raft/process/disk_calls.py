@@ -5,8 +5,6 @@ for each kind of call, and cannot use up the budget of another place. One call m
 place. A call that has not answered has found "unknown", and never "nothing".
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import errno

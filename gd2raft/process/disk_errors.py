@@ -1,7 +1,5 @@
 """Tells a failed disk from one that is merely not mounted."""
 
-from __future__ import annotations
-
 import errno
 import os
 

@@ -4,8 +4,6 @@ The kernel may not provide notifications, so callers must also poll, or accept t
 changes. This module does not depend on what the watched directories contain.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ctypes

@@ -4,8 +4,6 @@ The handle detects the exit of the process, signals it and reaps it without any 
 This module does not depend on what the process does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -8,8 +8,6 @@ The directory of these notes, inside rundir, shows that there was a takeover. Li
 disappears at reboot. This module only reads and writes small files.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterable, Iterator

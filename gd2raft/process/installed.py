@@ -1,7 +1,5 @@
 """Detects the version and the location of the GlusterFS that is installed on this machine."""
 
-from __future__ import annotations
-
 import functools
 import os
 import re
@@ -50,14 +48,14 @@ def xlator_directory() -> Path | None:
     try:
         command = [find_program("glusterfsd"), "--print-xlatordir"]
         return Path(subprocess.check_output(command, text=True, timeout=5.0).strip())
-    except (Refusal, OSError, subprocess.SubprocessError):
+    except Refusal, OSError, subprocess.SubprocessError:
         return None
 
 
 def _installed() -> re.Match[bytes] | None:
     try:
         return _VERSION.search(Path(find_program("glusterfsd")).read_bytes())
-    except (Refusal, OSError):
+    except Refusal, OSError:
         return None
 
 

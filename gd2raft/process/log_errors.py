@@ -4,8 +4,6 @@ The first errors of a run are the cause, and later ones are consequences. This m
 on the log format.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -4,8 +4,6 @@ This module routes requests and queries to the right supervisor. supervisor.py s
 stops the process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import hashlib

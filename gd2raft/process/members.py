@@ -6,8 +6,6 @@ file open for each volume. Our notes add the key and the spec with which each me
 These functions block.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os
@@ -80,7 +78,7 @@ def save(path: Path, notes: Notes) -> None:
 def load(path: Path) -> Notes | None:
     try:
         return msgspec.json.decode(path.read_bytes(), type=Notes)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None
 
 

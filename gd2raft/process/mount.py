@@ -4,8 +4,6 @@ Mounts are in mounts/ inside the run directory. `forget_mounts` removes those th
 left behind. This module must not depend on what a mount is used for.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -5,8 +5,6 @@ receives the volume's password. These commands keep both from the peer's other u
 appends the mount point. This module runs nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tells the administrator how to install a missing program on Debian-like and RHEL-like systems."""
 
-from __future__ import annotations
-
 import platform
 from collections.abc import Mapping
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 conda-forge's Python is such a build.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import signal

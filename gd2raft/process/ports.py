@@ -3,8 +3,6 @@
 These functions block briefly. This module does not depend on processes.
 """
 
-from __future__ import annotations
-
 import errno
 import itertools
 import random

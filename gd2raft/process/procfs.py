@@ -4,8 +4,6 @@ These functions never raise for a process that has exited, and they do not depen
 block briefly, so call those that scan several processes in a thread.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

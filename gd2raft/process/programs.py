@@ -5,8 +5,6 @@ rewrite it. A note in the run directory therefore identifies the process by its 
 Every function here blocks briefly.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -60,7 +58,7 @@ def find(note_file: str) -> Held | None:
     try:
         note = msgspec.json.decode(Path(note_file).read_bytes(), type=Note)
         pidfd = pidfd_open(note.pid)
-    except (OSError, msgspec.MsgspecError):
+    except OSError, msgspec.MsgspecError:
         return None
     if _start_time(note.pid) == note.started:  # Otherwise the pid has been reused.
         return note.pid, pidfd, note.line

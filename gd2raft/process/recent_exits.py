@@ -4,8 +4,6 @@ A shared process keeps the log of the brick that started it. If that brick later
 process, both write to the same file, and the lines do not say who wrote them.
 """
 
-from __future__ import annotations
-
 import math
 import time
 

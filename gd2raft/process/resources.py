@@ -1,7 +1,5 @@
 """What the supervisors of one peer have in common, and how they start and stop a whole process."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

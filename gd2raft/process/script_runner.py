@@ -4,8 +4,6 @@ A script that fails, hangs or cannot be started is logged, and the next one runs
 affects the outcome of a command. This module does not depend on what an operation is.
 """
 
-from __future__ import annotations
-
 import asyncio
 import codecs
 import contextlib

@@ -4,8 +4,6 @@ Mounting a volume costs ten times as much as the work done on it. Users also do 
 the unmount.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable

@@ -7,8 +7,6 @@ exit. The process is stopped when its last member leaves.
 Invariant: the process receives one attach or detach request at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -5,8 +5,6 @@ later members can join. A member that a process refuses thus fails, or succeeds,
 own, where its errors are in its own log. So does a member whose graph has ended a shared process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -3,8 +3,6 @@
 These functions block and run in a thread. This module does not depend on why a process is wanted.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

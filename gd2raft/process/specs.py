@@ -4,8 +4,6 @@ This module does no I/O. A process is identified by its key, which is a brick's 
 ("/bricks/v1/b1") or a service's name ("shd/v1").
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

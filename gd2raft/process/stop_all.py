@@ -5,8 +5,6 @@ nor its configuration, so it also works when the daemon is dead and for processe
 started. Mounts are left alone.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

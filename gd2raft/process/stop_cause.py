@@ -5,8 +5,6 @@ itself SIGTERM. The exit code shows this for our own children. An adopted proces
 that we can read, but it leaves a line in its log, and a brick also signs out of the port mapper.
 """
 
-from __future__ import annotations
-
 import signal
 
 from gd2raft.process import log_errors

@@ -14,8 +14,6 @@ Invariant: there is at most one handle, and its process was verified to use a pi
 rundir.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

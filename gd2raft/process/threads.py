@@ -4,8 +4,6 @@ A pool of a fixed size stops working once that many calls hang. This one always 
 while a call is waiting. Its callers limit how many of their calls can hang (disk_calls.py).
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import threading

@@ -1,7 +1,5 @@
 """Sends a query to several peers, and returns their replies as the type that the query declares."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, Protocol, TypeVar

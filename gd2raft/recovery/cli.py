@@ -3,8 +3,6 @@
 `gd2 cluster recover` and related commands delegate to it.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json
@@ -266,7 +264,7 @@ def own_log(state: Path) -> list[str]:
     """Describe this peer's log of the old pool, so that the user knows what is given up."""
     try:
         _, found = recover.look(state)
-    except (RecoveryRefused, StorageError, IdentityError):
+    except RecoveryRefused, StorageError, IdentityError:
         return []
     return [
         f"Its old log (term {found.term}, index {found.index}, revision {found.frozen.revision}) "

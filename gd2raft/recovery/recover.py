@@ -9,8 +9,6 @@ written here. As when joining, a single write of peer.json commits the change. A
 leaves the state directory unchanged.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import hashlib

@@ -14,8 +14,6 @@ rest of the request (see `request_hash`). `plain` states that the token was sent
 This module must not depend on routes.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import time
@@ -92,7 +90,7 @@ def _claimed(header: str | None, part: int) -> _Claimed:
         return _Claimed()
     try:
         return msgspec.json.decode(base64url_decode(parts[part]), type=_Claimed)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return _Claimed()
 
 

@@ -4,8 +4,6 @@ The REST package uses only these calls. It must not depend on the store, the tra
 the peer RPC. All calls run on the server's event loop.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from typing import Any, Protocol, TypeVar
 

@@ -4,8 +4,6 @@ A handler receives a Call and returns a Reply. The server labels the reply with 
 state that the handler read. This module must not depend on aiohttp.
 """
 
-from __future__ import annotations
-
 import re
 import uuid
 from collections.abc import Mapping, Sequence

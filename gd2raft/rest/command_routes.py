@@ -1,7 +1,5 @@
 """Routes generated from the commands' declarations. A new command needs no change here."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote

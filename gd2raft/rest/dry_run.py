@@ -4,8 +4,6 @@ Every release refuses query parameters that it does not know, so an older daemon
 request instead of executing it.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.commands import lookup

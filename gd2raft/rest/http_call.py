@@ -1,7 +1,5 @@
 """A request received over HTTP. Its body is read with limits on size and time."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import cast
 

@@ -3,8 +3,6 @@
 They use the same routes, checks and log lines as HTTP requests, but need no socket or token.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 from urllib.parse import quote, urlencode

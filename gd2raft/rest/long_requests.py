@@ -4,8 +4,6 @@ The client names the work with `run`, and repeats its request while the status i
 cancelled when the client stops asking, so nothing is stored, and nothing outlives the daemon.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable, Coroutine

@@ -4,8 +4,6 @@ The server's counters are labelled by route, never by volume or peer name. Scrap
 Prometheus counts and times them itself, and they would hide the latency of all other requests.
 """
 
-from __future__ import annotations
-
 import asyncio
 from bisect import bisect_left
 from collections import Counter, defaultdict

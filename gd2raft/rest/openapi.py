@@ -1,7 +1,5 @@
 """Generation of the OpenAPI 3.1 document from the routes and their types. It performs no I/O."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Sequence
 from http import HTTPStatus

@@ -5,8 +5,6 @@ then starts at the right item even if earlier items were added or removed. In ot
 is a position.
 """
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import sys

@@ -1,7 +1,5 @@
 """Helpers that group the replies to a query (see gd2raft/queries) by brick."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeVar, cast
 

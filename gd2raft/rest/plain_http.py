@@ -1,7 +1,5 @@
 """Enforcement of the pool option rest.plain-http, and the route that lets clients adopt HTTPS."""
 
-from __future__ import annotations
-
 import hmac
 
 from gd2raft.core.plan import CommandError

@@ -4,8 +4,6 @@ It handles the failures that occur before a complete request exists. This is the
 aiohttp's private names (`_waiter`, `_current_request` and others), and pyproject.toml bounds aiohttp's version.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, cast

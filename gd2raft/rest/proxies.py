@@ -5,8 +5,6 @@ request is therefore private only if the proxy states that its client used HTTPS
 never authenticate anyone. A client that forges them can only expose its own traffic.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """What the REST routes for recovery need from the daemon."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 import msgspec

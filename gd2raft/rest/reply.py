@@ -1,7 +1,5 @@
 """Handler replies and the format of errors. This module must not depend on sockets or aiohttp."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Protocol

@@ -3,8 +3,6 @@
 This module performs no I/O and must not depend on what any route does.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Awaitable, Callable, Iterable, Mapping

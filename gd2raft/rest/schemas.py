@@ -3,8 +3,6 @@
 A volume's secrets are never included.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Literal, cast
 

@@ -7,8 +7,6 @@ Every request passes the checks for length, token, route, query string and consi
 reaches its handler. Every reply, including an error, carries the headers of call.base_headers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket
@@ -241,7 +239,7 @@ class RestServer:
             if error.http in (401, 403):
                 call.refusal = f"{error.message}; {error.hint}"[:WARNING_CHARS_MAX]
             return self._error_reply(call, error)
-        except (ConnectionError, asyncio.CancelledError):
+        except ConnectionError, asyncio.CancelledError:
             raise
         except Exception as error:
             self.log.error(
@@ -346,7 +344,7 @@ class RestServer:
         try:
             await reply.stream(_TimedSink(call.request, response, self.limits.unread_s))
             await response.write_eof()
-        except (ConnectionError, TimeoutError):
+        except ConnectionError, TimeoutError:
             if call.request.transport is not None:
                 call.request.transport.abort()
         return response

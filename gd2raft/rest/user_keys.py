@@ -12,8 +12,6 @@ This module loads the cryptography package. Import it lazily, so that a pool wit
 loads that package.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import re

@@ -8,8 +8,6 @@ or code, and C implementations would have to support them too.
 This module does not depend on frames or methods.
 """
 
-from __future__ import annotations
-
 import io
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any

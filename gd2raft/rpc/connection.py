@@ -10,8 +10,6 @@ These rules protect a daemon from a slow or dead peer:
 This module does not run the handshake and does not interpret methods.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

@@ -11,8 +11,6 @@ is answered later without a task.
 This module does not depend on sockets or the handshake.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine, Mapping

@@ -14,8 +14,6 @@ Programming errors, such as calling a one-way method or registering a number twi
 AssertionError, TypeError or ValueError. This module does not depend on sockets, asyncio or methods.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 UNKNOWN_METHOD = "unknown-method"

@@ -7,8 +7,6 @@ limits fits into a frame, unless it has long lists of long items.
 This module does not depend on any message.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta

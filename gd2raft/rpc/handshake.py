@@ -21,8 +21,6 @@ the handshake is not signed, and anyone who can alter packets can take over the 
 This module does no I/O and uses no clock or randomness. The caller provides the nonces.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import struct

@@ -17,8 +17,6 @@ that are declared with join=True are allowed. The key comes from one of three so
 This module does not depend on sockets or frames.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Every wait is measured with the event loop's clock, so a virtual loop can drive 
 not import the rest of the package.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 KIB = 1024

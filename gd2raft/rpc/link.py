@@ -5,8 +5,6 @@ the SHA-256 of the SubjectPublicKeyInfo, as in RFC 7469 and in Kubernetes'
 --discovery-token-ca-cert-hash.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import ssl

@@ -4,8 +4,6 @@ Numbers are never reused, and fields are only ever appended. The first paragraph
 docstring is copied into docs/wire.cddl.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

@@ -3,8 +3,6 @@
 This module does not depend on handlers, connection pools or servers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -8,8 +8,6 @@ Use `dial` for a long-lived connection, such as a feed or a voter's stream. Such
 shared, and the caller closes it. This module does not interpret methods.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import math

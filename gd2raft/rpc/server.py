@@ -6,8 +6,6 @@ mode, so those connections have slots of their own. Such callers never use the s
 members and cannot flood the log. This module does not interpret methods.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno
@@ -169,7 +167,7 @@ class RpcServer:
                 ssl=tls.context,
                 ssl_handshake_timeout=self._endpoint.limits.handshake_deadline_s,
             )
-        except (ConnectionResetError, BrokenPipeError):
+        except ConnectionResetError, BrokenPipeError:
             opening.fail(HelloRefused(hello.H_CLOSED, HUNG_UP))
         except OSError as error:
             opening.fail(tls_refused(error))

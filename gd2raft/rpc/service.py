@@ -9,8 +9,6 @@ Documentation, CDDL and C stubs are generated from the table, so `check_message_
 types that CDDL can express. This module does not depend on sockets, frames or handlers.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The loop queues one lookup for each call, and cannot cancel it. While DNS hangs,
 without limit and delays the daemon's exit.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

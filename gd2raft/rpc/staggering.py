@@ -3,8 +3,6 @@
 A TLS handshake costs the event loop several milliseconds, so fifty at once would delay its votes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import TypeVar

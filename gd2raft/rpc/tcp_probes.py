@@ -3,8 +3,6 @@
 Only the dialer of a connection may probe. The listener's probes would look like answers.
 """
 
-from __future__ import annotations
-
 import math
 import socket
 import struct

@@ -3,8 +3,6 @@
 This module does not depend on connections or frames.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 

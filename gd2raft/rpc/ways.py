@@ -4,8 +4,6 @@ A name may be unknown on this peer, or DNS may be down, while an address that th
 still works. The caller provides the addresses.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Sequence

@@ -18,8 +18,6 @@ Fields may be appended to an array. An unknown kind is an error, so a new kind r
 protocol version (handshake.py). This module does not interpret methods.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable, Iterator
 from typing import Annotated, Any

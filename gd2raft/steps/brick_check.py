@@ -1,7 +1,5 @@
 """brick.check: verify that a directory is this volume's brick and that clients can use it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import uuid

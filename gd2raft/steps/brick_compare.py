@@ -10,8 +10,6 @@ The volume check cannot do this. It needs the bricks' processes for its locks, a
 have none.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import posixpath

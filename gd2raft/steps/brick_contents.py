@@ -4,8 +4,6 @@ Self-heal copies only what is missing or marked, so it trusts any file that it f
 The functions block, so call them in a thread.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 
@@ -95,7 +93,7 @@ def _leftover(path: str) -> str:
 def _names(path: str) -> list[str]:
     try:
         return os.listdir(path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []  # check_directory reports the problem.
 
 

@@ -4,8 +4,6 @@ A comparison of files cannot show this, because the brick's old heal marks would
 difference, and self-heal would then copy the old files over the current ones.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.step_kinds import BRICK_CURRENT, HoldBrick
 from gd2raft.core.findings import brick_name
 from gd2raft.core.volumes import suspect_copies

@@ -6,8 +6,6 @@ link that a client makes during the migration can also leave an empty stub witho
 is lost with such debris, so it must not block the commit forever.
 """
 
-from __future__ import annotations
-
 import filecmp
 import os
 import stat

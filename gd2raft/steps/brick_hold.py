@@ -4,8 +4,6 @@ Clients that still use the old graph then see the brick as down, and record the 
 misses until another brick replaces it. brick.resume ends the hold earlier.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.step_kinds import HOLD_BRICK, RESUME_BRICK, HoldBrick
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 from gd2raft.timeouts import scaled

@@ -5,8 +5,6 @@ to which a brick is about to move, and brick.vacated the place that it leaves. N
 After the move, brick.mark-left notes in a directory that stays behind that it is only a former copy.
 """
 
-from __future__ import annotations
-
 import time
 
 from msgspec.structs import replace

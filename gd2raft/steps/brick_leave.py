@@ -3,8 +3,6 @@
 They check the bricks of a set before it changes, and stop the processes that are no longer needed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

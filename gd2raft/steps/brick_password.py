@@ -4,8 +4,6 @@ A mount keeps the password that it started with, and exits if a brick rejects it
 peers are meant to be rejected.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical, hosts_of, is_loopback

@@ -3,8 +3,6 @@
 The functions block, so call them in a thread.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno
@@ -422,7 +420,7 @@ def check_there(path: str, mount: str) -> None:
         )
     try:
         os.stat(path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         pass
     except OSError as error:
         raise DiskAway(str(explain(path, error))) from error

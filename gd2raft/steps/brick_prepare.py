@@ -4,8 +4,6 @@ Before anything is changed, the previous state is saved as a note in undo/ in th
 directory. An undo can then restore it, even after a crash or under another leader.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

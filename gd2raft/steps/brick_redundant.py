@@ -3,8 +3,6 @@
 They verify that the bricks that stay in a set have all the data of the bricks that leave it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 

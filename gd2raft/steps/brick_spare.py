@@ -5,8 +5,6 @@ while the successor is empty. It runs under the volume's lock, so two replacemen
 both pass.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from gd2raft.commands.step_kinds import BRICK_SPARE, BrickSpare

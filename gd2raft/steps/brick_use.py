@@ -11,8 +11,6 @@ functions block except `elsewhere`, which only reads the state. The caller suppl
 running processes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import functools

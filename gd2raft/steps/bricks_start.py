@@ -3,8 +3,6 @@
 If a brick cannot start, the other bricks are stopped again and the volume keeps its state.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.step_kinds import START_BRICKS, StartBricks
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 from gd2raft.timeouts import scaled

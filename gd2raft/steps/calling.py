@@ -3,8 +3,6 @@
 Every result becomes either facts or a StepFailed. Nothing that a step raises stops the daemon.
 """
 
-from __future__ import annotations
-
 import asyncio
 import reprlib
 from typing import Any

@@ -4,8 +4,6 @@ diskcopy.prepare does everything that is slow or can fail before the bricks are 
 where the copy will be in an undo note, so its undo can remove the copy after any crash.
 """
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

@@ -18,8 +18,6 @@ when the command fails or the other sets begin to leave, because every new direc
 get a mark.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

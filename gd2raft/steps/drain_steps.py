@@ -1,7 +1,5 @@
 """The steps that pause the bricks of a dispersed volume while no change is in flight."""
 
-from __future__ import annotations
-
 import asyncio
 
 from gd2raft.commands import disk_copies as kinds

@@ -3,8 +3,6 @@
 The effects of the scripts are never undone.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.step_kinds import RUN_HOOKS, RunHooks
 from gd2raft.core.hooks import Hook
 from gd2raft.steps.step import Facts, StepCode, StepContext, nothing_to_undo

@@ -6,8 +6,6 @@ the undo or when. If there is no note, nothing was changed and the undo does not
 removes the notes of finished transactions (see transaction/undo_worker.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os
@@ -48,7 +46,7 @@ def read(context: StepContext, what: str, type_: type[N]) -> N | None:
     try:
         data = path_of(context, what).read_bytes()
         return msgspec.json.decode(data, type=type_)
-    except (FileNotFoundError, NotADirectoryError, msgspec.MsgspecError):
+    except FileNotFoundError, NotADirectoryError, msgspec.MsgspecError:
         return None
 
 
@@ -73,7 +71,7 @@ class NotesOnDisk:
     def list(self) -> Sequence[str]:
         try:
             return os.listdir(self._directory)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return []
 
     async def remove(self, names: Sequence[str]) -> None:

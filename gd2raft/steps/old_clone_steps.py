@@ -4,8 +4,6 @@ They are storage.freeze, storage.copy and storage.thaw. Each one translates its 
 the current steps (copy_steps.py).
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.disk_copies import MakeCopy
 from gd2raft.commands.step_kinds import (
     COPY_STORAGE,

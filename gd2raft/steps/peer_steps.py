@@ -3,8 +3,6 @@
 The initiator runs them to contact a peer that joins or leaves the pool.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.step_kinds import (
     ADMIT_PEER,
     DISMISS_PEER,

@@ -1,7 +1,5 @@
 """Checks a peer's disks for a dry run, with the read-only part of the steps that would use them."""
 
-from __future__ import annotations
-
 import os
 import uuid
 from collections.abc import Awaitable, Callable

@@ -9,8 +9,6 @@ glusterd does the same through its own client once the new bricks are running. I
 set the pending counts for data, metadata and entries to 1 on the root of each good brick.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import uuid

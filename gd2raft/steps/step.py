@@ -1,7 +1,5 @@
 """The interface between the daemon and the code of a step."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path

@@ -4,8 +4,6 @@ They are device.setup, device.measure, device.find, device.drop, storage.make, s
 storage.free.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

@@ -5,8 +5,6 @@ writing while its undo runs, and could recreate what the undo has removed. The t
 step's own, so calls that hang on another disk cannot delay it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """volume.follow: bring this peer's processes in line with the volume's committed state."""
 
-from __future__ import annotations
-
 from gd2raft.commands.step_kinds import FOLLOW_VOLUME, FollowVolume
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 from gd2raft.timeouts import scaled

@@ -1,7 +1,5 @@
 """volume.heal: wake the self-heal controller. Peers of older releases heal only after this step."""
 
-from __future__ import annotations
-
 from gd2raft.commands.step_kinds import KEEP_HEALING, KeepHealing
 from gd2raft.steps.step import Facts, StepCode, StepContext
 

@@ -5,8 +5,6 @@ StateWatch reports changes one event loop iteration late. A caller that makes de
 current state must not miss the newest change, so it polls this class instead.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from gd2raft.store.interface import BATCH_MAX, Compacted, Watch

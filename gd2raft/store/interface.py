@@ -7,8 +7,6 @@ A commit can fail with the errors below. Only `OutcomeUnknown` leaves open wheth
 effect. Repeating the commit with the same sequence number settles that.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Lists the keys of a live state, from the event loop or from any other thread."""
 
-from __future__ import annotations
-
 import asyncio
 
 from gd2raft.core.kv import Items, Versioned

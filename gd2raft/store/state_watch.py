@@ -5,8 +5,6 @@ The code that feeds the store can use hold() and release() to deliver them right
 instead. That saves a loop iteration, which adds up when a change reaches a thousand idle peers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable

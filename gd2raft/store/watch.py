@@ -5,8 +5,6 @@ only the revision that it has seen, so a slow reader costs nothing. A reader tha
 start of the history gets Compacted.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence

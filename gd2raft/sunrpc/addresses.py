@@ -5,8 +5,6 @@ but it succeeds for any address if net.ipv4.ip_nonlocal_bind is set. That would 
 local clients receive the trusted volfile.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

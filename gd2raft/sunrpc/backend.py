@@ -4,8 +4,6 @@ This module knows nothing about volumes, peers or the store. Volfile keys, brick
 names are plain strings here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Protocol
 

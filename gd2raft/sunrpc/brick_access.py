@@ -1,7 +1,5 @@
 """Describes a login to a brick and a lock on it. brick_locks.py has the client that uses them."""
 
-from __future__ import annotations
-
 import msgspec
 
 ALL_NAMES = b"/"

@@ -1,7 +1,5 @@
 """Extends the client of a brick with the calls that a migration needs. All calls raise OSError."""
 
-from __future__ import annotations
-
 import errno
 import os
 import struct

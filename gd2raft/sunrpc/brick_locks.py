@@ -5,8 +5,6 @@ hold that lock, no change is half done and none begins. The brick releases all l
 waiting requests when the connection closes. All calls raise OSError.
 """
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextlib

@@ -5,8 +5,6 @@ if a key that it needs is missing. This module knows the wire format and the ope
 which process should receive them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from enum import IntEnum, IntFlag

@@ -1,7 +1,5 @@
 """Makes a single ONC RPC call on a dedicated connection, for any program."""
 
-from __future__ import annotations
-
 import asyncio
 
 from gd2raft.sunrpc.messages import BRICK_OUTPUT_BYTES_MAX

@@ -3,8 +3,6 @@
 It also tracks which volfiles the client holds. It knows nothing about programs or the backend.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 
@@ -158,5 +156,5 @@ class Connection:
         try:
             async with asyncio.timeout(_CLOSE_S):
                 await self._writer.wait_closed()
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             self.abort()

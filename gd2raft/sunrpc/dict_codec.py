@@ -5,8 +5,6 @@ There is no padding. Numbers are decimal text. The length of a text value includ
 and some values, such as UUIDs, are raw bytes. This module does not interpret the keys.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Mapping
 

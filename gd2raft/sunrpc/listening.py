@@ -1,7 +1,5 @@
 """Finds out whether a process listens on a port, without sending it a call."""
 
-from __future__ import annotations
-
 import asyncio
 
 

@@ -1,7 +1,5 @@
 """Serves the handshake procedures that the daemon adds, and notifies callers of new answers."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 from collections.abc import Mapping, Sequence

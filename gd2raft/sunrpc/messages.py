@@ -4,8 +4,6 @@ A request with one value is decoded by a function, and one with several values b
 result has its own encoding function. This module limits lengths but does not validate meaning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import msgspec

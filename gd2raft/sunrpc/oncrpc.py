@@ -4,8 +4,6 @@ A call's credential is limited in size and then skipped. It never grants any acc
 does not decode the arguments of any program.
 """
 
-from __future__ import annotations
-
 import struct
 from enum import IntEnum
 

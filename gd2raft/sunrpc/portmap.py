@@ -1,7 +1,5 @@
 """A client for "Gluster Portmap", which looks up a brick's port as GlusterFS clients do."""
 
-from __future__ import annotations
-
 import asyncio
 
 from gd2raft.sunrpc import client
@@ -24,6 +22,6 @@ async def port_of_brick(host: str, brick: str, timeout_s: float, port: int = CLI
                 )
             )
         op_ret, _op_errno, _status, found = (reader.i32() for _ in range(4))
-    except (OSError, TimeoutError, RecordError, XdrError):
+    except OSError, TimeoutError, RecordError, XdrError:
         return 0
     return 0 if op_ret else found

@@ -5,8 +5,6 @@ daemon adds. This module knows nothing about streams and records. The numbers an
 observed with GlusterFS 10.3.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import hashlib

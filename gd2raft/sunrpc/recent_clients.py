@@ -4,8 +4,6 @@ A client fetches the volfile, queries each brick's peer for the brick's port, an
 port. The daemon sees only the first two steps. Times are in seconds since the epoch.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Collection
 

@@ -5,8 +5,6 @@ other bits are the length. GlusterFS sends one fragment per record, but several 
 module performs no I/O and does not interpret records.
 """
 
-from __future__ import annotations
-
 import struct
 
 _MARK = struct.Struct(">I")

@@ -5,8 +5,6 @@ or know about volumes. One task per connection answers its requests in order. `r
 FETCHSPEC to the connections whose volfile has changed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools

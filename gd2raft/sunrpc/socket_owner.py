@@ -1,7 +1,5 @@
 """Queries the kernel for the user who owns the remote socket of a local connection."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import ipaddress

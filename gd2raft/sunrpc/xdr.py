@@ -4,8 +4,6 @@ Every variable-length read takes a limit, so that an excessive length is refused
 data is read. This module knows nothing about records, programs or sockets.
 """
 
-from __future__ import annotations
-
 import struct
 
 _U32 = struct.Struct(">I")

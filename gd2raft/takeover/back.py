@@ -7,8 +7,6 @@ Every step can be repeated. The files to write are computed once and saved, beca
 changes the directory that they are computed from. The guard against glusterd is removed last.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

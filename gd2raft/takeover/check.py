@@ -3,8 +3,6 @@
 This module performs no I/O. It works on the `Facts` that look.py collects on this machine.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable, Iterator

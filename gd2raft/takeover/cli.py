@@ -1,7 +1,5 @@
 """`gd2raft takeover check|run|status|undo|finish`, which `gd2 takeover` executes."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

@@ -5,8 +5,6 @@ and nothing would start glusterd's bricks. After `gd2 takeover undo`, it would s
 according to an outdated configuration.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

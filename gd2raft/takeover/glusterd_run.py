@@ -4,8 +4,6 @@ glusterd finds running bricks by the pid files and sockets in that directory. Th
 both for the bricks that gd2raft started, so that glusterd adopts them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import select

@@ -4,8 +4,6 @@
 upgrade breaks, without waiting for the daemon's next start.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import fcntl

@@ -3,8 +3,6 @@
 This is the client side. The daemon's side is in peers/joining/takeover_arrival.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time

@@ -4,8 +4,6 @@ The file is always replaced as a whole. It does not decide which daemon starts a
 against glusterd decides that (see services.py).
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Literal
 

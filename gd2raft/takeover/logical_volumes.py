@@ -5,8 +5,6 @@ glusterd 11 stores no device. It expects a certain name, in the group that holds
 peer that returns to the same pool gets the old names back, because the pool's records have them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Collects the facts about this machine that the takeover checks need. It changes nothing."""
 
-from __future__ import annotations
-
 import itertools
 import socket
 from concurrent.futures import ThreadPoolExecutor

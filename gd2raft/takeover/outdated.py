@@ -5,8 +5,6 @@ marked as stopped, it has no bricks to stop and adopts the running ones by their
 volume is therefore handed back as stopped, with a version lower than any other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 

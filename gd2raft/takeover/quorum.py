@@ -4,8 +4,6 @@ To a glusterd, the peers that run gd2raft appear to be down, so it could lose se
 its bricks. The option is changed with the `gluster` command, which applies it to all glusterds.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 

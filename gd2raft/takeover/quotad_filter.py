@@ -6,8 +6,6 @@ that it writes. This module installs one that gives quotad the same graph as gd2
 filter does not depend on gd2raft, which may be uninstalled.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from gd2raft.core import model

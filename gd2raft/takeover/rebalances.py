@@ -3,8 +3,6 @@
 `volume status` keeps showing that rebalance. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.volumes import jobs
 from gd2raft.gluster.glusterd_directory import GlusterdDirectory, GlusterdVolume, Values

@@ -4,8 +4,6 @@ Ids, names, credentials, brick numbers and options are preserved. glusterd's oth
 op-versions and unknown keys, stays in its directory for a later undo.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

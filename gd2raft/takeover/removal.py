@@ -5,8 +5,6 @@ much later, when the program is gone, so its script relies on the two files that
 The guard against glusterd is removed only if glusterd could do no harm on this machine.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from pathlib import Path

@@ -8,8 +8,6 @@ rewritten on each attempt. From then on it belongs to gd2raft. If a step fails b
 started, the peer returns to glusterd.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import shutil

@@ -4,8 +4,6 @@ This module starts either daemon, and stops glusterd without stopping its bricks
 glusterd (gluster/glusterd_guard.py) decides which of them manages the peer.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

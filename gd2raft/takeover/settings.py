@@ -5,8 +5,6 @@ its configuration file. That file is not modified, because it belongs to the adm
 Ansible may overwrite it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

@@ -4,8 +4,6 @@ After a takeover, glusterd.service no longer runs the daemon. Its settings, and 
 other units before it, therefore do not apply to gd2raft.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

@@ -4,8 +4,6 @@ glusterd keeps each copied brick in a thin logical volume that it mounts itself.
 same logical volumes as disk copies, and mounts them at the same paths.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Iterator, Mapping
@@ -70,7 +68,7 @@ def not_found(directory: GlusterdDirectory) -> Iterator[tuple[str, str]]:
     """Yield each copy on this peer that gd2raft could never mount, and what to do about it."""
     try:
         own = own_copies(directory)
-    except (KeyError, ValueError):  # The other checks report such files.
+    except KeyError, ValueError:  # The other checks report such files.
         return
     for copy in own.values():
         if copy.location and not copy.location.group:

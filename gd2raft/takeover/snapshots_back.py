@@ -4,8 +4,6 @@ By now all disk copies are thin logical volumes (core/glusterd/takeover.py refus
 glusterd can use those that gd2raft made like its own. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """`gd2 takeover status`, which shows each peer's daemon, and `gd2 takeover finish`."""
 
-from __future__ import annotations
-
 import os
 import socket
 import tarfile

@@ -1,7 +1,5 @@
 """Queries the glusterds of this machine and of other peers with the `gluster` command."""
 
-from __future__ import annotations
-
 import http.client
 import socket
 import subprocess
@@ -88,7 +86,7 @@ def is_over(peer_id: str, name: str) -> bool:
     try:
         connection.request("GET", "/ping")
         return connection.getresponse().headers.get("X-Gluster-Peer-Id") == peer_id
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return False
     finally:
         connection.close()

@@ -5,8 +5,6 @@ the same state and continue from the same version numbers. Unchanged files and k
 glusterd knows are left alone. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 

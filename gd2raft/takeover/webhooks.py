@@ -1,7 +1,5 @@
 """Converts the webhooks of glustereventsd, which `gluster-eventsapi` keeps the same on all peers."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Its volumes were unlocked, perhaps for days, so neither its plan nor its checks can be trusted.
 """
 
-from __future__ import annotations
-
 from gd2raft.core.plan import CommandError
 from gd2raft.core.transactions import walks
 from gd2raft.core.transactions.phases import Transaction

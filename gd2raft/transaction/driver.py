@@ -3,8 +3,6 @@
 The driver makes no decisions. Every instruction comes from the TransactionMachine.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Forwards a command to the current leader and waits until this peer's state has the result."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -5,8 +5,6 @@ plans and driver.py executes them. Every command has its own task, so that it is
 if its caller disconnects.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -5,8 +5,6 @@ in the leader's memory. It keeps commands from racing each other with plans that
 committed. This module must not depend on what a lock protects.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -1,7 +1,5 @@
 """The messages between the initiator and the leader, and between the leader and step runners."""
 
-from __future__ import annotations
-
 from typing import Any, Protocol
 
 import msgspec

@@ -4,8 +4,6 @@ It runs the command's plan function on the leader's state and applies the checks
 must pass. It never waits and changes nothing.
 """
 
-from __future__ import annotations
-
 import uuid
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Builds a command's result or error from the state, so a repeated call gets it on any peer."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.plan import REGAIN_QUORUM, Conflict, Failed, Refused, Unavailable
 from gd2raft.core.transactions.phases import Phase, Remembered, Transaction

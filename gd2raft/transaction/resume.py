@@ -1,7 +1,5 @@
 """Resumes unfinished transactions when this peer becomes leader, and periodically afterwards."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable

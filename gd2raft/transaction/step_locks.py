@@ -3,8 +3,6 @@
 This module depends on neither the state nor what the steps do.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

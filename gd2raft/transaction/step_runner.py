@@ -1,7 +1,5 @@
 """Runs steps on this peer, fenced by the transaction's record in this peer's own state."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Mapping

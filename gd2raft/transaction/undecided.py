@@ -4,8 +4,6 @@ The state does not show such a command, although it may still take effect, for e
 that hangs returns.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from gd2raft.core import model

@@ -8,8 +8,6 @@ state has neither its transaction nor a Leftover, because the transaction was th
 undone. Nothing is done while this peer's state may be out of date.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol

@@ -1,7 +1,5 @@
 """The random administrator's draws, checks and traces, without servers."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

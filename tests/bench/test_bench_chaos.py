@@ -1,7 +1,5 @@
 """`bench chaos`: a short run on real daemons passes, and its checks detect violations."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """The faults of `bench chaos` really break links and disks, and are repaired afterwards."""
 
-from __future__ import annotations
-
 import os
 import random
 import socket

@@ -1,7 +1,5 @@
 """Real daemons whose disks stall together, with the fault of `bench chaos`."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import time

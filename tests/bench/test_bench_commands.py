@@ -1,7 +1,5 @@
 """Rounds of `bench commands` alternate, warm up, and fail when a side only pretends to work."""
 
-from __future__ import annotations
-
 import pytest
 
 from bench.commands import rounds, run

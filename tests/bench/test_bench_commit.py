@@ -1,7 +1,5 @@
 """`bench commit`: its etcd client, and the check that a side has really committed."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import defaultdict

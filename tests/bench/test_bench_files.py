@@ -1,7 +1,5 @@
 """`bench files` runs, and `bench caches` accepts the group read-mostly but not GlusterFS's caches."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Seeded properties of every parser of outside input. `bench fuzz` measures their time."""
 
-from __future__ import annotations
-
 import random
 import time
 import tracemalloc

@@ -1,7 +1,5 @@
 """The comparison on which the geo-replication tests and the benchmark rely."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

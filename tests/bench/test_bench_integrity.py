@@ -1,7 +1,5 @@
 """`bench integrity` on real pools: a few cells pass, and damage to any single copy is noticed."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

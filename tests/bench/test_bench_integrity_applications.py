@@ -1,7 +1,5 @@
 """The applications of `bench integrity` notice a lost commit and damaged files."""
 
-from __future__ import annotations
-
 import io
 
 import pytest

@@ -1,7 +1,5 @@
 """A limit of GlusterFS excuses only the bytes that it can cause, and never the loss of a file."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

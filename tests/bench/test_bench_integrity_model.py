@@ -1,7 +1,5 @@
 """The model of `bench integrity` accepts what fsync allows, and reports everything else."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable

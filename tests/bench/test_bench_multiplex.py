@@ -1,7 +1,5 @@
 """The benchmark of many started volumes compares like with like."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 These tests are marked real because they need root. They do not need GlusterFS.
 """
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

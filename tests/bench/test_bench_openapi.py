@@ -1,7 +1,5 @@
 """The parts of `bench openapi` that work without schemathesis, which is not a dependency."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """`bench commands --all`: both sides get equivalent commands, and jobs are awaited in full."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

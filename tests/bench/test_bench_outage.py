@@ -1,7 +1,5 @@
 """The outage benchmark's verdict."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The benchmark of many peers, run with a few real daemons that are forked from one process."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

@@ -3,8 +3,6 @@
 Some of the bytes were captured from `gluster` 10.3.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 import threading

@@ -1,7 +1,5 @@
 """The published results follow from the stored attempts, and hide no failure."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import subprocess

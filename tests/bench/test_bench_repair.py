@@ -1,7 +1,5 @@
 """`bench repair` on real bricks."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

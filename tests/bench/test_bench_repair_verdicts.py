@@ -1,7 +1,5 @@
 """The verdicts of `bench repair`, on bricks that exist only in memory."""
 
-from __future__ import annotations
-
 import random
 import stat
 from dataclasses import replace

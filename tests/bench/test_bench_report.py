@@ -1,7 +1,5 @@
 """Statistics, tables and the marked sections of bench/RESULTS.md."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """When the integrity benchmark accepts a difference between two sites."""
 
-from __future__ import annotations
-
 import pytest
 
 from bench.integrity import model

@@ -1,7 +1,5 @@
 """The benchmark's clients, tested against a real glusterd and a stand-in for REST."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`bench sim` runs real seeds, and reports a failing seed with the command that replays it."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

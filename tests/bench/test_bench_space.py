@@ -4,8 +4,6 @@ A run with daemons takes too long here. tests/e2e/test_e2e_devices.py does the s
 scale.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from typing import Any

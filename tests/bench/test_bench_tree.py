@@ -1,7 +1,5 @@
 """The simulated tree of many peers uses the daemon's code, and recovers from a lost relay."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

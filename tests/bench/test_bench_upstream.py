@@ -1,7 +1,5 @@
 """`bench upstream` counts honestly, and its sandbox keeps a test away from this machine."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

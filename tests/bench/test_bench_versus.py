@@ -1,7 +1,5 @@
 """`bench integrity --versus glusterd`: its verdicts, its clients, and a real network break."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Sequence

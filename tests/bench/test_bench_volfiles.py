@@ -3,8 +3,6 @@
 A few real cases are compared with glusterd.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

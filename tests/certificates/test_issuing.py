@@ -1,7 +1,5 @@
 """The child process that issues certificates."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.certificates.issuing import CannotIssue, Issuer

@@ -1,7 +1,5 @@
 """The health check of the administrator's own certificate."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A peer's certificate is derived from its key, so only the key has to be restored."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Certificates for clients are issued and renewed automatically."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """TLS handshakes with the real files while the volume authority changes."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl

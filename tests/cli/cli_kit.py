@@ -1,7 +1,5 @@
 """A fake peer for gd2: a real HTTP server with scripted responses that checks every token."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Fixtures: fake peers with scripted responses, and a gd2 that talks to them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import pytest

@@ -4,8 +4,6 @@ Every command runs with each example of its --help, and again without each keywo
 Its first change is recorded instead of being sent.
 """
 
-from __future__ import annotations
-
 import io
 import re
 import shlex
@@ -77,7 +75,7 @@ def changes_of(spec: Spec, settings: Settings, words: Parsed) -> Iterator[Change
             spec.run(Session(settings, "test"), variant)
         except Change as change:
             yield change
-        except (Problem, WordError):
+        except Problem, WordError:
             continue  # The command only reads, or needs the omitted keyword.
 
 

@@ -1,7 +1,5 @@
 """gd2 apply runs the plan that the user saw, and never loses a secret or prints one of the file."""
 
-from __future__ import annotations
-
 import io
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """gd2 volume bitrot: its requests, the output of scrub status, and usage errors."""
 
-from __future__ import annotations
-
 import pytest
 from cli_kit import volume_info
 

@@ -1,7 +1,5 @@
 """gd2 volume add-brick, remove-brick and rebalance, and gd2 job: their requests and output."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Failover between endpoints: what is retried, what is not, and when the outcome is unknown."""
 
-from __future__ import annotations
-
 import datetime
 import io
 import ipaddress

@@ -1,7 +1,5 @@
 """gd2 cluster status and cluster upgrade: the pool on one screen."""
 
-from __future__ import annotations
-
 from cli_kit import (
     PEER_1,
     PEER_2,

@@ -1,7 +1,5 @@
 """The request that each command makes, and its output."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

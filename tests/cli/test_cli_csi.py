@@ -1,7 +1,5 @@
 """The parts of the CSI driver that need no gRPC: volume handles and the command's settings."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2cli.csi import handles

@@ -1,7 +1,5 @@
 """gd2 device, and volume create by size: their requests, output and usage errors."""
 
-from __future__ import annotations
-
 import pytest
 from cli_kit import PEER_1, volume_info
 

@@ -1,7 +1,5 @@
 """--dry-run never changes anything, whatever the command and however old the daemon."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """gd2 events: one line per event, paging and following."""
 
-from __future__ import annotations
-
 import json
 import re
 

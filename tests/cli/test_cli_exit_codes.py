@@ -1,7 +1,5 @@
 """Exit codes that scripts rely on, and errors that give the cause, the location and a remedy."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

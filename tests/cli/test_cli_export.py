@@ -1,7 +1,5 @@
 """gd2 cluster export never leaves a partial file, even on a full disk or in a race for the name."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """gd2 health: findings, what to do about them, mutes and the exit code."""
 
-from __future__ import annotations
-
 import json
 import re
 

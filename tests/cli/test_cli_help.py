@@ -1,7 +1,5 @@
 """Every command's --help describes its options and has an example that the command accepts."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -1,7 +1,5 @@
 """On a peer `gd2` uses HTTPS, where the daemon has it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

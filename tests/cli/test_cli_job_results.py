@@ -1,7 +1,5 @@
 """The status of a job and the exit code of --wait tell what the job has left."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What gd2 prints while it waits for a peer."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 from gd2cli.commands import maintenance_commands

@@ -1,7 +1,5 @@
 """How a peer's text reaches the terminal: escapes, wide characters, warnings and failed steps."""
 
-from __future__ import annotations
-
 from cli_kit import (
     peer_info,
     volume_info,

@@ -1,7 +1,5 @@
 """gd2 subcommands from other packages. A broken package is named, without a traceback."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """How gd2 shows peers: filters, order, and which peers are called offline."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """gd2 as a process: what it imports, closed pipes, full disks, terminals, Ctrl-C."""
 
-from __future__ import annotations
-
 import os
 import pty
 import signal

@@ -1,7 +1,5 @@
 """gd2 volume quota: its requests, the output of limits, and usage errors."""
 
-from __future__ import annotations
-
 import pytest
 from cli_kit import volume_info
 

@@ -1,7 +1,5 @@
 """The repair and inspection commands: their requests and usage errors."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

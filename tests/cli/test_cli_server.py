@@ -1,7 +1,5 @@
 """gd2 against the daemon's real REST server and planners, to check that they are compatible."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """gd2 snapshot: the requests that it sends, and what it asks before it destroys anything."""
 
-from __future__ import annotations
-
 import pytest
 from cli_kit import SECRET
 

@@ -1,7 +1,5 @@
 """`gd2 status` when some of its answers are missing, and the completion of a volume's bricks."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2cli import completion

@@ -1,7 +1,5 @@
 """Output fits a terminal, commands stay safe to copy, and a pipe receives whole lines."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

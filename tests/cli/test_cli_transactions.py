@@ -1,7 +1,5 @@
 """gd2 transaction: its requests and output, and how resume and abort wait for completion."""
 
-from __future__ import annotations
-
 import json
 
 from cli_kit import PEER_1, PEER_2, cluster_status, peer_info

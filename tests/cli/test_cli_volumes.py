@@ -1,7 +1,5 @@
 """What gd2 shows of volumes: info, status and options."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

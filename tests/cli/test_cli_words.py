@@ -1,7 +1,5 @@
 """Arguments and flags become the request body, or cause a helpful usage error."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Helpers for tests of accepted and refused creates."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

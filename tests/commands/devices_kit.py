@@ -1,7 +1,5 @@
 """Pools with devices, for tests of commands."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

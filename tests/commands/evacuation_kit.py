@@ -1,7 +1,5 @@
 """A pool in memory whose leader evacuates devices, one round at a time, with the real commands."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Helpers that create, read and describe volumes that grow and shrink."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pool_kit import Pool, host

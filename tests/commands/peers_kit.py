@@ -1,7 +1,5 @@
 """Shared helpers for the peer commands: a probed daemon's response, and a refusal."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

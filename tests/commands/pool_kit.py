@@ -4,8 +4,6 @@
 peers are invited. Like a real peer, it runs a step only if the transaction's record allows it.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable
 from typing import Any

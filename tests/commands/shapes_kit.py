@@ -1,7 +1,5 @@
 """Volume records of a given shape, and a peer whose queries of disks have prepared answers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

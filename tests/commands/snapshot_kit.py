@@ -1,7 +1,5 @@
 """A pool that is only a state, with a started volume of which snapshots can be taken."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A peer with one data disk, on which a test puts the directories of bricks. This needs root."""
 
-from __future__ import annotations
-
 import os
 import uuid
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A brick or a device is used at another place only after the checks that prove it to be there."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Rules that apply to every built-in command and step."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """When a new brick gets an alias."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

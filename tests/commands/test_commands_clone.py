@@ -1,7 +1,5 @@
 """volume clone: what is planned, and what is refused."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -3,8 +3,6 @@
 test_commands_layout.py covers the layouts.
 """
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The plans for detaching and replacing peers."""
 
-from __future__ import annotations
-
 import pytest
 from peers_kit import add, refused
 from pool_kit import Pool, World, peer_id, peer_record, unreachable

@@ -1,7 +1,5 @@
 """Devices in the state: adding them, allocating by size, claiming and freeing space."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 from typing import Any

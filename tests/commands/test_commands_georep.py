@@ -1,7 +1,5 @@
 """The plans of geo-replication, and what it adds to other commands."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from types import SimpleNamespace

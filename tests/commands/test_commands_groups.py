@@ -1,7 +1,5 @@
 """Option groups in `volume create`, and the rules of the group `read-mostly`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 These commands and remove-brick are also interrupted at every point.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

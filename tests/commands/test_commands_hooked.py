@@ -1,7 +1,5 @@
 """Which peers run hook scripts before and after a command, according to its plan."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

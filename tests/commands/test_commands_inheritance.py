@@ -1,7 +1,5 @@
 """What the successor of a lost peer inherits."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

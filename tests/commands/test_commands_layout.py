@@ -1,7 +1,5 @@
 """Volume layouts: which counts of copies, arbiters and fragments are refused, and what others give."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

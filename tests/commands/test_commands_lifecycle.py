@@ -1,7 +1,5 @@
 """The refusals and plans of start, stop, delete, edit, set and reset."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

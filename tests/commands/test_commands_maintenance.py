@@ -1,7 +1,5 @@
 """The checks of ok-to-stop that rest on the stored state, and the advice that follows from them."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from moves_kit import bricks, ended, job, started

@@ -1,7 +1,5 @@
 """The op-version of the pool only rises, and no higher than every peer can follow."""
 
-from __future__ import annotations
-
 import pytest
 from peers_kit import found
 from pool_kit import Pool, peer_id, peer_record

@@ -1,7 +1,5 @@
 """Options whose valid values depend on the volume's bricks. A refusal names the valid values."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """When bricks enforce a volume's password, and which connections they close after a detach."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 from pool_kit import Pool, host, peer_id, peer_record

@@ -1,7 +1,5 @@
 """The plans for editing a peer and changing its address."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

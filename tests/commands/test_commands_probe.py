@@ -1,7 +1,5 @@
 """The plans for probing one peer or many at once."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

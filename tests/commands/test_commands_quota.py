@@ -1,7 +1,5 @@
 """The plans of quota and bitrot: refusals, stored limits, and the limits that new bricks get."""
 
-from __future__ import annotations
-
 import struct
 from typing import Any
 

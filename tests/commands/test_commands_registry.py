@@ -1,7 +1,5 @@
 """Broken or duplicate extensions are refused, with a message that identifies the package to remove."""
 
-from __future__ import annotations
-
 import inspect
 from typing import Any
 

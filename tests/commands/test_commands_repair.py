@@ -1,7 +1,5 @@
 """The plans of replace-brick, reset-brick, option groups and profile."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

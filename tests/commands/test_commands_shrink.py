@@ -1,7 +1,5 @@
 """The plans of remove-brick: refusals, resulting volumes and the order of steps."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

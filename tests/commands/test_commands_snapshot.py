@@ -1,7 +1,5 @@
 """The plans of the snapshot commands, and the guards on other commands."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

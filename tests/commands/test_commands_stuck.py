@@ -1,7 +1,5 @@
 """The commands that clear stuck transactions: resume, abort and forget."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from peers_kit import refused

@@ -1,7 +1,5 @@
 """The values of the nufa and switch xlators must name subvolumes that the volume has."""
 
-from __future__ import annotations
-
 import pytest
 from create_kit import created, spread
 

@@ -1,7 +1,5 @@
 """A pool during a takeover from glusterd: what is refused meanwhile, and how the takeover ends."""
 
-from __future__ import annotations
-
 import pytest
 from pool_kit import Pool, peer_id
 

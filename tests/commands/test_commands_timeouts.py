@@ -1,7 +1,5 @@
 """Which volumes can have the group `fast-failover`, and which timeouts are unsafe."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The plan of `volume tls`: which bricks change next, and what must be stopped first."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """cluster voters: what can be set, and what it means for the autopilot."""
 
-from __future__ import annotations
-
 import pytest
 from pool_kit import Pool
 

@@ -1,7 +1,5 @@
 """A volume with 999 bricks on 1,000 peers stays within the limits of commits and messages."""
 
-from __future__ import annotations
-
 import hashlib
 import uuid
 from collections.abc import Callable

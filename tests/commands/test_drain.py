@@ -1,7 +1,5 @@
 """A drain empties peers as its preview says, and never at a cost that waiting would avoid."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

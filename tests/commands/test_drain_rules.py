@@ -1,7 +1,5 @@
 """Each move of a drain passes the rules of replace-brick, for bricks on devices and in directories."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

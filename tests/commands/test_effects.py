@@ -1,7 +1,5 @@
 """Rules apply to what a plan does, whichever command has made the plan."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

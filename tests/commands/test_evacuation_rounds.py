@@ -1,7 +1,5 @@
 """A round of the evacuation acts on the state as it is when each brick's turn comes."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

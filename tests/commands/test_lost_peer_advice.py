@@ -1,7 +1,5 @@
 """What health says about a peer that may never return, and about the heals that wait for it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

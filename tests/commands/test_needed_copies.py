@@ -1,7 +1,5 @@
 """No evacuation, eviction or replacement takes a working brick that its set still needs."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from types import SimpleNamespace

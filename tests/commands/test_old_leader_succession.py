@@ -1,7 +1,5 @@
 """`peer replace` is not left to a leader that would forget the lost peer's snapshots."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 

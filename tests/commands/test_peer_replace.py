@@ -1,7 +1,5 @@
 """peer replace recreates a brick only with force, and only if self-heal can fill it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

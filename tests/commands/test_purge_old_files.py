@@ -1,7 +1,5 @@
 """Health names the files that a refill has set aside, and `purge` keeps them while they are needed."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """A restored pool takes over the list of bricks that its former pool left on the disks."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

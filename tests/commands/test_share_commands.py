@@ -1,7 +1,5 @@
 """The commands of SMB shares, the guards around them, and the files that a peer gets."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from typing import Any

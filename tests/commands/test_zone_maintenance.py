@@ -1,7 +1,5 @@
 """A zone enters maintenance whole or not at all, and only while its volumes can spare it."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Placement spreads a set evenly over the zones, and avoids peers in maintenance."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Bricks in memory, from which the rules get the same evidence as from real ones."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

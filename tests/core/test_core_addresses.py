@@ -1,7 +1,5 @@
 """A peer is found by any name or address of its machine."""
 
-from __future__ import annotations
-
 import pytest
 from pool_kit import Pool, peer_id, peer_record
 

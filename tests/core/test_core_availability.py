@@ -1,7 +1,5 @@
 """The availability model: which bricks a volume can spare, and why not."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core import model

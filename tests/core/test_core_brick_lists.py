@@ -1,7 +1,5 @@
 """Whether a brick's list shows a restored pool that its volume's bricks have changed since."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

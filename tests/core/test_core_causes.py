@@ -1,7 +1,5 @@
 """One fault gives one cause, with advice for that cause and one state for each volume."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

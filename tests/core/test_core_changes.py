@@ -1,7 +1,5 @@
 """A change reaches only the listeners that it concerns."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core.changes import Changes, Listener, Listeners, OwnVolumes

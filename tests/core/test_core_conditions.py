@@ -3,8 +3,6 @@
 Lost webhook events are counted.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core import events, kv, model

@@ -1,7 +1,5 @@
 """At a limit on connections, the caller with the most gives one up."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core.security.connection_shares import REPORTED_S, ConnectionShares, TurnedAway

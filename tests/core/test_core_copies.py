@@ -1,7 +1,5 @@
 """The rules by which names are judged and planned, for cases that are hard to cause on real bricks."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

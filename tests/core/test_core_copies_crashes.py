@@ -1,7 +1,5 @@
 """After a crash, the daemon only brings crashed bricks up to date from those that kept running."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from typing import Any

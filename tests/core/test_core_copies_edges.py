@@ -1,7 +1,5 @@
 """Single conditions of the rules that choose a copy, with evidence that no other test produces."""
 
-from __future__ import annotations
-
 import stat
 from typing import Any
 

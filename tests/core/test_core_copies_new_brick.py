@@ -1,7 +1,5 @@
 """A new brick gets what the older bricks agree on, and a check finds what a new set has hidden."""
 
-from __future__ import annotations
-
 import pytest
 from copies_kit import (
     ARBITER,

@@ -1,7 +1,5 @@
 """A repair acts only on real proof. These tests judge the digests of real bytes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

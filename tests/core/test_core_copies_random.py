@@ -3,8 +3,6 @@
 `./dev bench repair` does the same with real bricks.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A check stores every choice that would settle a problem, and the vote that a repair must uphold."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

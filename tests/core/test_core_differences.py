@@ -1,7 +1,5 @@
 """The list of what is lost when one history of a pool is replaced with another."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

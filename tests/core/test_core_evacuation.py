@@ -1,7 +1,5 @@
 """Single rules for which brick leaves a failed device or a drained peer, when, and for which device."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

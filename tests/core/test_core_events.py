@@ -1,7 +1,5 @@
 """Event records: their order, ids and retention, and the events of commands."""
 
-from __future__ import annotations
-
 import re
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """An export without secrets holds no field that a record or a step declares secret."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """The feature level: what is held back until all peers understand it, and what that waits for."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """Health findings, which are computed only from records and from the observed state of peers."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

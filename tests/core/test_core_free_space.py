@@ -1,7 +1,5 @@
 """Which copies a change of a volume starts, and whether they fit."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

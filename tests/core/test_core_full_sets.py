@@ -1,7 +1,5 @@
 """A set that rests at its reserve is healthy, and a rebalance is advised only where it helps."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Brick generations distinguish a rollback from a crash, however the brick continues afterwards."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

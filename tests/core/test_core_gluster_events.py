@@ -1,7 +1,5 @@
 """Datagrams from GlusterFS's processes: parsing and deduplication."""
 
-from __future__ import annotations
-
 import pytest
 from pool_kit import Pool, host
 

@@ -1,7 +1,5 @@
 """What keeps self-heal from finishing."""
 
-from __future__ import annotations
-
 import pytest
 from pool_kit import Pool, peer_id
 from shapes_kit import report, report_brick, report_offline, shaped, with_brick

@@ -1,7 +1,5 @@
 """Which entries of a heal index count as stalled."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Whether brick a may leave the set a, b, c."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core.model import Brick, Subvolume, SubvolumeType

@@ -1,7 +1,5 @@
 """Hook scripts get the arguments that glusterd 10.3 gives them, and the files that they read."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -6,8 +6,6 @@ at once, as far as the state allows, in an order that hypothesis chooses. One of
 finishes it, and it must be completed or undone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A token is valid for one machine, one pool and a limited time. A refusal gives the reason."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core.plan import CommandError

@@ -1,7 +1,5 @@
 """The key-value state machine matches a naive implementation for any sequence of operations."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """What follows from the tests of links: findings, advice, and the voters that can be spared."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

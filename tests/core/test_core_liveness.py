@@ -1,7 +1,5 @@
 """Which peers are online: leases, and how long a peer has been online or offline."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

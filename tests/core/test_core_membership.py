@@ -1,7 +1,5 @@
 """Choosing voters and upstreams: example tables, and properties of every pool."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

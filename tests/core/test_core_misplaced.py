@@ -1,7 +1,5 @@
 """No command gives up a brick whose directory is only in the wrong place."""
 
-from __future__ import annotations
-
 import pytest
 from devices_kit import device
 from msgspec.structs import replace

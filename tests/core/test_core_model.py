@@ -1,7 +1,5 @@
 """Records survive rewriting by another version, and are found by any name that a user gives."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

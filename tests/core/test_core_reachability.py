@@ -1,7 +1,5 @@
 """The choice of reachability checks is bounded, and clients are not reported without cause."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.kv import Versioned
 from gd2raft.core.monitoring import reachability

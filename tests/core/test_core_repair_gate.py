@@ -1,7 +1,5 @@
 """Each rule of the repair's gate, with actions that a wrong rule of the check could propose."""
 
-from __future__ import annotations
-
 import stat
 
 import pytest

@@ -1,7 +1,5 @@
 """A restored pool knows up to which revision it shares the history of its former pool."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

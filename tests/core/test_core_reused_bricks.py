@@ -1,7 +1,5 @@
 """A new volume on used bricks is refused if their files were written under another shape."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

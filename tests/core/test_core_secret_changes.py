@@ -1,7 +1,5 @@
 """A peer that was offline catches up with changes of the pool's secret. A state copy has no secret."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core import model, plan

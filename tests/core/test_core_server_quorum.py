@@ -1,7 +1,5 @@
 """Server quorum: how many peers are needed, when it counts as lost, and which commands it forbids."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

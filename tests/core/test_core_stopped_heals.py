@@ -1,7 +1,5 @@
 """Which running bricks stay incomplete because self-heal waits for an absent brick."""
 
-from __future__ import annotations
-
 import pytest
 from pool_kit import Pool, peer_id
 from shapes_kit import brick, report, report_brick, report_offline, shaped

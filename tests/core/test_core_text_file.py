@@ -1,7 +1,5 @@
 """Text files saved by Windows, editors or web pages are read as intended."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

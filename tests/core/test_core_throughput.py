@@ -1,7 +1,5 @@
 """Bytes that clients wrote are counted once, however many bricks stored them."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """The transaction state machine, driven step by step for every shape of plan and every outcome."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

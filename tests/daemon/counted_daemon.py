@@ -4,8 +4,6 @@ It is a program of its own, because it traces every thread and moves the clock. 
 the function that does it, from the request until FOLLOW_UP_S later on the daemon's clock.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import http.client

@@ -4,8 +4,6 @@ It is a program of its own, because it traces the daemon. The state is that of `
 a zone offline. The other peers exist only as records, and their answers are made in this process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Runs a scheduler against a real state with a simulated clock."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 import uuid

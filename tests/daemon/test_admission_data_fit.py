@@ -1,7 +1,5 @@
 """A command is refused if it would make the files on a volume's bricks unreadable."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

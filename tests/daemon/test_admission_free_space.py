@@ -1,7 +1,5 @@
 """A command is refused if it starts a copy that is certain not to fit."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

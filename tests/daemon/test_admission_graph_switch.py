@@ -1,7 +1,5 @@
 """A command that gives clients a new graph waits for needed daemons, and respects open files."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The runner calls the hooks of `Admission` entries in the documented order."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path

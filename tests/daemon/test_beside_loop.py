@@ -1,7 +1,5 @@
 """A frozen view keeps its revision, while the state that it came from continues to change."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

@@ -1,7 +1,5 @@
 """A fault in one feature does not disturb the bricks, the other features or the health report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

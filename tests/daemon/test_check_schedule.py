@@ -1,7 +1,5 @@
 """The default check schedule, run against a real state with a simulated clock."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """The work that a command causes in a daemon with all features does not grow with the pool."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """When `gd2raft container` refuses to start. tests/deploy/test_container.py runs real containers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The runner keeps the promises that `Controller` makes."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """The daemon recreates the `gluster` command's socket, but never takes it from another process."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from pathlib import Path

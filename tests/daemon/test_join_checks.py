@@ -1,7 +1,5 @@
 """A join checks connectivity at once in a small pool, and leaves that to health in a large one."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock

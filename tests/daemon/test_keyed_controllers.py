@@ -1,7 +1,5 @@
 """The runner keeps the promises that `KeyedController` makes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any

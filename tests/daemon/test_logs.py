@@ -1,7 +1,5 @@
 """A line of the log never waits for its destination."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The metric of the event loop's longest stall."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

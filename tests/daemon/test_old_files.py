@@ -1,7 +1,5 @@
 """The files that a refill has set aside are deleted only if they are proven equal, or purged."""
 
-from __future__ import annotations
-
 import os
 import struct
 import uuid

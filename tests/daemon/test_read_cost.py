@@ -1,7 +1,5 @@
 """The work of every read is linear in the size of the pool, and runs beside the event loop."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

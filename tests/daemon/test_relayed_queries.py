@@ -1,7 +1,5 @@
 """A query to many peers travels down the tree, and whatever the tree misses is asked directly."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """A peer reports a system disk that hangs, but not one that is only slow."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Iterator

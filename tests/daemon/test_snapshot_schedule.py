@@ -1,7 +1,5 @@
 """The scheduler of snapshots, run against a real state with a simulated clock."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from typing import Any

@@ -1,7 +1,5 @@
 """A peer offers a directory on its disks for adoption only if it is a missing brick's current one."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

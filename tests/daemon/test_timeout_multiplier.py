@@ -1,7 +1,5 @@
 """The setting `timeoutmultiplier` makes a daemon wait longer, whatever the other peers use."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft import config

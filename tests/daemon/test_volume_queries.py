@@ -1,7 +1,5 @@
 """A dead disk makes a query fail with its reason, and is not reported as a bug."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """In a large pool, the cluster status queries only the voters that the leader found troubled."""
 
-from __future__ import annotations
-
 import asyncio
 from unittest.mock import AsyncMock, Mock
 

@@ -1,7 +1,5 @@
 """A Debian 13 machine with systemd, Podman and Docker, on which tests follow the manual."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shlex

@@ -5,8 +5,6 @@ that are installed here, but no systemd and no outside network. The last host is
 controller, on which `play` runs ansible-playbook with this machine's own root.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A real single-node Kubernetes on a machine with systemd, and the pods that tests run on it."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shlex

@@ -4,8 +4,6 @@ No image registry is needed. Kubernetes comes from conda-forge, the container ru
 and the CSI programs are built from their Go modules.
 """
 
-from __future__ import annotations
-
 import fcntl
 import re
 import shutil

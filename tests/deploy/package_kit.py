@@ -1,7 +1,5 @@
 """Scenarios that both the Debian package and the RPM must pass."""
 
-from __future__ import annotations
-
 import contextlib
 import runpy
 import shutil

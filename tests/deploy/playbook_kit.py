@@ -1,7 +1,5 @@
 """The bundle, the inventory and the tools for tests of the installation."""
 
-from __future__ import annotations
-
 import io
 import re
 import subprocess

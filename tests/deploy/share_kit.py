@@ -1,7 +1,5 @@
 """What an administrator and a client do in the tests of shares."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from collections.abc import Iterator

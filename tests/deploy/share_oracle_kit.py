@@ -4,8 +4,6 @@ The plain Samba is configured here, without our code. The kernel enforces its AC
 versions are btrfs snapshots.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import random

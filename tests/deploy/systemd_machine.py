@@ -8,8 +8,6 @@ systemd mounts every cgroup hierarchy that the kernel has, and creates its slice
 machine therefore gets a group of its own in all of them, below the group of the test.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

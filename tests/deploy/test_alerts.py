@@ -1,7 +1,5 @@
 """The alert rules and the Grafana dashboard are valid and use metrics that a daemon exports."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The container image, built by Podman and run by Podman and Docker. debootstrap makes the base image."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 import uuid

@@ -1,7 +1,5 @@
 """The Kubernetes project's conformance suite for CSI drivers."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -4,8 +4,6 @@ A developer's machine and CI already have many packages, which would hide a miss
 clone the last commit, and need the Debian mirror and PyPI. Run them with -rP to see the sizes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shutil

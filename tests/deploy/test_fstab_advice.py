@@ -1,7 +1,5 @@
 """The role, the manual and the daemon agree on how to mount a brick's disk and a volume."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

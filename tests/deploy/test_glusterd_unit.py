@@ -1,7 +1,5 @@
 """What playbooks, units and monitors that were written for glusterd do to a gd2raft server."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -2,8 +2,6 @@
 says that systemd does.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 The node runs systemd and is not a peer. The tests share it, and the last one shuts it down.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Man pages, shell completion, the bundle and the Vagrantfile are complete and well formed."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The manual's units mount a volume whose server comes late, and then start what needs it."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The .deb on a machine with systemd as process 1: the main job, upgrade, removal and takeover."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The Debian package is the same wherever it is built, and works with each Python that it declares."""
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 import sys

@@ -4,8 +4,6 @@ come out of nothing, are upgraded, and go again.
 The bundle is tested in test_install_page.py, and the output of `gd2` in tests/released.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -3,8 +3,6 @@
 The machine has none of gd2raft's dependencies. It is the only peer, and also the client.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Iterator

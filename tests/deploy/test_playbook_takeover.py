@@ -1,7 +1,5 @@
 """docs/deploy/takeover.yml takes over two glusterd machines without restarting their bricks."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

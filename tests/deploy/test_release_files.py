@@ -1,7 +1,5 @@
 """What accompanies the packages: the manual, the list of libraries, checksums and the audit."""
 
-from __future__ import annotations
-
 import ast
 import json
 import os

@@ -1,7 +1,5 @@
 """The RPM, installed by the real rpm and dnf on a Debian machine with systemd as process 1."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 One pool serves all tests. Each test leaves the share `office` as it found it.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

@@ -1,7 +1,5 @@
 """The manual's NFS server, beside the SMB shares of a real pool."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A real systemd shuts down one server of a replicated volume while a client has it mounted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

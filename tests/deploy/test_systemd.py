@@ -1,7 +1,5 @@
 """The daemon as a systemd service: its notifications, and a valid unit that spares bricks."""
 
-from __future__ import annotations
-
 import asyncio
 import configparser
 import os

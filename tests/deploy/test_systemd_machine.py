@@ -1,7 +1,5 @@
 """The machines with systemd stay within the control groups of the test that boots them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The refusals of back ends that cannot be provoked with a real disk here."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -4,8 +4,6 @@ filled.
 The tests use a state and functions, without a daemon.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from types import SimpleNamespace

@@ -3,8 +3,6 @@
 The tests use a state and a recording provisioner, without a disk.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

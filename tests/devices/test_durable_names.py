@@ -1,7 +1,5 @@
 """Health names a mount exactly if a real shutdown of its file system undoes changes of names."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import struct

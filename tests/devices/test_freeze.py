@@ -1,7 +1,5 @@
 """Freezing the file system of a brick on a real loop device."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

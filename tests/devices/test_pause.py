@@ -1,7 +1,5 @@
 """Paused processes always resume, even if the process that paused them dies or hangs."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

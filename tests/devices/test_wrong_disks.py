@@ -1,7 +1,5 @@
 """A disk in the wrong place, or one that LVM hides, is never taken for a lost disk."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -4,8 +4,6 @@ A command is `$ COMMAND`, or `# COMMAND` for root, and `> LINE` continues it. Ot
 output of the preceding command.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from pathlib import Path

@@ -4,8 +4,6 @@ The servers are called node1, node2 and so on, and use the default paths. They s
 system, so /bricks stands for the private directory machine.BRICKS.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shlex

@@ -1,7 +1,5 @@
 """A bash session in which a test runs commands one by one, and the comparison of their output."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Every `gd2 ...` that an error, a hint or a finding advises is a valid command."""
 
-from __future__ import annotations
-
 import ast
 import itertools
 import re

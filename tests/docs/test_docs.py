@@ -4,8 +4,6 @@ Its reference matches the program, its links resolve, its commands parse, and th
 run.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import re

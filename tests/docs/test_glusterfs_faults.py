@@ -1,7 +1,5 @@
 """The list of workarounds for GlusterFS matches the code."""
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The quickstart's commands, run in order on this machine, print what the page shows."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Runs the README's demo at a terminal, follows its suggestions, and stops it in several ways."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The README's example works when it is pasted into a shell, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

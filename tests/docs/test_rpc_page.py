@@ -1,7 +1,5 @@
 """The example frame of docs/rpc.md is a valid call."""
 
-from __future__ import annotations
-
 import re
 
 import cbor2

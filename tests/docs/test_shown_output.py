@@ -3,8 +3,6 @@
 Each test causes the situation that a page describes, and runs the page's examples in their order.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

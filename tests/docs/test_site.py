@@ -1,7 +1,5 @@
 """The manual's site builds without a warning, and works in a browser that has no network."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

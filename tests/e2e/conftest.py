@@ -1,7 +1,5 @@
 """Fixtures for pools of real daemons. A failing test shows the logs of all daemons."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 from collections.abc import Iterator

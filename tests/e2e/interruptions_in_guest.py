@@ -1,7 +1,5 @@
 """Interrupts snapshot commands on LVM at every point. test_e2e_lvm.py runs this in a guest."""
 
-from __future__ import annotations
-
 import pytest
 from kit.disks import ThinVolumes
 from kit.peer import Peer

@@ -4,8 +4,6 @@ The disks are loop devices, because those can be renamed, resized and taken away
 slow in a guest, so the tests share the daemon. Each has its own disks.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The pool of the install page loses hardware on the real LVM. test_e2e_lvm.py starts the guest."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

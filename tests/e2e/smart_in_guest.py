@@ -3,8 +3,6 @@
 It uses the real programs and no pytest, because every import is slow there.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import socket

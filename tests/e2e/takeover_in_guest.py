@@ -3,8 +3,6 @@
 Each test needs a guest of its own, which test_e2e_lvm.py starts.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

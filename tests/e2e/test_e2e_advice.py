@@ -1,7 +1,5 @@
 """The advice in errors and warnings solves the problem when it is followed literally."""
 
-from __future__ import annotations
-
 import re
 import shutil
 

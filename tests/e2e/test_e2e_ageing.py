@@ -1,7 +1,5 @@
 """A pool that is left alone deletes what is old, and nothing else."""
 
-from __future__ import annotations
-
 import os
 import tomllib
 from pathlib import Path

@@ -3,8 +3,6 @@
 With GD2_LONG=1 the daemons keep their real delays, and the time until each mail is printed.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,7 +1,5 @@
 """A client tries to mount from several addresses, and auth.allow and auth.reject decide."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

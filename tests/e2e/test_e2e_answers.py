@@ -1,7 +1,5 @@
 """The answer to a command means what glusterd's answer means."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

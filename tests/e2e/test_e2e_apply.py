@@ -1,7 +1,5 @@
 """gd2 spec, diff, apply and --dry-run on real daemons, starting from the installation page."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

@@ -3,8 +3,6 @@
 The package is built from the last commit. The tests need the Debian mirror, PyPI and Linux 6.7.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

@@ -1,7 +1,5 @@
 """Scripts and monitors that were written for glusterd find the daemon and its files."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Guards and listings give the right answer for a backlog that is longer than one sample."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Commands do not wait for the batches in which a busy pool sends changes to its learners."""
 
-from __future__ import annotations
-
 import pytest
 
 pytestmark = pytest.mark.real

@@ -1,7 +1,5 @@
 """Bitrot detection on real bricks: signing, scrubbing, and starting and stopping its daemons."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """A brick that is replaced on its host keeps its name, so mounts keep their graph and their files."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

@@ -3,8 +3,6 @@
 The daemons take every brick for a large one, and the tests hold each walk part of the way.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

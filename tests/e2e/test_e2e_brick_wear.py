@@ -1,7 +1,5 @@
 """Clients that only read cause no writes to a brick's stamp, and every kind of change causes one."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterator

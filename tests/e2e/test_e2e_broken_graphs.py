@@ -1,7 +1,5 @@
 """A volume whose graph cannot start does not keep shared processes from serving the others."""
 
-from __future__ import annotations
-
 import errno
 import os
 

@@ -1,7 +1,5 @@
 """The index of a running brick's changelogs loses its expired entries, and its readers keep working."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

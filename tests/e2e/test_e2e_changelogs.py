@@ -1,7 +1,5 @@
 """Geo-replication decodes a real brick's changelogs as GlusterFS's libgfchangelog does."""
 
-from __future__ import annotations
-
 import os
 import re
 import time

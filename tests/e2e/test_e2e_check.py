@@ -1,7 +1,5 @@
 """Checks and repairs of real volumes, judged by the bytes on the bricks and in a fresh mount."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

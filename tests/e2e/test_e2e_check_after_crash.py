@@ -1,7 +1,5 @@
 """A crash, an outage and a rebalance can leave a name on only some bricks, so a check follows."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

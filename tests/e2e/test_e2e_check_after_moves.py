@@ -1,7 +1,5 @@
 """A check finds the files that clients misread after a race in GlusterFS's rebalance."""
 
-from __future__ import annotations
-
 import os
 import stat
 

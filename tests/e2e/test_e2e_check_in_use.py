@@ -1,7 +1,5 @@
 """Checks and repairs while clients write, bricks are down or heals are stuck."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

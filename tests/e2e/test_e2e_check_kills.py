@@ -4,8 +4,6 @@ A point is the moment after a request to a brick, a lookup or a write to the sto
 changes a brick is a point of its own. Of the other requests, the first of each kind is one.
 """
 
-from __future__ import annotations
-
 import os
 import random
 from collections import Counter

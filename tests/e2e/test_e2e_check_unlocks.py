@@ -1,7 +1,5 @@
 """A check's locks keep clients out, and no client stays waiting once it gives them up."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from types import SimpleNamespace

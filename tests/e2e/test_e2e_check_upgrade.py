@@ -1,7 +1,5 @@
 """Checks and repairs while a pool is upgraded from release 0.9.0."""
 
-from __future__ import annotations
-
 import random
 import signal
 from typing import Any

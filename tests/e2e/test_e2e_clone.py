@@ -1,7 +1,5 @@
 """`volume clone` on loop devices captures the source at one instant while a client writes."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

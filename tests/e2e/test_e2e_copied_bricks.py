@@ -1,7 +1,5 @@
 """A brick that was copied to another disk, with and without its hard links."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

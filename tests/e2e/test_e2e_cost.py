@@ -1,7 +1,5 @@
 """A command sends messages only to the peers of its bricks. The others follow the log."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import signal

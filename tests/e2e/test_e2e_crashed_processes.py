@@ -1,7 +1,5 @@
 """Health and alerts report the crashes that the daemon has repaired, and no deliberate stop."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Volumes of every shape are created and serve data. A refused create leaves nothing behind."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The CSI driver on a machine that is not a peer, without Kubernetes."""
 
-from __future__ import annotations
-
 import mmap
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """No command takes away a brick that is needed because a check has found another one damaged."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

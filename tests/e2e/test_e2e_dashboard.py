@@ -3,8 +3,6 @@
 GD2_PICTURES=DIRECTORY saves every scene there: wide and on a phone, light and dark.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import time

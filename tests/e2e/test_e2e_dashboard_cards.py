@@ -4,8 +4,6 @@ With GD2_PICTURES=DIRECTORY the long test saves the overview there as dashboard.
 shows.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

@@ -3,8 +3,6 @@
 GD2_PICTURES=DIRECTORY saves the scenes there.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 With GD2_PICTURES=DIRECTORY the dialog is saved there.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A deleted volume leaves nothing behind on a peer, even if its brick shared a process."""
 
-from __future__ import annotations
-
 import pytest
 from kit import disks
 from kit.network import health_says

@@ -1,7 +1,5 @@
 """Volumes created by size on XFS loop devices keep their data when devices and daemons fail."""
 
-from __future__ import annotations
-
 import os
 import signal
 import threading
@@ -162,7 +160,7 @@ def ignoring(peer: Peer, body: object) -> None:
     """Send a request whose response may be lost."""
     try:
         peer.call("POST", "/v1/volumes", body)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return
 
 

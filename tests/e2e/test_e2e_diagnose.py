@@ -1,7 +1,5 @@
 """`gd2 volume diagnose` with real causes. `./dev bench diagnose` plants all kinds at random."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

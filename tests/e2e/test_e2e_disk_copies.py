@@ -1,7 +1,5 @@
 """Snapshots and clones of real bricks on btrfs and on loop devices. LVM is in lvm_in_guest.py."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Servers are retired with `gd2` and with the dashboard. GD2_PICTURES=DIRECTORY saves its scenes."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

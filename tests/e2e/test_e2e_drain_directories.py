@@ -1,7 +1,5 @@
 """Three servers with bricks in directories replace one server, as the manual describes it."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -3,8 +3,6 @@
 The daemons get one more rule for each effect. A file tells these rules what to say.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 from collections.abc import Callable, Iterator

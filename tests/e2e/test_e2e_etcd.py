@@ -1,7 +1,5 @@
 """Real daemons on a real etcd: forming a pool, volumes, failures, and mixing the two stores."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 from collections.abc import Callable, Iterator, Sequence

@@ -3,8 +3,6 @@
 `pytest -s` prints the delays. They are not asserted, because they depend on the machine's load.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shutil

@@ -1,7 +1,5 @@
 """A background task that raises is logged, reported by health on every peer, and restarted."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

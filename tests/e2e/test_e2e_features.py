@@ -1,7 +1,5 @@
 """The daemon works when the directory of a feature is deleted, with those that require it."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

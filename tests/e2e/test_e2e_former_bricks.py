@@ -1,7 +1,5 @@
 """A replaced server returns with its old graph, and its successor gets the writes that it missed."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

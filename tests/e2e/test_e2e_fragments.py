@@ -1,7 +1,5 @@
 """The fragments of a dispersed volume survive a power cut, and renames during a second outage."""
 
-from __future__ import annotations
-
 import os
 import signal
 import struct

@@ -1,7 +1,5 @@
 """When the log, state or run disk fails, the daemon does what it can and health names the disk."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Geo-replication between two real pools, with GlusterFS's gsyncd, sshd and rsync."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """A planned failover that is cancelled, in a session that uses another ssh port."""
 
-from __future__ import annotations
-
 import pytest
 from kit.georep import assert_read_only, gsyncd_pids, session, until
 

@@ -1,7 +1,5 @@
 """Two workers can change the same name at once without damaging the secondary."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """The secondary equals the primary, as seen through ordinary mounts of both."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """A change that the active brick receives only through self-heal reaches the secondary."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

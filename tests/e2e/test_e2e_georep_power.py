@@ -1,7 +1,5 @@
 """What a session reports as sent is on the secondary's disks."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """Geo-replication with the `gluster` command: alone, in pairs with glusterd, and in a takeover."""
 
-from __future__ import annotations
-
 import time
 import xml.etree.ElementTree as ET
 from pathlib import Path

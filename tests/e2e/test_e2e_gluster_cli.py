@@ -1,7 +1,5 @@
 """The stock `gluster` command of glusterfs-cli against a pool of real daemons."""
 
-from __future__ import annotations
-
 import re
 import xml.etree.ElementTree as ET
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Debian 13 (GlusterFS 11, Python 3.13), pools of GlusterFS 10 and 11, and clients of 9 to 11."""
 
-from __future__ import annotations
-
 import os
 import signal
 from pathlib import Path

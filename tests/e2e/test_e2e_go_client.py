@@ -3,8 +3,6 @@
 GD2_OPENAPI_GENERATOR names the jar of openapi-generator-cli, which is not one of our dependencies.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

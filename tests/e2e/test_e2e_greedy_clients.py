@@ -3,8 +3,6 @@
 The daemon and the client are in the test's own namespaces, and every loop is bounded.
 """
 
-from __future__ import annotations
-
 import contextlib
 import resource
 import socket

@@ -1,7 +1,5 @@
 """Volumes with data grow and shrink while a client writes and daemons are killed."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

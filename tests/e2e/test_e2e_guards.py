@@ -1,7 +1,5 @@
 """Commands that lost data because a guard of their siblings was missing, with real bricks."""
 
-from __future__ import annotations
-
 import contextlib
 import sqlite3
 

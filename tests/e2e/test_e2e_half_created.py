@@ -1,7 +1,5 @@
 """A brick that dies while it creates a file does not make that name unusable."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """A file whose migration was cut off gets its mode back."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

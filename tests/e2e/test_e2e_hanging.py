@@ -1,7 +1,5 @@
 """gd2 skips a hung daemon within seconds if another one responds, or reports that it hangs."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 from collections.abc import Iterator

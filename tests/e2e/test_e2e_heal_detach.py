@@ -1,7 +1,5 @@
 """A shared self-heal daemon can crash if a volume is detached while its bricks are connected."""
 
-from __future__ import annotations
-
 import os
 import signal
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """The hidden names that self-heal leaves on a brick do not wait for its next periodic pass."""
 
-from __future__ import annotations
-
 import os
 import uuid
 

@@ -1,7 +1,5 @@
 """A volume heals without a command and without a client, where GlusterFS alone would not."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import struct

@@ -1,7 +1,5 @@
 """Broken pools become healthy when an administrator types what `gd2 health` advises."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """heketi's clients against real daemons: topologies, volumes by size, and a peer that dies."""
 
-from __future__ import annotations
-
 import os
 import signal
 from typing import Any

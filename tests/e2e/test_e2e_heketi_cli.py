@@ -4,8 +4,6 @@ docs/design/heketi.md explains how to build it. GD2_HEKETI_CLI names the program
 looked up in PATH. heketi is no longer packaged, so this is a long test, whose skips are recorded.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Hook scripts on real daemons: which run, on which peers, their arguments and time limits."""
 
-from __future__ import annotations
-
 import secrets
 import shutil
 import signal

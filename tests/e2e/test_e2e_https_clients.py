@@ -1,7 +1,5 @@
 """Real TLS clients and a real nginx in front of a daemon."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

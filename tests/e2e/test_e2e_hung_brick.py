@@ -1,7 +1,5 @@
 """Real bricks whose process is suspended, or whose file system is frozen."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

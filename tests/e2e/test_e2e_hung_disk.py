@@ -3,8 +3,6 @@
 The disk is behind bindfs, which the tests stop with SIGSTOP. fsfreeze would block only writes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The writer of a locked image sees no error, or is named before the command that can break it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

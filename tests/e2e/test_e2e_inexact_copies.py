@@ -1,7 +1,5 @@
 """A brick that was copied while files changed is refused, although its directories are marked."""
 
-from __future__ import annotations
-
 import pytest
 from kit import stale_copies as copies
 from kit.crashes import is_settled

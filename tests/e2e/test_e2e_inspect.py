@@ -1,7 +1,5 @@
 """Commands that inspect or control real bricks: heal, status, profile, top, statedump, groups."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re

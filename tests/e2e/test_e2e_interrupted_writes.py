@@ -1,7 +1,5 @@
 """Replicas that a crash left different are not called healthy, although none accuses another."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

@@ -1,7 +1,5 @@
 """Joining with a single-use token that expires, and the credentials that a detached peer keeps."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

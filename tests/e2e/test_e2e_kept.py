@@ -1,7 +1,5 @@
 """Kept copies on real bricks. A restore is judged by the bytes in a fresh mount."""
 
-from __future__ import annotations
-
 import os
 import random
 import signal

@@ -1,7 +1,5 @@
 """Kept copies in pools of their own: on a full disk, from release 0.9.0, and in the dashboard."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

@@ -3,8 +3,6 @@
 Nothing acknowledged is lost, nothing is left half done, and bricks and mounts keep running.
 """
 
-from __future__ import annotations
-
 import http.client
 import random
 import threading
@@ -58,7 +56,7 @@ class Asked(threading.Thread):
         peer, method, path, body = self._arguments
         try:
             self.answer = peer.call(method, path, body, timeout_s=60.0)
-        except (OSError, http.client.HTTPException, ValueError):
+        except OSError, http.client.HTTPException, ValueError:
             self.answer = None
 
     def ended(self) -> PeerResponse | None:
@@ -198,7 +196,7 @@ def test_bricks_and_mounts_keep_running_when_all_daemons_are_killed_under_load(p
                     == 200
                 ):
                     acknowledged.append(key)
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 pause(0.05)
 
     threads = [threading.Thread(target=work, daemon=True) for work in (write, change)]
@@ -253,7 +251,7 @@ def test_a_restarted_daemon_reports_what_was_decided_while_it_was_down(pool: Poo
 def answered(peer: Peer, path: str) -> PeerResponse | None:
     try:
         return peer.call("GET", path)
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return None
 
 
@@ -331,7 +329,7 @@ def test_random_commands_and_kills_end_in_the_same_state_on_all_peers(
             )
             try:
                 answer = dice.choice(pool.peers).call(method, target, body, timeout_s=60)
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 pause(0.05)
                 continue
             if answer.status >= 500 and answer.status not in (500, 503, 504):

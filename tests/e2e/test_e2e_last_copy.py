@@ -1,7 +1,5 @@
 """The only source of a pending heal cannot leave its set, and the refusal's advice works."""
 
-from __future__ import annotations
-
 import os
 import shutil
 

@@ -1,7 +1,5 @@
 """A detached peer's credentials open no brick, while volumes and mounts keep running."""
 
-from __future__ import annotations
-
 import shutil
 import uuid
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A volume's lifecycle: start and force, lost bricks, options, offline peers and mounts."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Networks that fail in part: health names the fault, and gives up no server that is running."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import signal

@@ -1,7 +1,5 @@
 """Clients on a peer's own machine: a mount through a loopback address, and `heal info`."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

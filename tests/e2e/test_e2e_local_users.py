@@ -1,7 +1,5 @@
 """No mount of the daemon gives another user of a peer root's rights or a volume's password."""
 
-from __future__ import annotations
-
 import fcntl
 import functools
 import signal

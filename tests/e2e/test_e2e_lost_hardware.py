@@ -1,7 +1,5 @@
 """Runs three cells of `bench advice`, in which only the printed commands are typed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

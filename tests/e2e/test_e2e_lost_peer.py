@@ -1,7 +1,5 @@
 """A fresh daemon replaces a peer whose state is lost, as the message advises. No data is lost."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

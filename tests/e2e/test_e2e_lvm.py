@@ -1,7 +1,5 @@
 """Runs the tests in lvm_in_guest.py with the real LVM. They share one boot of a guest kernel."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -3,8 +3,6 @@
 It has several parts, each of which continues with the pool that the previous part left.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

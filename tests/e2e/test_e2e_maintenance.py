@@ -1,7 +1,5 @@
 """ok-to-stop, maintenance and the guard on bricks, with real daemons, bricks and a mount."""
 
-from __future__ import annotations
-
 import signal
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any

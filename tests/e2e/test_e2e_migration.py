@@ -1,7 +1,5 @@
 """The preparation of a job and our own mover, on real bricks. `bench moves` adds races and faults."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

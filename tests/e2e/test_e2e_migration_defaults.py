@@ -1,7 +1,5 @@
 """A migration with default options does no harm under conditions that are easily overlooked."""
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess

@@ -1,7 +1,5 @@
 """The careful mover leaves a volume as usable as GlusterFS's process does."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """A shrink with default options survives a restore and an upgrade, and works at any size."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """The careful mover finishes a shrink in spite of self-heal, readers and a brick that hangs."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import signal

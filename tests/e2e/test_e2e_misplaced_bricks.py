@@ -1,7 +1,5 @@
 """A directory is known by its stamp: it does not start as another brick, and can be adopted."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from pathlib import Path

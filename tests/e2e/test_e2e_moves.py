@@ -4,8 +4,6 @@ A peer is identified by its UUID. The others find it without a restart, and its 
 mounted clients keep running.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Programs that lock their files can share them through several mounts."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

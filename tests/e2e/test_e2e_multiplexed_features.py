@@ -1,7 +1,5 @@
 """TLS, snapshots and maintenance work on a pool whose bricks share processes."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

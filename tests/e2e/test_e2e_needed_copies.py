@@ -2,8 +2,6 @@
 after it was given up, or is swapped with another one.
 """
 
-from __future__ import annotations
-
 import fcntl
 import shlex
 import subprocess

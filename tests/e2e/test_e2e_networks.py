@@ -3,8 +3,6 @@
 Each machine has its own network and /etc/hosts. The daemons use their default settings.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A new brick gets every file, and counts as full only when it has been compared with its set."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

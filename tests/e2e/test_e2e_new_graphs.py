@@ -1,7 +1,5 @@
 """A change gives mounts a new graph while a daemon is down, as it is for a moment in an upgrade."""
 
-from __future__ import annotations
-
 import signal
 from concurrent.futures import ThreadPoolExecutor
 

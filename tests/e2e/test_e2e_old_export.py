@@ -1,7 +1,5 @@
 """An export from before a change of bricks never makes a former copy count."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

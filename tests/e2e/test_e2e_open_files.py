@@ -1,7 +1,5 @@
 """Commands that give mounts a new graph name the open files before, and health names them after."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

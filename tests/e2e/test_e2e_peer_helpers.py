@@ -1,7 +1,5 @@
 """`gluster system:: execute`, `copy file` and `mount`, and the stock glusterfind that uses them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from pathlib import Path

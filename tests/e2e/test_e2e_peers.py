@@ -1,7 +1,5 @@
 """The rules for joining and leaving a pool, and the reasons that their refusals give."""
 
-from __future__ import annotations
-
 import pytest
 from kit.peer import Peer
 from kit.pool import MakePool, Pool

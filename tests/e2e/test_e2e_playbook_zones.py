@@ -4,8 +4,6 @@ Ansible runs on this machine, with a copy of the role in which the reboot and th
 record their step. tests/deploy/test_playbook.py runs the real ones.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -3,8 +3,6 @@
 The daemon responds or closes the connection, and keeps running.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -4,8 +4,6 @@ The peers use network namespaces. A machine can have only one quotad, because it
 into GlusterFS.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

@@ -1,7 +1,5 @@
 """Quota's counts on real bricks: wrong ones are found and corrected, and right ones are left alone."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import itertools

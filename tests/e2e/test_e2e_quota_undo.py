@@ -1,7 +1,5 @@
 """A quota limit that can be neither set nor undone."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """Firewalls, NAT and bad DNS: what can work does, and the command or `health` explains the rest."""
 
-from __future__ import annotations
-
 import pytest
 from kit.machine import Machine, run_well
 from kit.network import (

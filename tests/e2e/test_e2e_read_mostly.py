@@ -1,7 +1,5 @@
 """What the commands do and say when a volume gets `read-mostly` or another group."""
 
-from __future__ import annotations
-
 import pytest
 from kit.pool import MakePool
 

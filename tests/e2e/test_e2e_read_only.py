@@ -1,7 +1,5 @@
 """A dispersed volume stays readable when it is made read-only under its writers."""
 
-from __future__ import annotations
-
 import errno
 import itertools
 import os

@@ -1,7 +1,5 @@
 """No client misses a file during a rebalance, whatever happens to its processes and daemons."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

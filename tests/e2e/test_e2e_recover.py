@@ -1,7 +1,5 @@
 """Recovery from a permanent loss of quorum without stopping any brick, export and restore."""
 
-from __future__ import annotations
-
 import json
 import signal
 from pathlib import Path

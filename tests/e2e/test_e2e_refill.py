@@ -1,7 +1,5 @@
 """The tuning and the progress of a refill, and the traps of copying a brick instead."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

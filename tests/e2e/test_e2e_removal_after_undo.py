@@ -1,7 +1,5 @@
 """`gd2raft prepare-removal` asks the takeover's journal who manages the bricks."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

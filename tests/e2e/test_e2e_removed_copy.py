@@ -1,7 +1,5 @@
 """Pending heals for a brick end when that brick is removed from the volume."""
 
-from __future__ import annotations
-
 import pytest
 from kit.backups import findings, power_off
 from kit.network import reaches_all

@@ -2,8 +2,6 @@
 reset-brick.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

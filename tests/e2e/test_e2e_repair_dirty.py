@@ -1,7 +1,5 @@
 """Self-heal guesses the source of a dirty file. That guess must not decide a repair."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

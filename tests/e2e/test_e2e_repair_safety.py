@@ -1,7 +1,5 @@
 """A repair never makes things worse. Each test is a way in which an earlier release did."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Self-heal fills the dispersed bricks that `peer replace ... force` recreates."""
 
-from __future__ import annotations
-
 import os
 import shutil
 

@@ -1,7 +1,5 @@
 """The replica count is raised and lowered on volumes with data and a mounted client."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

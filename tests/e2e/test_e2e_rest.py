@@ -3,8 +3,6 @@
 Running a pool of a thousand on one machine depends on this.
 """
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Peers that are restored from a backup: the pool keeps one history, or reports that it has two."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

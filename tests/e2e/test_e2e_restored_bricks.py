@@ -1,7 +1,5 @@
 """A brick that is restored from a backup neither serves clients nor heals the other copies."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Files that were restored into a brick without their extended attributes, as `rsync -a` does."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A client does not read old data from a replica that has just returned."""
 
-from __future__ import annotations
-
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor

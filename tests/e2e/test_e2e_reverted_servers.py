@@ -1,7 +1,5 @@
 """Reverting servers costs nothing if no file has changed, and a refill fits on a full disk."""
 
-from __future__ import annotations
-
 import os
 import random
 import shlex

@@ -1,7 +1,5 @@
 """Viewers and users of one volume, against real bricks that share one small disk."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json

@@ -1,7 +1,5 @@
 """A copy starts only if it can fit, and the reported space is true."""
 
-from __future__ import annotations
-
 import os
 import re
 

@@ -1,7 +1,5 @@
 """The examples of docs/scripting.md, and the tools around them, against one real daemon."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

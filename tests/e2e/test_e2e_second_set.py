@@ -1,7 +1,5 @@
 """A volume that gets its second set lists every name at every moment, and uses the new set."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

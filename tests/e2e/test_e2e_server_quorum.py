@@ -1,7 +1,5 @@
 """Server quorum stops only the bricks of volumes that enable it, and not on a leader change."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time

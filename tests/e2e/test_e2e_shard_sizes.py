@@ -1,7 +1,5 @@
 """A sharded file keeps its true size when it is read while it grows."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One self-heal daemon serves all volumes of a peer, and bricks share processes on request."""
 
-from __future__ import annotations
-
 import os
 import signal
 from pathlib import Path

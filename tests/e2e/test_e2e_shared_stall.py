@@ -1,7 +1,5 @@
 """All voters are paused together, as when a hypervisor takes a snapshot of their machines."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

@@ -1,7 +1,5 @@
 """Shared storage: the option that creates and mounts it, and that only peers may mount it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """What an interrupted migration leaves on a brick does not block its removal for ever."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """With `timeoutmultiplier`, a pool waits for a daemon that gets no processor time."""
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

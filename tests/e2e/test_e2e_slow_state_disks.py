@@ -1,7 +1,5 @@
 """Real daemons on state disks that are slow, that hang, or that fail a write once."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs smart_in_guest.py in a QEMU guest whose emulated disks answer the real smartctl."""
 
-from __future__ import annotations
-
 import os
 import runpy
 import sys

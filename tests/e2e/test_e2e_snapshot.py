@@ -1,7 +1,5 @@
 """Volume snapshots with real bricks and mounts, on a btrfs file system for each peer."""
 
-from __future__ import annotations
-
 import errno
 import os
 import signal

@@ -1,7 +1,5 @@
 """A restore harms nothing else on its disk, and risky settings cause warnings."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

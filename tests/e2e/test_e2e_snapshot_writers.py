@@ -1,7 +1,5 @@
 """Snapshots and clones that are taken while clients write, judged by their bytes in a mount."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

@@ -1,7 +1,5 @@
 """GlusterFS's process ends a migration although the replicas of sparse files have different holes."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

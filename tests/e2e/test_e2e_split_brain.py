@@ -1,7 +1,5 @@
 """A real split-brain, made by taking away the disk of one brick and then of the other."""
 
-from __future__ import annotations
-
 import pytest
 from kit.pool import MakePool
 from kit.waiting import until

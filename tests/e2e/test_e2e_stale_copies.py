@@ -1,7 +1,5 @@
 """A directory with old files never becomes a complete copy, whichever command is given it."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

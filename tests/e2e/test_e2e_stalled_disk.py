@@ -1,7 +1,5 @@
 """A state disk that stalls delays a daemon and never ends it."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections.abc import Iterator

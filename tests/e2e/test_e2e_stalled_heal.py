@@ -1,7 +1,5 @@
 """A heal that fails for a cause that gd2raft does not watch for is reported, and can be ended."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

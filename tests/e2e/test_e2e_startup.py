@@ -1,7 +1,5 @@
 """Startup errors are one clear line, damaged files are named, and a full disk is survived."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

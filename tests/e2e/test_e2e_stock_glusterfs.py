@@ -4,8 +4,6 @@ If a test fails with a new GlusterFS, its workaround may have become unnecessary
 docs/reference/glusterfs-faults.toml names the code of each.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

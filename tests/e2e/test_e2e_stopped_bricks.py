@@ -3,8 +3,6 @@
 Each peer has its own pid namespace, so GlusterFS's stop-all script affects only that peer.
 """
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """No reset or reuse of bricks serves stored files under settings that do not fit them."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

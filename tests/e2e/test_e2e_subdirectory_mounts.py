@@ -1,7 +1,5 @@
 """Mounts of subdirectories survive new and emptied bricks, and reach them."""
 
-from __future__ import annotations
-
 import os
 import shutil
 

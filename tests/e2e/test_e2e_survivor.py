@@ -1,7 +1,5 @@
 """The last survivor of a small pool regains control, and the other peers return later."""
 
-from __future__ import annotations
-
 import signal
 import time
 

@@ -1,7 +1,5 @@
 """Symbolic links that are created and changed during an outage reach the returning replica."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 Unrelated files in their directories do no harm.
 """
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """What the group `fast-failover` says and does, and the warnings about unsafe timeouts."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

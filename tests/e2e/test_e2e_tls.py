@@ -1,7 +1,5 @@
 """Peers on an untrusted network."""
 
-from __future__ import annotations
-
 import errno
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Interrupted commands on real daemons: hung or dead peers and leaders, and reused keys."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Health and the stock `gluster` report what is really the case, and their advice works."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import shlex

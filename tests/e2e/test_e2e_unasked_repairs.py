@@ -1,7 +1,5 @@
 """What the daemon repairs on its own never costs a name that glusterd would have kept."""
 
-from __future__ import annotations
-
 import os
 import stat
 from pathlib import Path

@@ -6,8 +6,6 @@ orders of three and of five peers, from the latest release. Peers of the same ro
 an order is one of roles: 3 of three peers, 30 of five.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Every peer knows a user and that user's role, and the log records who ran a command."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """GlusterFS's own TLS in one command, while a client of another machine writes."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

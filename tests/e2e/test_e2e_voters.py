@@ -1,7 +1,5 @@
 """Voters in a real pool: their number, replacing a lost one, and duplicated or wiped voters."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The self-heal daemon of a wide volume connects only to its peer's sets, and still heals them."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

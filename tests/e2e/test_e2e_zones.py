@@ -1,7 +1,5 @@
 """A zone in maintenance and without power, with real daemons, bricks and a mount."""
 
-from __future__ import annotations
-
 import pytest
 from kit.peer import Peer
 from kit.pool import MakePool

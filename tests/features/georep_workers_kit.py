@@ -4,8 +4,6 @@ Only the mounts, the changelogs and rsync are imitated. Each directory has the l
 mount: .gfid/GFID is a file or a directory, and .gfid/PARENT/NAME is a hard link to such a file.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

@@ -3,8 +3,6 @@
 Only GlusterFS is replaced. Its bricks grant every lock, and its self-heal copies marked files.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

@@ -1,7 +1,5 @@
 """The sending process reaches real servers, keeps text as text, and reveals no part of a URL."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

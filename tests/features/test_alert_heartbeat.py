@@ -1,7 +1,5 @@
 """The pool records why the heartbeat's request fails."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """One cause gives one message, and one more when it clears."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The link that keeps an unhealed fragment is no further name of its file."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import uuid

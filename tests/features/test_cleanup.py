@@ -1,7 +1,5 @@
 """What a peer removes from its state directory after a volume has been deleted."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

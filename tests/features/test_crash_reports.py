@@ -1,7 +1,5 @@
 """What a starting daemon reports to the pool, depending on the note of its previous run."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The rules of `volume diagnose` and of its health findings. test_e2e_diagnose.py plants real causes."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

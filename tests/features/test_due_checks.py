@@ -1,7 +1,5 @@
 """An automatic check starts at once after a crash, and otherwise keeps out of the way."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Nothing is deleted by age while the clock is in doubt."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from pathlib import Path

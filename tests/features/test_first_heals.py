@@ -1,7 +1,5 @@
 """A brick that self-heal must fill is no witness until the volume has been healed."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 

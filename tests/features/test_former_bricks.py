@@ -1,7 +1,5 @@
 """A volume is checked when a server returns whose brick was replaced in its absence."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """The parts of geo-replication that need no daemon: tokens, the forced command, lag and failover."""
 
-from __future__ import annotations
-
 import io
 import pickle
 from pathlib import Path

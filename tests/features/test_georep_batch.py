@@ -1,7 +1,5 @@
 """What geo-replication's workers create and delete on the secondary (see georep_workers_kit.py)."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os

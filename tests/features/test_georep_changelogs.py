@@ -1,7 +1,5 @@
 """How geo-replication reads a brick's changelogs, and which brick of a set sends them."""
 
-from __future__ import annotations
-
 import math
 import socket
 import uuid

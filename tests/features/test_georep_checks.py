@@ -1,7 +1,5 @@
 """How the two sites are compared, and how changelogs are completed, without any daemon."""
 
-from __future__ import annotations
-
 import os
 import struct
 import subprocess

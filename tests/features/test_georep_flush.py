@@ -1,7 +1,5 @@
 """Which replies of a secondary's peers make a batch of changes durable."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core import model

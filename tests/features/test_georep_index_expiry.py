@@ -1,7 +1,5 @@
 """When the index of changelogs is left alone. test_e2e_changelog_index.py shortens a real one."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

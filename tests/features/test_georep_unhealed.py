@@ -1,7 +1,5 @@
 """A passive worker remembers the oldest skipped change that still awaits self-heal."""
 
-from __future__ import annotations
-
 import sys
 import uuid
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A gsyncd that lacks a name which we replace is not started, and the session reports why."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """What a restored peer notes by itself must not make its history diverge from the pool's."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core.model import guard_of

@@ -1,7 +1,5 @@
 """When a restore is refused, which peer carries it out, and when a command warns of last copies."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Kept copies expire only when they are due, by a clock that can be trusted."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 

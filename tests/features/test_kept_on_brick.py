@@ -1,7 +1,5 @@
 """Finding and deleting kept copies in a brick's directory, whatever state its index is in."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

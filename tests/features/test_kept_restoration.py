@@ -1,7 +1,5 @@
 """A restore chooses the right kept copy, reproduces its bytes, and overwrites nothing."""
 
-from __future__ import annotations
-
 import os
 import random
 import uuid

@@ -1,7 +1,5 @@
 """A restored file has exactly the kept bytes, and never harms a file that is already there."""
 
-from __future__ import annotations
-
 import os
 import stat
 

@@ -1,7 +1,5 @@
 """Self-heal guesses the source of a dirty file, so a repair guards the majority and verifies it."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

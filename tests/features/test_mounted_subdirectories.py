@@ -1,7 +1,5 @@
 """The mounted subdirectories are read from a brick that stays in the volume, if there is one."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Nothing relies on a new brick before it has been compared, and an upgrade looks for old harm."""
 
-from __future__ import annotations
-
 import pytest
 from evacuation_kit import Fleet
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """A file counts as closed only if a reconnect, a switch or a restart cannot explain what is seen."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The measurement of a refill, and the cases in which self-heal keeps glusterd's defaults."""
 
-from __future__ import annotations
-
 import random
 import uuid
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A repair does only what its plan showed and its gate has cleared, and keeps what it replaces."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import itertools

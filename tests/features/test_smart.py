@@ -1,7 +1,5 @@
 """Disk health, with a directory as sysfs and a script as smartctl. See also test_e2e_smart.py."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

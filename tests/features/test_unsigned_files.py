@@ -1,7 +1,5 @@
 """Only closed files that an idle signer leaves unsigned are evidence against a brick."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The overview's space is what users can fill."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 from pool_kit import Pool

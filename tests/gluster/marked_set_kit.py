@@ -1,7 +1,5 @@
 """A set of brick directories with self-heal's marks, and the peer that answers for them."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

@@ -1,7 +1,5 @@
 """One module names and decodes self-heal's attributes."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

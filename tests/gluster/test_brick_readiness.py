@@ -1,7 +1,5 @@
 """A job starts when all bricks of its volume are reachable."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

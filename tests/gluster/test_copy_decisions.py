@@ -1,7 +1,5 @@
 """One table of brick states, and what each decision about copies makes of it."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 

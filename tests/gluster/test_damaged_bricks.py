@@ -1,7 +1,5 @@
 """Known damage, combined with other faults and with what happens to a set after the check."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The cached desired processes always equal a fresh computation, whatever has changed."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 from types import SimpleNamespace

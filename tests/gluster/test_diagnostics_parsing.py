@@ -1,7 +1,5 @@
 """Parsing the output of GlusterFS's processes and tools: real 10.3 samples and invalid input."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

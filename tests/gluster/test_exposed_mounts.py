@@ -1,7 +1,5 @@
 """Health advises a new password only for mounts that the daemon would then replace."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 

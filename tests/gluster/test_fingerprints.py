@@ -1,7 +1,5 @@
 """A fingerprint lets a rolled-back brick start only if none of its files has changed."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """After a forced commit, bricks are notified once of the client names that may stay connected."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core.security.volume_authority import Authority

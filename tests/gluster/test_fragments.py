@@ -1,7 +1,5 @@
 """The search, the examination and the holds of fragments, on real files."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -1,7 +1,5 @@
 """Between its polls, the counter examines an idle brick only if there is a reason."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from types import SimpleNamespace

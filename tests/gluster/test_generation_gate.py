@@ -1,7 +1,5 @@
 """A brick that is trusted while the gate waits for its witness starts at once."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import uuid

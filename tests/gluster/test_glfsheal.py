@@ -1,7 +1,5 @@
 """When glfsheal times out, its partial output is used."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from types import SimpleNamespace

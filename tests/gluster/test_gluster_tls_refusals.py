@@ -1,7 +1,5 @@
 """Tests how a brick's log explains a TLS handshake that has no error line."""
 
-from __future__ import annotations
-
 from gd2raft.core.monitoring.reachability import TLS_REFUSALS
 from gd2raft.gluster.tls_refusals import refusals
 

@@ -1,7 +1,5 @@
 """glusterd's files are kept without touching those of a real glusterd."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Each limit on reading a heal index, with a brick directory that exceeds it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import struct

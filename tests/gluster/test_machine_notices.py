@@ -1,7 +1,5 @@
 """A peer's notices about its own machine: unusable certificates and full disks."""
 
-from __future__ import annotations
-
 import datetime
 from pathlib import Path
 

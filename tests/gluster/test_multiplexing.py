@@ -1,7 +1,5 @@
 """Which bricks may share a process, and which changes make a brick leave its process."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core import model

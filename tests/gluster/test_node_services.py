@@ -1,7 +1,5 @@
 """Peer-wide services: which should run, and when a running one must be replaced."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

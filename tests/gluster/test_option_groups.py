@@ -1,7 +1,5 @@
 """Option groups that administrators save as files in glusterd's directory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

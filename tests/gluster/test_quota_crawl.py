@@ -3,8 +3,6 @@
 A directory stands in for the mounted brick.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import threading

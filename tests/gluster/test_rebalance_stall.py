@@ -1,7 +1,5 @@
 """A rebalance process counts as stalled only if it logs no progress, and is idle or loops."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 

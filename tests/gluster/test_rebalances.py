@@ -1,7 +1,5 @@
 """This peer's part of a job: the desired process, its result, and what survives crashes."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """The step that refuses to take a brick out of its set, from the marks on the disks to its advice."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """Server quorum stops and starts bricks at the right time. The clock is virtual."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable

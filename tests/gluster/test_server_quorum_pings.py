@@ -1,7 +1,5 @@
 """Server quorum pings other peers sparingly."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

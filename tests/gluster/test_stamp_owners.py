@@ -1,7 +1,5 @@
 """The gate reads whose directory a brick has, and which bricks that directory knows of."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import uuid

@@ -1,7 +1,5 @@
 """A heal index that cannot be read never counts as an empty one."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import itertools

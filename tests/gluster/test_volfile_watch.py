@@ -1,7 +1,5 @@
 """A volfile request returns at once, waits for a change, or is refused with a reason."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import sys

@@ -1,7 +1,5 @@
 """The description for gd2volgen uses the peers' current names, and can be decoded and rendered."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from pool_kit import Pool, peer_id

@@ -3,8 +3,6 @@
 Only the bricks' processes are replaced. Bricks and peers are named by their numbers, from 1.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import struct

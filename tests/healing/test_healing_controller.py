@@ -1,7 +1,5 @@
 """When the controller starts passes. The clock is simulated, and nothing ever heals by itself."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from pathlib import Path

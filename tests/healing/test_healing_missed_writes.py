@@ -1,7 +1,5 @@
 """A returning replica is accused of the writes that it has missed, and of no others."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

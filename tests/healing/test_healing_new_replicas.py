@@ -1,7 +1,5 @@
 """An empty replica loses its protective mark only if no other replica could take it for a source."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

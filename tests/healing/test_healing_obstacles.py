@@ -1,7 +1,5 @@
 """The daemon removes what blocks self-heal, but no data and no mark that a heal still needs."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

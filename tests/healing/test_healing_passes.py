@@ -1,7 +1,5 @@
 """A self-heal daemon that hangs is restarted."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import socket

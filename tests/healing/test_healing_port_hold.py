@@ -1,7 +1,5 @@
 """The hold on a replica's port ends although the survey of its writes never does."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Runs pytest on a small project, in a fork of a process that has already imported it."""
 
-from __future__ import annotations
-
 import multiprocessing.forkserver
 import os
 import subprocess

@@ -3,8 +3,6 @@
 The processes are fakes with the names and arguments of the real ones.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

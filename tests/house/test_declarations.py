@@ -1,7 +1,5 @@
 """Every route declares whether it changes anything, and every free text what it can reach."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from unittest.mock import MagicMock

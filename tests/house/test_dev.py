@@ -1,7 +1,5 @@
 """`./dev` as a user runs it: it starts with nothing installed, is documented, and locks its setup."""
 
-from __future__ import annotations
-
 import importlib.machinery
 import importlib.metadata
 import importlib.util

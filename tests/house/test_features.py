@@ -1,7 +1,5 @@
 """A feature lives in its own directory, and the rest of the daemon does not know it by name."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -2,8 +2,6 @@
 code.
 """
 
-from __future__ import annotations
-
 import ast
 import graphlib
 import importlib

@@ -1,7 +1,5 @@
 """The daemon loads only what it uses, because every import costs each peer memory and startup time."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

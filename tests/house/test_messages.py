@@ -1,7 +1,5 @@
 """Rewording a message must not change behaviour, so code branches on codes and fields instead."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

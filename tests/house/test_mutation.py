@@ -1,7 +1,5 @@
 """The mutation command finds the changed lines, and its faults change what a function does."""
 
-from __future__ import annotations
-
 import runpy
 import subprocess
 from pathlib import Path

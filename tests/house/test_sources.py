@@ -1,7 +1,5 @@
 """Rules for source files that no other tool checks, such as their docstrings and lengths."""
 
-from __future__ import annotations
-
 import ast
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Supervised work is restarted, logged and reported when it fails."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Checks which tests a run selects, skips and repeats, on a small project with our conftest.py."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -3,8 +3,6 @@
 The connection is a fake. `bench peers` and tests/e2e use real ones.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from types import SimpleNamespace

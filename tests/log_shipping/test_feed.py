@@ -1,7 +1,5 @@
 """The feed: what it sends to followers, and how it batches under load."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from typing import Any

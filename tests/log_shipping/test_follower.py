@@ -3,8 +3,6 @@
 The connections are fakes that send nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Raft messages go to a peer's known address, or back over the connection that they came from."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from typing import Any

@@ -3,8 +3,6 @@
 It replaces only the lowest layers: the connection to a brick, libgfapi and the local disk.
 """
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import errno

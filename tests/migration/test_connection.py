@@ -1,7 +1,5 @@
 """A request that a brick may still grant never outlasts the move that has made it."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

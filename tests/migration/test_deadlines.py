@@ -1,7 +1,5 @@
 """The kernel kills a worker if any of its threads hangs."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

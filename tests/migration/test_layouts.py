@@ -1,7 +1,5 @@
 """The ranges that the preparation chooses. A system test compares them with a real client's."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """One file moves between sets in memory, while faults and clients come between its steps."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import itertools

@@ -1,7 +1,5 @@
 """The mover trusts a file only if every brick of its set shows the same one."""
 
-from __future__ import annotations
-
 import contextlib
 import stat
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The mover decides which files move in which pass, and never leaves one behind without saying so."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import stat

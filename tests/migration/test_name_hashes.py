@@ -1,7 +1,5 @@
 """Our hash of names and paths, compared with that of the installed GlusterFS."""
 
-from __future__ import annotations
-
 import ctypes
 import random
 import struct

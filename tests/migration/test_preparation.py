@@ -1,7 +1,5 @@
 """Which layouts the preparation writes on sets in memory, and how long it holds their locks."""
 
-from __future__ import annotations
-
 import errno
 import functools
 import stat

@@ -1,7 +1,5 @@
 """A shrink counts what our mover cannot see or move, so that GlusterFS's process takes it."""
 
-from __future__ import annotations
-
 import os
 import stat
 import struct

@@ -1,7 +1,5 @@
 """The worker's graphs have the options on which a move relies, whatever the clients have."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """List the changed lines that no fast test executes, and the planted faults that none notices."""
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import subprocess

@@ -1,7 +1,5 @@
 """Finds the lines of the product that have changed since a commit."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

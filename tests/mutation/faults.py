@@ -1,7 +1,5 @@
 """Lists the one-line faults that can be planted in a module, and plants one in this process."""
 
-from __future__ import annotations
-
 import ast
 import copy
 import gc

@@ -1,7 +1,5 @@
 """Runs the fast tests in forks of this process, to measure their coverage or to judge a fault."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

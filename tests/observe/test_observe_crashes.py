@@ -1,7 +1,5 @@
 """Crashes are counted until a whole day has none, and only deliberate kills are tolerated."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import cast

@@ -4,8 +4,6 @@ lost.
 This also holds across leader changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

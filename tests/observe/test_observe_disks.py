@@ -1,7 +1,5 @@
 """What a peer observes on its bricks' disks."""
 
-from __future__ import annotations
-
 import os
 import struct
 import time

@@ -1,7 +1,5 @@
 """The sample of a brick's links, on plain directories that are laid out as bricks."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import threading

@@ -1,7 +1,5 @@
 """The metrics of RPC traffic and of the process are valid, and keep their released names."""
 
-from __future__ import annotations
-
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 

@@ -1,7 +1,5 @@
 """A former leader's record that a peer is offline is committed after that peer has returned."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

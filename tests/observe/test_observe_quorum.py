@@ -1,7 +1,5 @@
 """A voter has seen no quorum since second 100. Either the pool lost it or the voter was cut off."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.core.events import Event, Listed, Place

@@ -1,7 +1,5 @@
 """GlusterFS's reports are combined, and neither displace nor delay the pool's own events."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

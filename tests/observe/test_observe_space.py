@@ -1,7 +1,5 @@
 """The bricks of one file system share the call that checks their space after a write."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from pathlib import Path

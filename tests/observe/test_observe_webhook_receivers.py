@@ -1,7 +1,5 @@
 """Receivers that reject events, are self-signed or are behind a proxy, and imported webhooks."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

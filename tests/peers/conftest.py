@@ -1,7 +1,5 @@
 """The fixture of the tests that run several peers in one process."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

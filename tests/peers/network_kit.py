@@ -4,8 +4,6 @@ The daemons use their real servers, TLS and handshakes. A socket pair delivers d
 returns, so the clock can jump whenever no socket is readable. No packet leaves the process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

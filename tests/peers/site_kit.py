@@ -5,8 +5,6 @@ virtual (see network_kit.py), which makes a wait for a lease or an election near
 files keep only what was synced when its power is cut.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars

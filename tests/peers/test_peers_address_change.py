@@ -3,8 +3,6 @@
 The tests use real addresses of this machine.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from typing import Any

@@ -3,8 +3,6 @@
 The pool is a fake, and core.membership makes the decisions.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

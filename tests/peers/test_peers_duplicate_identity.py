@@ -1,7 +1,5 @@
 """A peer that runs twice is detected from the hellos of its processes."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.log_shipping.raft_transport import DIAL_PAUSE_S

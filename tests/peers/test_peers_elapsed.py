@@ -1,7 +1,5 @@
 """A pause counts as elapsed time if any clock shows it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Only a refused connection shows that a daemon has exited."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 

@@ -1,7 +1,5 @@
 """The leader's notices about other peers: what answers at a missing peer's address, and lost logs."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Which daemons a probe finds, and which invitations and dismissals a daemon accepts."""
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from typing import Any

@@ -1,7 +1,5 @@
 """A peer knows who is online only from a current report that comes from a leader."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """The list of pool members follows the changes in the state."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

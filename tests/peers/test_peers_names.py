@@ -1,7 +1,5 @@
 """Name lookups have a timeout, and successful results are cached."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from unittest.mock import Mock

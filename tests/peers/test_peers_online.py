@@ -1,7 +1,5 @@
 """Which peers count as online: the source of that information, its expiry and its logging."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """A late ping opens a new connection only if the shared one has fallen silent."""
 
-from __future__ import annotations
-
 import asyncio
 from unittest.mock import AsyncMock, Mock
 

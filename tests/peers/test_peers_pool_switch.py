@@ -1,7 +1,5 @@
 """A peer is in exactly one pool at every moment, and never returns to one with an empty log."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -1,7 +1,5 @@
 """After a recovery on a stopped daemon, the peers of the old pool rejoin, stop or leave."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """A peer that returns from the past is detected, and gives up no change unless it is told to."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 

@@ -1,7 +1,5 @@
 """The learner of a pool of two confirms only what a power cut would leave, on a real store."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

@@ -1,7 +1,5 @@
 """Server quorum between real daemons follows the network and the machines, and not the leader."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable

@@ -1,7 +1,5 @@
 """Identifying other services on gd2raft's ports, and warning about exposed secrets."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """A connection counts as a member's only if the state knows the key that it presents."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """What a pool of two stores twice, and when a survivor may continue as the only voter."""
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec

@@ -1,7 +1,5 @@
 """Which machines get the pool's keys for a join token or for a takeover token."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

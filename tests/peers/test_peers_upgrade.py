@@ -1,7 +1,5 @@
 """When the leader raises the pool's feature level, and which daemons are too old for a pool."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

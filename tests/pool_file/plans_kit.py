@@ -1,7 +1,5 @@
 """Plans a pool file against a pool in memory."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The check schedule in a pool file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Pool files are read, compared with the state and turned into the right commands."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Snapshot settings and schedules in a pool file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

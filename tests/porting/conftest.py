@@ -1,7 +1,5 @@
 """Installs the example package into a temporary directory, as a user's pip would."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -4,8 +4,6 @@ A block is marked `<!-- file: PATH -->` for a whole file, or `<!-- file: PATH: N
 some top-level definitions. The name `imports` stands for the file's imports from gd2raft.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Helpers for the tests of the example package."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Every field of `Feature` works for a package that the daemon knows nothing about."""
 
-from __future__ import annotations
-
 import errno
 import os
 import struct

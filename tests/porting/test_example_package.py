@@ -1,7 +1,5 @@
 """The example package of the porting guide, installed beside real daemons."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import os

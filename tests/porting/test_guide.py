@@ -1,7 +1,5 @@
 """The porting guide matches the code and shows the whole example."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Mistakes that are easy to make in a feature are found when the daemon starts."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """Drives and inspects supervised bricks."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

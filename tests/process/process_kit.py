@@ -1,7 +1,5 @@
 """Shared setup of the process tests: our sunrpc server for real bricks, and volfiles to serve."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

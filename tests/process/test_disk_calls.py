@@ -1,7 +1,5 @@
 """A place that hangs uses only its own threads."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Iterator

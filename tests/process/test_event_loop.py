@@ -1,7 +1,5 @@
 """How the daemon's event loop differs from uvloop."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

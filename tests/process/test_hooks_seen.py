@@ -3,8 +3,6 @@
 Unchanged directories are not scanned.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -1,7 +1,5 @@
 """The advice for a missing program fits the operating system."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.features.georep import tools

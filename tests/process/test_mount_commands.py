@@ -1,7 +1,5 @@
 """Every mount of the daemon takes its command line from one module, which restricts it."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

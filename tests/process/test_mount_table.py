@@ -1,7 +1,5 @@
 """Mount points are found however their paths are spelled."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Processes outlive the daemon: which are adopted, which are left alone, and which may sign in."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """After any sequence of events, each desired brick runs exactly once and nothing else runs."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Resetting sockets through the kernel, in a network namespace of the test's own."""
 
-from __future__ import annotations
-
 import os
 import socket
 

@@ -1,7 +1,5 @@
 """Hook scripts as processes: which scripts run, in which order, and that none blocks the daemon."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

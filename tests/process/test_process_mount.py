@@ -1,7 +1,5 @@
 """When the daemon cannot mount a volume temporarily, it reports the root cause and a remedy."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

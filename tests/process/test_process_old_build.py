@@ -3,8 +3,6 @@
 The conda-forge build is one example.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select

@@ -1,7 +1,5 @@
 """Brick ports in a range that is just large enough."""
 
-from __future__ import annotations
-
 import pytest
 
 from gd2raft.process.ports import PortRange

@@ -1,7 +1,5 @@
 """Programs other than GlusterFS's own are started, adopted, restarted and stopped like services."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """The pure parts of the process supervisor: command lines, file names, backoff and log lines."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

@@ -1,7 +1,5 @@
 """Distinguishing a manual stop from a failure by the exit code, the SIGNOUT and the log."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The runner for short programs, on asyncio's event loop and on the daemon's."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import signal

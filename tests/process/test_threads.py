@@ -1,7 +1,5 @@
 """Threads are reused during a burst of calls, and end after it."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from concurrent.futures import Future

@@ -1,7 +1,5 @@
 """The offline commands: how they report a damaged log, and what needs a second confirmation."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Following the advice of the offline commands solves the problem."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -4,8 +4,6 @@ They print one line with the location, leave the directory unchanged, and work w
 enough space.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -5,8 +5,6 @@ A pool of three real daemons gets a volume of every kind, and with them what els
 its answers, its export and its peers' folders are kept.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import signal

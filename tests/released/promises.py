@@ -5,8 +5,6 @@ send each other: messages, requests of commands, arguments of steps.
 Each line is one promise. A release keeps its list; a later one may have more lines, none less.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -4,8 +4,6 @@ Each release has a directory beside this file. Its text files hold only the diff
 previous release: the lines that it adds, and, after a `-`, the lines that it no longer lists.
 """
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

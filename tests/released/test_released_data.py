@@ -1,7 +1,5 @@
 """What a release has stored opens whole, and what a newer one has stored is left alone."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

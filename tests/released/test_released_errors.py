@@ -1,7 +1,5 @@
 """Programs branch on the symbolic codes of errors, so no released code may disappear."""
 
-from __future__ import annotations
-
 import pytest
 from promises import error_codes
 from releases import ever_listed

@@ -1,7 +1,5 @@
 """A release stores only its difference from the previous one, and still yields its whole lists."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Every module that a release offered to extensions can still be imported under that path."""
 
-from __future__ import annotations
-
 import importlib
 import re
 import subprocess

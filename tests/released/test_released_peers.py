@@ -2,8 +2,6 @@
 today's ones send them is what they know.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator

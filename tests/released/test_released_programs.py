@@ -1,7 +1,5 @@
 """Programs that were written for a release go on with every later one."""
 
-from __future__ import annotations
-
 import importlib
 import re
 import tomllib

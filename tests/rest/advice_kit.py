@@ -3,8 +3,6 @@
 Events outside the state, such as a peer going down or a job ending, are methods of `Events`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Stands in for the peer that carries out checks and repairs, for tests of the REST API."""
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Servers for the REST tests, which are closed after each test."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

@@ -3,8 +3,6 @@
 Every request has a {} body, no Content-Type, and a token for one role, method and path.
 """
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

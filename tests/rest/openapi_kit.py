@@ -1,7 +1,5 @@
 """Checks replies against the OpenAPI document."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from rest_kit import HttpAnswer, Rest

@@ -4,8 +4,6 @@ There is no cluster. Steps do not run, there is one peer, and the test sets the 
 others.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import hashlib

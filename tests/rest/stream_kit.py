@@ -1,7 +1,5 @@
 """Reads a streamed reply of the REST API."""
 
-from __future__ import annotations
-
 import json
 import socket
 from typing import Any

@@ -16,8 +16,6 @@ The scenarios are the paragraphs of advice/*.txt. Each begins with a new pool, a
 `<on-n2>` the path of its brick of volume v, `<revision>` that of the volume.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re

@@ -1,7 +1,5 @@
 """Alerts over REST: the replies are as described, and URLs are for no one to read. Nothing is sent."""
 
-from __future__ import annotations
-
 import pytest
 from rest_kit import Rest
 from users_kit import added

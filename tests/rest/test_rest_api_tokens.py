@@ -1,7 +1,5 @@
 """API tokens: what they may do, and everything that revokes them."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

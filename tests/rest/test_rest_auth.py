@@ -1,7 +1,5 @@
 """Authentication: which tokens are accepted, and every kind of invalid token."""
 
-from __future__ import annotations
-
 import base64
 import json
 import time

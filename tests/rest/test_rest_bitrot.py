@@ -1,7 +1,5 @@
 """Bitrot over REST: replies match the description, scrub daemons are queried, bad requests fail."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

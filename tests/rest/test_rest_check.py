@@ -1,7 +1,5 @@
 """Checks over REST: the replies are as described, and bad requests are refused."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Devices over REST: replies, lookup by path and id, and placement previews."""
 
-from __future__ import annotations
-
 from typing import Any
 from urllib.parse import quote
 

@@ -1,7 +1,5 @@
 """GET /v1/events as a list and as a stream, and how a client resumes."""
 
-from __future__ import annotations
-
 import pytest
 from rest_kit import PEER, SECRET, Rest, make_token
 from stream_kit import Stream

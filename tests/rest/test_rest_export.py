@@ -1,7 +1,5 @@
 """GET /v1/cluster/export returns a file to authenticated clients, a few at a time."""
 
-from __future__ import annotations
-
 import pytest
 from rest_kit import Rest, make_token, read_all
 

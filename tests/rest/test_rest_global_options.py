@@ -1,7 +1,5 @@
 """The server accepts the requests of every `gd2` command, whatever the global options are."""
 
-from __future__ import annotations
-
 import io
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The responses to `gluster`: glusterd's dicts, built from REST replies over real plans."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The stock `gluster` gets glusterd's message from an error's fields, or from an older peer's text."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Headers on every reply, and request options: freshness, ETags, paging, idempotency and timeouts."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import uuid

@@ -1,7 +1,5 @@
 """GET /v1/health, and codes that are muted."""
 
-from __future__ import annotations
-
 from rest_kit import OTHER, PEER, Rest
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """heketi's endpoints: the rules of its protocol, and what its clients read."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

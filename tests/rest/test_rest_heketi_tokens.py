@@ -1,7 +1,5 @@
 """heketi's tokens: which are accepted. The clock is an argument."""
 
-from __future__ import annotations
-
 import hashlib
 from typing import Any
 

@@ -3,8 +3,6 @@
 Steps do not run in these tests.
 """
 
-from __future__ import annotations
-
 import uuid
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Malformed input gets a clear error or a closed connection, and the server keeps running."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

@@ -1,7 +1,5 @@
 """Growing and shrinking volumes over REST, and their jobs: replies and refusals."""
 
-from __future__ import annotations
-
 import threading
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Kept copies over REST: the replies are as described, and roles and bad requests are checked."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """/openapi.json is accurate: it lists every route, and real replies match it."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

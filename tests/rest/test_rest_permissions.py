@@ -1,7 +1,5 @@
 """What a viewer and a user of one volume may put into a request, and how they are refused."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Quota over REST: replies match the description, one peer reports usage, and bad requests fail."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

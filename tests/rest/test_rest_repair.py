@@ -1,7 +1,5 @@
 """Repairing and inspecting volumes over REST: replies, which peers are queried, and bad requests."""
 
-from __future__ import annotations
-
 import pytest
 from rest_kit import OTHER, PEER, Rest
 from volumes_kit import V1, bricks_of, code_of, good, started

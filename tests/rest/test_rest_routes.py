@@ -1,7 +1,5 @@
 """The shapes and statuses of GlusterD2, over a real socket."""
 
-from __future__ import annotations
-
 import msgspec
 from rest_kit import OTHER, PEER, Rest
 

@@ -1,7 +1,5 @@
 """Scrapes are current although their text is cached, and they obey the options of the pool."""
 
-from __future__ import annotations
-
 import socket
 
 from rest_kit import HttpAnswer, Rest, read_answer

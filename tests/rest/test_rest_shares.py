@@ -1,7 +1,5 @@
 """SMB shares over REST: the replies are as described, and only administrators change anything."""
 
-from __future__ import annotations
-
 import pytest
 from rest_kit import Rest
 from users_kit import added

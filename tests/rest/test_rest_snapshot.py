@@ -1,7 +1,5 @@
 """Snapshots over REST: the replies are as described, and have GlusterD2's fields."""
 
-from __future__ import annotations
-
 import pytest
 from rest_kit import PEER, Rest
 from volumes_kit import V1, bricks_of, code_of, good, started

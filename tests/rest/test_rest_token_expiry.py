@@ -1,7 +1,5 @@
 """Health warns before an API token expires."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

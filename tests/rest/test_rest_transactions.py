@@ -1,7 +1,5 @@
 """Transactions over REST: what is shown, and what resume and abort change."""
 
-from __future__ import annotations
-
 import msgspec
 from rest_kit import OTHER, PEER, Rest
 

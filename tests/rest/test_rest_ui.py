@@ -1,7 +1,5 @@
 """The dashboard: who gets a session, what a session permits, and what a browser may do."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

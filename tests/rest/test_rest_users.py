@@ -1,7 +1,5 @@
 """Users with roles: their permissions and their secrets."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

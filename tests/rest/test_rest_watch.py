@@ -1,7 +1,5 @@
 """GET /v1/watch streams changes as they happen, without secrets, until it is closed."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

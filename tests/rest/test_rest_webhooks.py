@@ -1,7 +1,5 @@
 """The test event for a webhook, sent to a real HTTPS receiver."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from aiohttp import web

@@ -1,7 +1,5 @@
 """Limits on what a client without a token can cost, and requests of other people's software."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import re

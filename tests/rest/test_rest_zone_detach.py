@@ -1,7 +1,5 @@
 """A zone leaves whole or not at all, with its voters last and one rotation of the secret."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Creates users, and sends requests in their names."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

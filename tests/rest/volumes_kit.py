@@ -1,7 +1,5 @@
 """A started volume, and checks of replies, for tests of the REST API."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from openapi_kit import check, document_of

@@ -1,7 +1,5 @@
 """Builds the C code with gcc's sanitizers, once for all workers, and wraps its programs."""
 
-from __future__ import annotations
-
 import fcntl
 import select
 import struct

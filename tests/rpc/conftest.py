@@ -1,7 +1,5 @@
 """Fixtures for the C tests: one build per run and one long-lived process per module."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -2,8 +2,6 @@
 misbehave.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import struct

@@ -1,7 +1,5 @@
 """The C client against a real daemon: identify it, fetch a volfile and watch for changes."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import subprocess

@@ -3,8 +3,6 @@
 GD2_FUZZ_EXAMPLES multiplies the number of examples.
 """
 
-from __future__ import annotations
-
 import os
 from typing import Any
 
@@ -96,7 +94,7 @@ def python_again(name: str, data: bytes) -> bytes | None:
         message = msgspec.convert(
             cbor.loads(data, depth_max=32), STRUCTS[name], builtin_types=cbor.SUPPORTED
         )
-    except (FrameError, ValueError):  # msgspec's errors are ValueErrors
+    except FrameError, ValueError:  # msgspec's errors are ValueErrors
         return None
     return cbor.dumps(msgspec.to_builtins(message, builtin_types=cbor.SUPPORTED))
 

@@ -1,7 +1,5 @@
 """Every kind of field round trips through generated C, including kinds that no message uses yet."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from typing import Annotated, Any

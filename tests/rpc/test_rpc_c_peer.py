@@ -1,7 +1,5 @@
 """The C server answers our Python client, and the C client accepts only valid responses."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Calls and notifications between two real endpoints on loopback."""
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec

@@ -1,7 +1,5 @@
 """The generated code is current, matches the messages, and rejects incompatible changes."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The handshake without I/O: which peers are admitted, and what each side learns."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A held connection counts while the other kernel answers, and for no longer."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

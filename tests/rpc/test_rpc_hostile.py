@@ -1,7 +1,5 @@
 """Bad input on a live port, from outsiders and from authenticated peers that misbehave."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

@@ -1,7 +1,5 @@
 """The test of a link tells its faults apart, on real connections over the loopback device."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

@@ -1,7 +1,5 @@
 """The connection pool: shared connections, single dials, idle expiry and backoff for dead peers."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Declaring RPC methods, without I/O."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """The kernel's probes count only round trips, on real TCP connections over the loopback device."""
 
-from __future__ import annotations
-
 import math
 import socket
 import time

@@ -4,8 +4,6 @@ Peers are identified by their keys, proofs cannot be relayed, and failed handsha
 slots.
 """
 
-from __future__ import annotations
-
 import gc
 import ssl
 from collections.abc import Callable

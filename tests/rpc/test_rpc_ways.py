@@ -1,7 +1,5 @@
 """A peer with several addresses is reachable as long as one of them works."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Frames and CBOR encoding, without I/O."""
 
-from __future__ import annotations
-
 import struct
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A directory for bricks, and one daemon's steps on it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

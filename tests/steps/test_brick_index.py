@@ -1,7 +1,5 @@
 """A peer with many bricks neither lists nor examines all of them for a new one."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from unittest.mock import Mock

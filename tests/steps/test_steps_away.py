@@ -1,7 +1,5 @@
 """An undo stays pending while the brick's disk is missing, and runs when the disk returns."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import uuid

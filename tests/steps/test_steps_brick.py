@@ -1,7 +1,5 @@
 """brick.prepare and brick.check on real directories, and an undo that restores everything."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """A directory is adopted or inherited only if its stamp proves it to be the current brick."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """brick.prepare on unsuitable real directories. Each refusal names the cause and leaves no trace."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

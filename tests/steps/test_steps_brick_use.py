@@ -1,7 +1,5 @@
 """brick.prepare refuses a directory in use, even with force. It names the user and changes nothing."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

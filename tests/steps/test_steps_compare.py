@@ -1,7 +1,5 @@
 """brick.compare on real directories, with pages so small that every comparison needs several."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

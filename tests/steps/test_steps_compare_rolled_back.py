@@ -1,7 +1,5 @@
 """The comparison that lets a rolled-back brick start accepts only what self-heal will repair."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import struct

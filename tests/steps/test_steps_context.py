@@ -1,7 +1,5 @@
 """The context that the daemon gives a step."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from unittest import mock

@@ -3,8 +3,6 @@
 The real LVM runs in tests/e2e/lvm_in_guest.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """add-brick marks the directories of a volume that gets its second set."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

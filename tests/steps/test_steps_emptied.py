@@ -3,8 +3,6 @@
 A directory with the attributes that a client reports stands in for the mount.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """The steps of add-brick and remove-brick that mark new copies and search for remaining files."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import struct

@@ -3,8 +3,6 @@
 A directory stands in for the volume.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -4,8 +4,6 @@ Directories are exchanged for real. Logical volumes and mounts need root and a k
 device-mapper, so a model takes their place.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Shared helpers for the tests of the etcd store: an open store, a commit and a deadline."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import uuid

@@ -3,8 +3,6 @@
 A cluster has one or three members, each on its own machine or loopback address.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import http.client

@@ -1,7 +1,5 @@
 """The planted bugs that the simulation must find."""
 
-from __future__ import annotations
-
 FOUND = (
     "acknowledge_before_fsync",
     "vote_twice",

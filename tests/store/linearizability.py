@@ -10,8 +10,6 @@ with an unknown outcome may take effect at any time after its invocation, or nev
 not depend on stores, clocks or networks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 

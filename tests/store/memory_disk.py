@@ -6,8 +6,6 @@ part may be zeros, because a disk can reorder writes. The pages of a failed flus
 in Linux's cache, but no later flush writes them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import random

@@ -1,7 +1,5 @@
 """Bugs to plant in the store, one at a time. The simulator must find each of them."""
 
-from __future__ import annotations
-
 import inspect
 import textwrap
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """A test pool with real files and an in-memory network, which uses calls in place of sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from pathlib import Path

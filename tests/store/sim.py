@@ -10,8 +10,6 @@ clients' history. A violation raises AssertionError. `python -m tests.store.sim 
 run with a trace.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import sys

@@ -5,8 +5,6 @@ This module gives them what a Member would: a fixed list of members, connections
 network, a clock, and an upstream to follow.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

@@ -5,8 +5,6 @@ majority with working disks must commit a write during each fault.
 `python -m tests.store.simdisks SEED` replays a run with a trace.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import sys

@@ -3,8 +3,6 @@
 They act on a World.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

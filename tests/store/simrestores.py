@@ -12,8 +12,6 @@ so this variant checks other promises than sim.py:
 `python -m tests.store.simrestores SEED [PEERS]` replays a run with a trace.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import shutil

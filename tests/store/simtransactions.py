@@ -11,8 +11,6 @@ tests.store.simtransactions SEED` replays a run with a trace.
 The engine gets its clock and its ids from modules. The simulation replaces both.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -234,7 +232,7 @@ class Engine:
                     begun=call.undo,
                 )
             )
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             return StepOutcome(problem=problem)
         assert isinstance(outcome, StepOutcome)
         return outcome

@@ -1,7 +1,5 @@
 """The simulator's environment for sim.py: a virtual clock, machines, a network and their faults."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Coroutine, Sequence

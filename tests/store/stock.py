@@ -4,8 +4,6 @@ Importing our kernel replaces the library's clock and journal. This module resto
 duration of a test.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any

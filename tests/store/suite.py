@@ -3,8 +3,6 @@
 The suite runs against every implementation.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tracking which keys have changed since the last query."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

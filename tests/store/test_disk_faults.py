@@ -1,7 +1,5 @@
 """Simulated pools with the default timeouts on disks that are slow, hang, or fail a flush."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

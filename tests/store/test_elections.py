@@ -3,8 +3,6 @@
 The tests run bare Raft cores with delayed messages on a virtual clock.
 """
 
-from __future__ import annotations
-
 import heapq
 import random
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The store on an etcd with default settings: compaction, the transaction limit and the gateway."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterator

@@ -6,8 +6,6 @@ injects a few faults in a few seconds. test_etcd_store.py and test_etcd_members.
 tests of single faults.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

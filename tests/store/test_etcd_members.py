@@ -1,7 +1,5 @@
 """The store on a three-member etcd whose members fail: failover, loss of quorum and compaction."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 The tests are in one file because they share one etcd.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """The store on an etcd that requires client certificates."""
 
-from __future__ import annotations
-
 import ssl
 import subprocess
 from pathlib import Path

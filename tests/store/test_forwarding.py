@@ -1,7 +1,5 @@
 """A forwarded commit keeps its caller's deadline, however long it is in transit."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

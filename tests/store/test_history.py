@@ -1,7 +1,5 @@
 """Comparing two histories, keeping timelines through compaction, and adopting another state."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

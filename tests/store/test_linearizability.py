@@ -1,7 +1,5 @@
 """The linearizability checker rejects bad histories, accepts good ones and matches brute force."""
 
-from __future__ import annotations
-
 import itertools
 import random
 

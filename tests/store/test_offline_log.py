@@ -1,7 +1,5 @@
 """Offline access to a log directory: all entries apply, and an existing log is never overwritten."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

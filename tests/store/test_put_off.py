@@ -1,7 +1,5 @@
 """Deferred writes of a learner's log: which writes are delayed, and for how long."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Awaitable, Callable

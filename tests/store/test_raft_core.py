@@ -4,8 +4,6 @@ Late, duplicated or false messages must do no harm. docs/design/consensus.md lis
 to the defects (D1, D2, ...).
 """
 
-from __future__ import annotations
-
 import math
 import random
 from typing import Any

@@ -1,7 +1,5 @@
 """Operator scenarios on peers with real files and an in-memory network."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -3,8 +3,6 @@
 The simulator replaces this class, so none of its tests would notice a missing sync.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

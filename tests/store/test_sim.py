@@ -3,8 +3,6 @@
 `python -m tests.store.sim SEED PEERS` replays one with a trace.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 

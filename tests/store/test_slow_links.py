@@ -1,7 +1,5 @@
 """A leader repeats a large message only once it is known to be lost."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

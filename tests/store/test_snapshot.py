@@ -1,7 +1,5 @@
 """The log snapshot format: round trips, damaged files, and files from other releases."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import cbor2

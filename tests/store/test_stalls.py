@@ -1,7 +1,5 @@
 """Simulated voters keep their leader through a stall that they share, and only through that."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

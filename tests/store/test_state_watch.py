@@ -3,8 +3,6 @@
 That holds whatever the callback does with the change.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

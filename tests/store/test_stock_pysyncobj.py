@@ -6,8 +6,6 @@ of these tests fails after an upgrade, the library has fixed the defect and our 
 removed.
 """
 
-from __future__ import annotations
-
 import mmap
 import os
 import pickle

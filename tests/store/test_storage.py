@@ -1,7 +1,5 @@
 """When the Raft log counts as durable, and which pairs of a log and a log snapshot may be opened."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """Runs the `Store` suite against every implementation."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 from functools import partial

@@ -1,7 +1,5 @@
 """The write-ahead log: after any damage it is either read as a valid log or clearly refused."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Sequence

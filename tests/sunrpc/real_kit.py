@@ -4,8 +4,6 @@ Each rig has its own 127.12.x.y address, because GlusterFS clients look up brick
 24007.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

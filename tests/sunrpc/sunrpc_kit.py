@@ -1,7 +1,5 @@
 """Shared helpers of the sunrpc tests: a fake backend, a raw ONC RPC client and a recording log."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import struct
@@ -146,7 +144,7 @@ class Client:
     async def closed_by_server(self) -> bool:
         try:
             await self.record()
-        except (EOFError, ConnectionError):
+        except EOFError, ConnectionError:
             return True
         return False
 

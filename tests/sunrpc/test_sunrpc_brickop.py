@@ -1,7 +1,5 @@
 """Brick operations against a fake process: what is sent, and that no process can block the caller."""
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """XDR, records, dict_t and message headers: what they encode, and that bad input raises cleanly."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 

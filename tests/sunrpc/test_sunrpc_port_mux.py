@@ -1,7 +1,5 @@
 """One port for HTTP and ONC RPC: protocol detection, and a mux that hands over sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

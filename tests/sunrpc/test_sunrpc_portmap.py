@@ -1,7 +1,5 @@
 """Asking a daemon for the port of a brick, as GlusterFS's clients do."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -2,8 +2,6 @@
 kill, restart.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

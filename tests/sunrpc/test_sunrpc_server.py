@@ -1,7 +1,5 @@
 """The server as a client sees it: captured bytes, RPC errors, limits, deadlines and refresh."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import random

@@ -1,7 +1,5 @@
 """Uses the systemd machine of tests/deploy."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A cluster of real glusterds for tests of the takeover."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

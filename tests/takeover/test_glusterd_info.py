@@ -1,7 +1,5 @@
 """glusterd.info names this peer, unless a glusterd still needs the file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Obstacles to a takeover, and the settings that are taken over from glusterd.vol."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The daemon does not start a new pool on a machine that glusterd manages."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """When a daemon guards its server against glusterd, and what is left of the guard at each step."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import gc

@@ -1,7 +1,5 @@
 """The guard against glusterd names only commands and files that exist on the server."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A real glusterd with brick multiplexing is taken over and returns, and its processes stay."""
 
-from __future__ import annotations
-
 import xml.etree.ElementTree as ET
 from pathlib import Path
 

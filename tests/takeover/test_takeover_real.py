@@ -1,7 +1,5 @@
 """Real glusterd peers migrate to gd2raft and back, while clients continuously write and verify."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

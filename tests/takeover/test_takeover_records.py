@@ -1,7 +1,5 @@
 """The directory of a real glusterd 10.3 (glusterd/, peer1 of three) becomes gd2raft's state."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """When glusterd counts as stopped."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -2,8 +2,6 @@
 does the same with the real glusterd.
 """
 
-from __future__ import annotations
-
 import shutil
 import uuid
 from pathlib import Path

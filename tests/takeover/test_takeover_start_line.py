@@ -1,7 +1,5 @@
 """A daemon that is started manually after a takeover gets the configuration that `run` had."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 from pathlib import Path

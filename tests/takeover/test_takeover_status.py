@@ -1,7 +1,5 @@
 """The status of a peer that has a glusterd.info but was never taken over, and what `finish` keeps."""
 
-from __future__ import annotations
-
 import fcntl
 import tarfile
 from pathlib import Path

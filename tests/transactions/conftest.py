@@ -1,7 +1,5 @@
 """Lets the tests in this directory import its helpers."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A command without an example fails test_interrupted.py. Add a line to EXAMPLES w
 command.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Callable
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The requests with which examples.py sets up and exercises geo-replication."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from gd2raft.core import model

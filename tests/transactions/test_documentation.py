@@ -1,7 +1,5 @@
 """docs/design/transactions.md matches the code."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A pool in memory uses all features. After each row of CHANGES, neither a record 
 may name something that is gone, and the pool's own description must leave nothing to do.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ later. A peer dies before, during or after a step. A step fails half done. An ad
 world.py defines the possible faults.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 

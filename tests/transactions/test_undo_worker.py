@@ -1,7 +1,5 @@
 """A peer that was offline undoes the leftovers of aborted transactions and deletes old notes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

@@ -5,8 +5,6 @@ no fault. The explorer in test_interrupted.py tries all choices, one or two at a
 leaders follow the real rules: TransactionMachine decides, and core.phases.fence guards every step.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any

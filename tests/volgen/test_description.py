@@ -1,7 +1,5 @@
 """Invalid descriptions are refused with a reason, and valid ones render into consistent graphs."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 The same commands must give the same refusals, options, quota version and volfiles.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import sys

@@ -3,8 +3,6 @@
 `./dev bench volfiles --debian 13` makes the full comparison.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

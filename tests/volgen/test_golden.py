@@ -2,8 +2,6 @@
 (measured_effects.json).
 """
 
-from __future__ import annotations
-
 import functools
 import json
 from pathlib import Path

@@ -4,8 +4,6 @@ The volume is built by our own commands and not from a description. That also te
 numbers, decommissioned bricks and stored options that the commands produce.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

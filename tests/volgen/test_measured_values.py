@@ -3,8 +3,6 @@
 measured_values.json records the results of setting them on a replicate volume or on `all`.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

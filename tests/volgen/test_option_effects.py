@@ -1,7 +1,5 @@
 """Every option either takes effect, or the answer to setting it says that it does not."""
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The option table: names, accepted values and refusals."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

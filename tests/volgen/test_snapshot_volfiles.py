@@ -1,7 +1,5 @@
 """The volfiles of a snapshot equal those that glusterd 10.3 wrote, which are in snapshot/."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Helpers for the volfile tests: base descriptions, a volfile parser and a comparison."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple

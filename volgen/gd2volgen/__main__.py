@@ -7,8 +7,6 @@ The exit code is 0 on success, 2 if the input was refused and nothing was writte
 disk error.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Sequence

@@ -4,8 +4,6 @@
 inputs. This module never chooses them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated, Literal
 

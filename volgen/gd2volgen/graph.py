@@ -6,8 +6,6 @@ evaluated once per description, and each block only fills in the templates. This
 know the syntax of a volfile, and must not name an option that a table could hold.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple

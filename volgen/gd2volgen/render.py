@@ -4,8 +4,6 @@ The output depends only on the description and the tables. Options are sorted, s
 description always gives the same bytes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache
 from importlib import resources

@@ -3,8 +3,6 @@
 graph.py interprets the tables.
 """
 
-from __future__ import annotations
-
 import tomllib
 from functools import cache
 from importlib import resources

@@ -1,7 +1,5 @@
 """Adds, removes and replaces bricks, and moves files between them."""
 
-from __future__ import annotations
-
 from bench.admin import placeholders
 from bench.admin.draws.dice import Dice, Draws, disk_of
 from bench.admin.events import Event, gd2

@@ -1,7 +1,5 @@
 """Arranges the draws in bursts, and adds overlaps, faults and global options."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator
 

@@ -1,7 +1,5 @@
 """Accounts for every command of `gd2`. A test fails for a new one until it is entered here."""
 
-from __future__ import annotations
-
 from bench.admin.draws import bricks, features, pool, second_site, servers, snapshots, volumes
 from bench.admin.draws.dice import Draw
 from gd2cli.tree import ALONE, TREE

@@ -1,7 +1,5 @@
 """The choices that all draws make, and the form of a draw."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Callable, Iterable

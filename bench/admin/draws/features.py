@@ -1,7 +1,5 @@
 """Uses the features of one volume: checks, quota, bitrot detection, TLS and diagnostics."""
 
-from __future__ import annotations
-
 from bench.admin.administrator import RESTORED
 from bench.admin.draws.dice import Dice, Draws, Unfit
 from bench.admin.events import Event, gd2

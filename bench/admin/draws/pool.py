@@ -1,7 +1,5 @@
 """Changes the settings, accounts and notifications of the whole pool."""
 
-from __future__ import annotations
-
 from bench.admin.draws.dice import Dice, Draws
 from bench.admin.events import Event, gd2
 from bench.admin.placeholders import API_TOKEN, RECEIVER

@@ -1,7 +1,5 @@
 """Replicates one volume at a time to the second site, each time to a new secondary."""
 
-from __future__ import annotations
-
 from bench.admin.draws.dice import Dice, Draws, Unfit
 from bench.admin.draws.volumes import SHARDS
 from bench.admin.events import SECOND_SITE, Event, gd2, server_name

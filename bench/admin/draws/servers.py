@@ -1,7 +1,5 @@
 """Adds, maintains, drains and detaches peers, and manages their devices."""
 
-from __future__ import annotations
-
 from bench.admin.draws.dice import Dice, Draws, Unfit
 from bench.admin.events import Event, gd2, server_index
 from bench.admin.placeholders import TOKEN

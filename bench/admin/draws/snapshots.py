@@ -1,7 +1,5 @@
 """Takes, serves, restores, clones and deletes snapshots."""
 
-from __future__ import annotations
-
 from bench.admin import placeholders
 from bench.admin.draws.dice import Dice, Draws, Unfit
 from bench.admin.events import Event, gd2

@@ -1,7 +1,5 @@
 """Creates, starts, stops, renames and deletes volumes, and changes their options."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from bench.admin import placeholders

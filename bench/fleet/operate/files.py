@@ -1,7 +1,5 @@
 """The files of one volume: a client that keeps writing them, and their comparison."""
 
-from __future__ import annotations
-
 import errno
 import itertools
 import random

@@ -1,7 +1,5 @@
 """The five jobs. Each starts and ends with a healthy pool, and raises NotDone if it misses its goal."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections import Counter

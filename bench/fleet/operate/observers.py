@@ -1,7 +1,5 @@
 """Watches from outside the daemons: the bricks' disks during a drain, and a person's inbox."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import threading

@@ -1,7 +1,5 @@
 """Builds the pool, runs the jobs in turn, and reports them."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Real daemons in four zones, each on a machine of its own with one loop device."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import time

@@ -1,7 +1,5 @@
 """What all applications share: the list of acknowledged commits, and the verdict."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import stat

@@ -1,7 +1,5 @@
 """git, whose commits consist of new names: links, renames and deleted lock files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from bench.integrity.applications.base import Application

@@ -1,7 +1,5 @@
 """PostgreSQL with its whole data directory on the volume, judged by `pg_amcheck`."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

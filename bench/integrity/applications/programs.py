@@ -3,8 +3,6 @@
 A child of the workload's own process would flush all its files, and block while a brick is down.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import subprocess

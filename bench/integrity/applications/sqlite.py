@@ -1,7 +1,5 @@
 """SQLite with two connections: one stays open, and the other is opened for each commit."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import sqlite3

@@ -3,8 +3,6 @@
 Usage: python -m bench.integrity.versus.attempt DIRECTORY DAEMON SEED FAULT TYPE...
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

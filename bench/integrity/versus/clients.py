@@ -4,8 +4,6 @@ They run outside the machines, so that what a client was promised survives its p
 other workloads, they need a process that starts no commands.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

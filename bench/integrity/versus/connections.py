@@ -1,7 +1,5 @@
 """Closes the connections of one of GlusterFS's services to the bricks, and leaves it running."""
 
-from __future__ import annotations
-
 import re
 
 from bench.rig.namespaces import Host

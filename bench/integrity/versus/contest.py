@@ -1,7 +1,5 @@
 """Clients that compete for one lock, and write synced lines to one file."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """A program that saves documents by renaming, and one that reads them through another mount."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import threading

@@ -1,7 +1,5 @@
 """The faults, which are the rows of the table. Nobody runs a command after a fault."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from typing import NamedTuple

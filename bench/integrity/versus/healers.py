@@ -3,8 +3,6 @@
 They keep running and answer their daemon, which would otherwise restart them or wait for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from bench.integrity.versus import connections

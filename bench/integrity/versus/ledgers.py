@@ -1,7 +1,5 @@
 """Files to which programs write numbered lines, and sync each one."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Watches the names on bricks, to know when they rest and what a power cut has undone."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The stored attempts, and the verdicts and tables that follow from them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Runs the attempts that the verdicts still need, stores them, and reports."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import itertools

@@ -1,7 +1,5 @@
 """One pool with a volume of each type, on which everything happens to all volumes at once."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import subprocess

@@ -1,7 +1,5 @@
 """Large files that must not keep any space: one that is sparse, and others that are deleted."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterable

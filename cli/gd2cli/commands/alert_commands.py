@@ -1,7 +1,5 @@
 """gd2 alert: manage who is notified of the pool's problems."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.commands.webhook_commands import read_line

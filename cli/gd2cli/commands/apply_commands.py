@@ -1,7 +1,5 @@
 """gd2 spec, diff and apply: describe a pool in one file, and make the pool match that file."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import time

@@ -1,7 +1,5 @@
 """gd2 volume bitrot: sign files and detect those that were corrupted on disk."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """gd2 volume add-brick, remove-brick and rebalance, and gd2 job, which tracks their progress."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection
 from typing import TYPE_CHECKING, Any

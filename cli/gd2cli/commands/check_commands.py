@@ -1,7 +1,5 @@
 """gd2 volume check and gd2 volume repair: compare the bricks of a volume, and repair them."""
 
-from __future__ import annotations
-
 import itertools
 import posixpath
 import sys

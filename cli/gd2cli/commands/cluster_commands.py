@@ -1,7 +1,5 @@
 """gd2 cluster status, voters and openapi: inspect the state store and set its voters."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.commands.peer_commands import online_cell

@@ -1,7 +1,5 @@
 """gd2 login and gd2 context: save a pool's address and credentials, and choose among pools."""
 
-from __future__ import annotations
-
 import getpass
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """gd2 csi serve. Its help must work without the libraries of the extra `csi`."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING

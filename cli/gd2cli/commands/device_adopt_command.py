@@ -1,7 +1,5 @@
 """gd2 device adopt, for a device whose disk has moved."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from gd2cli.commands.device_commands import WHICH, place_of

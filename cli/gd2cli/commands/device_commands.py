@@ -1,7 +1,5 @@
 """gd2 device: manage the disks and directories on which bricks are placed automatically."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.output.device_text import device_table, device_text, tags_text

@@ -1,7 +1,5 @@
 """gd2 volume diagnose: say what limits the speed of a volume, and what to do about it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.output.tables import Cell, Paint, size, table

@@ -1,7 +1,5 @@
 """gd2 peer disks: list the disks under the bricks, with their last SMART readings."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING, Any
 

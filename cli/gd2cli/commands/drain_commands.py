@@ -3,8 +3,6 @@
 The leader moves the bricks, so the wait can be interrupted and repeated at any time.
 """
 
-from __future__ import annotations
-
 import shlex
 import time
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """gd2 events: show what changed in the pool, when, and who changed it."""
 
-from __future__ import annotations
-
 import json
 import time
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """gd2 georep check and repair: compare a primary with its secondary, and remove the differences."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from gd2cli.commands import waiting

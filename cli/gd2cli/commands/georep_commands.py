@@ -1,7 +1,5 @@
 """gd2 georep: replicate a volume to a second site, and fail over to it."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

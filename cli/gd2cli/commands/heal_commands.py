@@ -1,7 +1,5 @@
 """gd2 volume heal: list pending heals, start self-heal and resolve split-brain."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -3,8 +3,6 @@
 The codes are stable, so scripts and runbooks may rely on them.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import TYPE_CHECKING, Any
 

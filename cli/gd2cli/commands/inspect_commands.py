@@ -1,7 +1,5 @@
 """Commands that inspect a volume's processes: profile, top, statedump, barrier, status details."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 

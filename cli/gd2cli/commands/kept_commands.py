@@ -1,7 +1,5 @@
 """gd2 volume kept: list, restore and purge the copies that repairs have kept."""
 
-from __future__ import annotations
-
 import posixpath
 import time
 from collections.abc import Sequence

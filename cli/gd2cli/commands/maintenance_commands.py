@@ -4,8 +4,6 @@ The daemons do all the work. These commands only send a request and watch, so th
 interrupted and repeated at any time.
 """
 
-from __future__ import annotations
-
 import shlex
 import sys
 import time

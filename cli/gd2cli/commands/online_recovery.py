@@ -1,7 +1,5 @@
 """The forms of `gd2 cluster recover` that talk to a running daemon: show, begin and keep."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from gd2cli.output.progress import progress

@@ -1,7 +1,5 @@
 """gd2 volume set, get, reset and group: manage the options of a volume or the pool (`all`)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 

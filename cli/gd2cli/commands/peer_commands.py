@@ -1,7 +1,5 @@
 """gd2 peer: add, remove, edit and list the peers of the pool."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ Scalars are kept as the text that the file contains, because YAML would turn `on
 `010` into 8. The daemon converts each value to the type that its key expects.
 """
 
-from __future__ import annotations
-
 import codecs
 import os
 import sys
@@ -173,7 +171,7 @@ class PoolFile:
             raise self._invalid(at, f"unknown tag {node.tag}", hint)
         try:
             return self._decode(self._read(str(self._directory / node.value))).strip()
-        except (Problem, ValueError):
+        except Problem, ValueError:
             hint = "check that it exists, is readable and contains UTF-8 text"
             raise self._invalid(at, f"cannot read {self._directory / node.value}", hint) from None
 

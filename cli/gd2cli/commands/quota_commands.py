@@ -1,7 +1,5 @@
 """gd2 volume quota and gd2 volume inode-quota: manage the limits of directories."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 

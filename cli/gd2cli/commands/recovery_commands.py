@@ -4,8 +4,6 @@
 the files of a stopped daemon, so they run the gd2raft program on this machine.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

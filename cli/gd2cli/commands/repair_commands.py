@@ -1,7 +1,5 @@
 """The commands of `gd2 volume` for a brick whose disk is faulty or has moved."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.commands.maintenance_commands import confirm_outage

@@ -1,7 +1,5 @@
 """gd2 share: serve directories of volumes over SMB."""
 
-from __future__ import annotations
-
 import getpass
 import sys
 from typing import TYPE_CHECKING, Any

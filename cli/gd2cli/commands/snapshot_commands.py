@@ -1,7 +1,5 @@
 """gd2 snapshot: take, serve, clone, restore and schedule volume snapshots."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.output import snapshot_text as text

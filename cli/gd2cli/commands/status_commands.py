@@ -1,7 +1,5 @@
 """gd2 status: the pool's health, peers, volumes, space and jobs on one screen."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 

@@ -4,8 +4,6 @@ A bundle is most needed when something is broken. A part that cannot be collecte
 listed in the archive and on stderr, and does not stop the command.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

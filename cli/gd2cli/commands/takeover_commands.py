@@ -3,8 +3,6 @@
 The gd2raft program on this machine does the work.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from gd2cli.commands.recovery_commands import CONFIG, become_daemon

@@ -1,7 +1,5 @@
 """Commands for TLS between clients and bricks, client certificates, and key rotation."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

@@ -1,7 +1,5 @@
 """gd2 token: manage the API tokens that programs such as curl and Prometheus send."""
 
-from __future__ import annotations
-
 import hashlib
 from typing import TYPE_CHECKING, Any
 

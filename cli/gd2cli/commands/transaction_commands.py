@@ -1,7 +1,5 @@
 """gd2 transaction: inspect and resolve commands that hang or could not be undone."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """gd2 cluster upgrade: show each peer's version, and hold or finish an upgrade."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.output.tables import Paint

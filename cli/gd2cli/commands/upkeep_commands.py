@@ -1,7 +1,5 @@
 """gd2 volume clear-locks and gd2 volume log rotate, with gluster's syntax."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.output.tables import Cell, Paint, table

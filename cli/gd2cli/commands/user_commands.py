@@ -1,7 +1,5 @@
 """gd2 user: manage who may use the REST API, gd2 and the dashboard, and with which role."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.output.tables import table

@@ -1,7 +1,5 @@
 """gd2 volume: create, start, stop, delete and inspect volumes. See option_commands for options."""
 
-from __future__ import annotations
-
 import sys
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -3,8 +3,6 @@
 The server computes the layout. This module only parses arguments and performs no I/O.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from gd2cli.sizes import parse_size

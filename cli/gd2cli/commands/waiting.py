@@ -3,8 +3,6 @@
 The work runs in the daemons and in GlusterFS, so interrupting the wait does not affect it.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Iterator, Mapping

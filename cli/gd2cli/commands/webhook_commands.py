@@ -1,7 +1,5 @@
 """gd2 webhook: manage the URLs that the pool's events are sent to."""
 
-from __future__ import annotations
-
 import sys
 from typing import TYPE_CHECKING
 

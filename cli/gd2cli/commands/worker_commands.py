@@ -1,7 +1,5 @@
 """gd2 worker: show what the daemons do in the background."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING, Any
 

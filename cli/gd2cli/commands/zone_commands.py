@@ -1,7 +1,5 @@
 """gd2 zone: show the groups of peers that can fail together."""
 
-from __future__ import annotations
-
 import sys
 from typing import TYPE_CHECKING, Any
 

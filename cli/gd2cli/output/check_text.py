@@ -1,7 +1,5 @@
 """Format the report of a check or a repair, whether of a volume or of a remote copy."""
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections.abc import Iterator

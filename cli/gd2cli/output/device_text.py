@@ -1,7 +1,5 @@
 """Format devices and brick placements for display. This module performs no I/O."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from gd2cli.output.tables import Cell, Paint, size, table

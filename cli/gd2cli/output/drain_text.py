@@ -1,7 +1,5 @@
 """The preview and the status of a drain, as text."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

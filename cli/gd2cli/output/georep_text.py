@@ -1,7 +1,5 @@
 """Formats geo-replication sessions and roles for people."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from gd2cli.output.check_text import report_text

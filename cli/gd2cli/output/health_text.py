@@ -1,7 +1,5 @@
 """Formats health findings as entries: a cause, its consequences, and what to do about it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from datetime import datetime

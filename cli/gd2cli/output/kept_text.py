@@ -1,7 +1,5 @@
 """Formats the copies that repairs have kept. This module performs no I/O."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from datetime import datetime

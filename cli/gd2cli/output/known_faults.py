@@ -4,8 +4,6 @@ A command prints a note when it exposes data to the fault. docs/operate/known-is
 every fault, and bench/integrity/limits.py defines the ones that the benchmark meets.
 """
 
-from __future__ import annotations
-
 PAGE = "/usr/share/doc/gd2raft/docs/operate/known-issues.md"
 _BY_TYPE = {
     "Replicate": ("Self-heal can bring back an old name of a hard-linked file.",),

@@ -1,7 +1,5 @@
 """Show on stderr that a command is still working: the elapsed time, or a progress bar."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys

@@ -1,7 +1,5 @@
 """Describes the progress of a brick that self-heal is filling."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from gd2cli.output.tables import size

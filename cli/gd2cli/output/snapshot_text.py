@@ -1,7 +1,5 @@
 """Format snapshots, their settings and their schedules. This module performs no I/O."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from gd2cli.output.tables import Cell, Paint, size, table

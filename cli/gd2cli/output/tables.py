@@ -3,8 +3,6 @@
 This module performs no I/O. The caller decides whether to use colour, and knows the terminal's width.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ Commands print whole lines and need not think about the width. A pipe or a file 
 unchanged, because its reader may search for a phrase or cut out a column.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys
@@ -23,7 +21,7 @@ def columns_of(stream: TextIO | None) -> int | None:
         return None
     try:
         return max(COLUMNS_MIN, os.get_terminal_size(stream.fileno()).columns or COLUMNS)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return COLUMNS
 
 

@@ -3,8 +3,6 @@
 This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from gd2cli.output.tables import Cell, Paint, counted, size, table

@@ -1,7 +1,5 @@
 """Makes text safe for a terminal and wraps it, so that a command in it can still be copied."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

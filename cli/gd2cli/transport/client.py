@@ -6,8 +6,6 @@ next endpoint does not. A hung daemon is skipped within seconds, while a daemon 
 long request is waited for. This module must not depend on commands or tables.
 """
 
-from __future__ import annotations
-
 import json
 import time
 import uuid
@@ -427,5 +425,5 @@ def read_json(body: bytes) -> tuple[str, Any, str]:
     try:
         text = body.decode()
         return text, json.loads(text), ""
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return "", None, "not with JSON"

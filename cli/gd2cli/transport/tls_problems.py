@@ -1,7 +1,5 @@
 """Explain why a daemon's certificate is not trusted, and how to fix each cause."""
 
-from __future__ import annotations
-
 import re
 import ssl
 import time

@@ -3,8 +3,6 @@
 The daemon presents the pool's CA certificate and authenticates it with the pool's secret.
 """
 
-from __future__ import annotations
-
 import hmac
 import json
 import time
@@ -93,6 +91,6 @@ def proved_authority(endpoint: Endpoint, settings: Settings) -> str:
         if error.timed_out:
             raise NotSent(str(error), timed_out=True) from None
         return ""
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return ""
     return tls.proved_ca

@@ -4,8 +4,6 @@ The token is signed with a user's key (EdDSA) or a shared secret (HS256). No JWT
 because importing one takes longer than the rest of the command.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

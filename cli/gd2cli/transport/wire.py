@@ -11,8 +11,6 @@ environment must not see the pool's secret. This module must not know what a req
 whether it can be retried.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import http.client
@@ -260,7 +258,7 @@ def _context(tls: Tls, _changed: tuple[int, ...]) -> ssl.SSLContext:
 def _changed_at(path: str) -> int:
     try:
         return os.stat(path).st_mtime_ns
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
 
 

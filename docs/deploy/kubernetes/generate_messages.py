@@ -3,8 +3,6 @@
 The definitions come from Go modules, whose content is fixed by their version.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -5,8 +5,6 @@
 pip-audit exits with 1 both for a vulnerability and for a failure, so only its report is trusted.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

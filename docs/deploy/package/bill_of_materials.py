@@ -3,8 +3,6 @@
 The list has no time and no serial number, so that the packages that contain it stay reproducible.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import zipfile

@@ -8,8 +8,6 @@ machine's Python version and processor. The dependency wheels are built once per
 downloads of `./dev setup`, and are cached in .dev/wheels.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import io

@@ -5,8 +5,6 @@
 With the name of an OpenPGP key, it signs SHA256SUMS, and thereby every file that is listed there.
 """
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 import sys

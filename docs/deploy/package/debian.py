@@ -6,8 +6,6 @@ release whose Python version is in PYTHONS.
 file_tree.py lays out the files, and the maintainer scripts are in debian/. The build is reproducible.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -4,8 +4,6 @@ They keep their places relative to each other, and include the source files that
 so that all links work without a checkout or a network.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

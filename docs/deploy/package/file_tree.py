@@ -10,8 +10,6 @@ upgrade. Files that are the same for several versions are stored once, in `share
     /usr/lib/gd2raft/lib/python3.N/site-packages/   packages compiled for Python 3.N
 """
 
-from __future__ import annotations
-
 import gzip
 import io
 import os

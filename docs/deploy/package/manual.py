@@ -4,8 +4,6 @@ There is one page for `gd2`, one for each command group, and one for the daemon.
 when a wheel is built and is not installed. It must not name any command or configuration key.
 """
 
-from __future__ import annotations
-
 import re
 
 import click

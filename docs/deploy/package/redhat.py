@@ -5,8 +5,6 @@
 file_tree.py lays out the files, and rpm/gd2raft.spec has the dependencies and the scripts.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -4,8 +4,6 @@ installer copies that directory, with the manual, man pages, shell completion an
 An editable installation omits these files, because it is for developers who change the commands.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from pathlib import Path

@@ -8,8 +8,6 @@ wire-schema.json in OUT describes the protocol that older peers know. A change t
 misunderstand is refused before anything is written.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from pathlib import Path

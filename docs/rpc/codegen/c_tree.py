@@ -4,8 +4,6 @@ generated.json records the digests of zcbor's input and output, so a check does 
 module does not depend on sockets or on the C code in the templates.
 """
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 from typing import Any
@@ -73,7 +71,7 @@ def stale(schema: Schema, out: Path) -> list[str]:
     directory = out / DIRECTORY
     try:
         made = msgspec.json.decode((directory / MANIFEST).read_bytes(), type=Made)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return [f"{DIRECTORY}/{MANIFEST}"]
     if made.given != _given(schema):
         return [f"{DIRECTORY}/{name}" for name in sorted(made.files)]

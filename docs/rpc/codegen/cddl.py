@@ -11,8 +11,6 @@ A text's limit is in characters, but CDDL counts UTF-8 bytes, up to four per cha
 does not depend on C or files.
 """
 
-from __future__ import annotations
-
 import textwrap
 
 from docs.rpc.codegen.schema import Field, Record, Schema, Type

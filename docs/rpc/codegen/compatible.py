@@ -5,8 +5,6 @@ raising a limit. Numbers are never reused. Names must stay, because code in othe
 to messages by name. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from docs.rpc.codegen.schema import Field, Record, Schema, Type

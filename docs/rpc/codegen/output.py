@@ -1,7 +1,5 @@
 """Writes generated files or compares them with the existing ones, without interpreting them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

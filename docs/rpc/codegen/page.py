@@ -1,7 +1,5 @@
 """Generates the Markdown page that describes the handshake, error codes, methods and frames."""
 
-from __future__ import annotations
-
 from docs.rpc.codegen.schema import Schema
 from gd2raft.rpc import errors, handshake, hello
 from gd2raft.rpc.limits import RpcLimits

@@ -8,8 +8,6 @@ Frames (wire.py) may also hold a map and a body of any type. Messages may not, b
 type for them. This module does not depend on CDDL or C.
 """
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Iterable
 from typing import Any

@@ -12,8 +12,6 @@ a name, a variant and hex bytes, where `{65536x61}` stands for the byte 61 repea
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

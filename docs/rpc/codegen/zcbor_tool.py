@@ -5,8 +5,6 @@ packages with the daemon. zcbor.lock pins the versions and hashes. The generated
 C library, which is in the same directory. This module does not depend on the messages.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import os

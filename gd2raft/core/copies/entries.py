@@ -3,8 +3,6 @@
 File names can be any bytes, so paths are exchanged as Latin-1 text. They begin with a slash.
 """
 
-from __future__ import annotations
-
 import re
 import stat
 from typing import Literal

@@ -6,8 +6,6 @@ one after the other. A fragment's digest is the CRC of each plane. A CRC is line
 lie on a polynomial of the same degree, and the fragments are verified without being sent anywhere.
 """
 
-from __future__ import annotations
-
 import functools
 import struct
 import zlib

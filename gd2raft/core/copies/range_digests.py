@@ -1,7 +1,5 @@
 """Compares the digests that several bricks have for one range. A digest has the form LENGTH:HEX."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from gd2raft.core.copies import parity

@@ -9,8 +9,6 @@ Keys:
     takeover-versions    Versions
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core import model

@@ -8,8 +8,6 @@ Keys:
     takeover    Takeover
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 

@@ -5,8 +5,6 @@ brick paths. The files contain no credentials, and gd2raft never reads them. Thi
 decide where or when they are written.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from gd2raft.core import model

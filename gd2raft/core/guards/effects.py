@@ -3,8 +3,6 @@
 The first line of each docstring appears in docs/reference/command-hooks.md.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 

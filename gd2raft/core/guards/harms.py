@@ -4,8 +4,6 @@ A person is asked about a harm, and a script only sees it. Background work behav
 does not answer, unless an administrator has accepted the harm or waiting would be worse.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Refusals, warnings, questions and dry runs all take their text from here. A feat
 something on a brick or a disk adds a source.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ One fault usually produces several findings. `root_causes` finds the one that th
 must act on, and `volume_states` summarizes the findings of each volume in one word.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Finds the peers whose clocks are wrong, from the times that the peers report."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from gd2raft.core import model

@@ -10,8 +10,6 @@ Keys:
     health/found/pool       Conditions, written by the leader
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet

@@ -4,8 +4,6 @@ Everything else is still reported. That includes problems of other peers, proble
 maintenance does not cause, and every volume that clients may be unable to use.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
 

@@ -6,8 +6,6 @@ builds objects for all samples on every scrape, which costs more than everything
 does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Literal
 

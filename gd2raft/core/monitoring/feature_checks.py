@@ -3,8 +3,6 @@
 Their codes join the one table of codes, so they are listed, muted and counted like the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Clients create no files on a set that has reached cluster.min-free-disk while an
 The old sets of a volume that has grown therefore stay about 90 % full, which is normal.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import Condition
 from gd2raft.core.monitoring.observations import Facts

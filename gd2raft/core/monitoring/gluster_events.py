@@ -9,8 +9,6 @@ connects and disconnects are also ignored, because every mount sends one for eac
 exception is the mount of a subdirectory of a sharded volume, which makes the daemon ask a brick.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import zlib

@@ -1,7 +1,5 @@
 """Runs the health checks, which examine the stored state and what was observed of the peers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from collections.abc import Set as AbstractSet
 

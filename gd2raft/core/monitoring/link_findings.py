@@ -1,7 +1,5 @@
 """Reports broken links, and keeps advice from giving up a server that is still running."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Sequence
 

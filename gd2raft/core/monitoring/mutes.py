@@ -1,7 +1,5 @@
 """Mutes: records of the health codes that an administrator has silenced."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 

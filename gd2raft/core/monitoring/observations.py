@@ -1,7 +1,5 @@
 """The input of the health checks: what a peer has observed, and the stored conditions."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A small pool is checked completely. A large pool is sampled to bound the cost. T
 includes the voters, followed by other peers and volumes in the order that the caller has shuffled.
 """
 
-from __future__ import annotations
-
 import itertools
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence

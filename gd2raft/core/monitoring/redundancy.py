@@ -1,7 +1,5 @@
 """Findings about lost redundancy: degraded volumes, stale bricks and failed disks."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping
 from collections.abc import Set as AbstractSet

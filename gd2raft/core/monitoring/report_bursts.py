@@ -4,8 +4,6 @@ The first few of a minute are stored as they are, because health reads their fil
 become one event with a count.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from msgspec.structs import replace

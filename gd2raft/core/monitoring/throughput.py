@@ -3,8 +3,6 @@
 Time is divided into slots by the wall clock, so that records from different peers can be added up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 

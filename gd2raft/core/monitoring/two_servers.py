@@ -1,7 +1,5 @@
 """Explains to the owner of two servers what happens when each of them fails."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from gd2raft.core import model

@@ -5,8 +5,6 @@ Keys:
     webhooks-reached/URL    Reached, written by the leader
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any, NamedTuple
 

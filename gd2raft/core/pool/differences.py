@@ -1,7 +1,5 @@
 """Describe what is lost when one state of a pool is replaced with another. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 import msgspec

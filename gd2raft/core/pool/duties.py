@@ -1,7 +1,5 @@
 """Lets a feature tell `ok-to-stop` and maintenance that it cannot spare some peers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Set
 from typing import NamedTuple
 

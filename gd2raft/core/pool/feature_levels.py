@@ -23,8 +23,6 @@ A daemon reports its level in its list of step names (`marks`). Every daemon rew
 startup, even one that predates feature levels, so a downgraded peer is detected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import Any, Literal, get_args
 

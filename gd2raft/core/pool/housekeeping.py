@@ -4,8 +4,6 @@ When two histories have forked, a side that only wrote these keys can be discard
 change (store/raft/history.py). A key that is missing here only makes that decision more cautious.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions, webhooks
 from gd2raft.core.transactions import walks

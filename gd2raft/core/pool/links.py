@@ -4,8 +4,6 @@ A link works when a round trip completes. Each result describes one observer's w
 and proves nothing about any other pair. gd2raft/peers/links gathers the results.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 from collections.abc import Iterable, Mapping, Sequence

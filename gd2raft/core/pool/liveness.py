@@ -5,8 +5,6 @@ own followers and reports all of them upwards. The leader therefore sees every p
 distributes the result to the pool. `now` is always in seconds on a monotonic clock.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

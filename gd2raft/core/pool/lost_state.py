@@ -1,7 +1,5 @@
 """Recovery advice for a peer whose state directory is unusable, shared by several errors."""
 
-from __future__ import annotations
-
 CREATE_AGAIN = (
     "stop the brick processes, and recreate each volume with --reuse-bricks and the same bricks in "
     "the same order. This keeps the files, but options are lost and clients must remount"

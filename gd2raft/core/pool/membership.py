@@ -5,8 +5,6 @@ five otherwise. An administrator can set another number, up to seven. Voters are
 zones. All other peers are learners.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence

@@ -5,8 +5,6 @@ codes and fields first, so do not add a pattern here for a new message. Each fun
 release that needs it.
 """
 
-from __future__ import annotations
-
 import re
 
 from gd2raft.core.monitoring.conditions import Reason

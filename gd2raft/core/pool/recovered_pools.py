@@ -5,8 +5,6 @@
 The leader uses the record to let the peers of the old pool rejoin (peers/history/recovery_notice.py).
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 
 RECOVERED_FROM = "recovered-from/"

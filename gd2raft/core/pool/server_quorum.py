@@ -10,8 +10,6 @@ and whether or not there is a leader (see gluster/server_quorum.py). `now` is al
 monotonic clock.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 

@@ -6,8 +6,6 @@ The pool stores only a token's SHA-256, and ID is the beginning of that digest. 
 peer nor an export can therefore reveal a token. A token has whatever permissions its user has now.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A cap on the bytes that all connections of one server hold in unfinished requests."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 

@@ -4,8 +4,6 @@ Below the limit, a caller may hold any number, so a large site behind one addres
 the limit, the caller that holds the most gives one up. A greedy caller thus displaces only itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import Generic, TypeVar
 

@@ -5,8 +5,6 @@ The result can still be restored. Records and the arguments of steps declare the
 known about its fields.
 """
 
-from __future__ import annotations
-
 import hmac
 import uuid
 from collections.abc import Iterable

@@ -6,8 +6,6 @@ A brick checks a client's certificate and exempts it from squashing only when th
 Changing the keys therefore does not affect open connections.
 """
 
-from __future__ import annotations
-
 import math
 
 from gd2raft.core import model, plan

@@ -12,8 +12,6 @@ A request declares each text field in its annotation:
 A route with the scope `pool` needs no declarations, because restricted users cannot call it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache
 from typing import Annotated, Any, Literal, NamedTuple

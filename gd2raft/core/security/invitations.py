@@ -8,8 +8,6 @@ and does not reveal it. An expired invitation is kept for a while, so that the e
 token no longer works.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator, Sequence
 

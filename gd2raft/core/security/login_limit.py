@@ -1,7 +1,5 @@
 """Limits the rate of failed logins from each client address."""
 
-from __future__ import annotations
-
 FAILURES_MAX = 10
 """The number of failures that an address may cause in quick succession."""
 FORGET_ONE_S = 6.0

@@ -4,8 +4,6 @@ Every option that takes free text must be listed, which a test checks. An option
 number or one of a few words is listed only if it reaches beyond the volume.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from gd2raft.core.security.inputs import Reach

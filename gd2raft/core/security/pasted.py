@@ -1,7 +1,5 @@
 """Encodes data as one word that a user copies between machines. A checksum detects truncation."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import zlib

@@ -8,8 +8,6 @@ With TLS a brick admits no one by password, so the peers' addresses are added to
 users on those machines are kept out because they lack the certificate.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterator
 

@@ -6,8 +6,6 @@ auth.ssl-allow is `*`, which admits clients from any address. It is written only
 admits every address. Otherwise the user gets a warning.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.core import model

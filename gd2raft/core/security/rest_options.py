@@ -1,7 +1,5 @@
 """The pool options that restrict access to the REST API."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 
 PLAIN_HTTP = "rest.plain-http"

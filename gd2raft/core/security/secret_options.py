@@ -3,8 +3,6 @@
 Only volfiles, hook scripts, glusterd's files and a request for the option by name get such a value.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

@@ -3,8 +3,6 @@
 Commands, the evacuation, its preview and health's advice all choose here, so they agree.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator
 from collections.abc import Set as AbstractSet

@@ -14,8 +14,6 @@ Keys:
     space/DEVICE-ID/BRICK   Space;      guard key: space/DEVICE-ID
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable
 from typing import Literal

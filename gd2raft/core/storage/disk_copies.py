@@ -8,8 +8,6 @@ Keys:
     copies/PEER-ID/ID   DiskCopy;   guard key: copies/PEER-ID
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal
 

@@ -5,8 +5,6 @@ Unlike a failed device, a drained peer is in no danger, so its working bricks mo
 no harm. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator, Mapping
 from collections.abc import Set as AbstractSet

@@ -4,8 +4,6 @@ daemon/controllers/device_evacuation.py carries the moves out. Before each one, 
 are asked too (gluster/spare_copies.py), because the stored conditions lag behind.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from collections.abc import Set as AbstractSet

@@ -10,8 +10,6 @@ Keys:
     heketi/operations/ID    Operation
 """
 
-from __future__ import annotations
-
 import enum
 import re
 import uuid

@@ -1,7 +1,5 @@
 """Decides what follows if the disk of a device has moved. The command and its advice share this."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

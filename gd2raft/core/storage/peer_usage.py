@@ -1,7 +1,5 @@
 """Adds up what the stored state has placed on a peer."""
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core import model

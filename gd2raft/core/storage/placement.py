@@ -12,8 +12,6 @@ size, this finds a placement whenever one exists. If that fails too, the next sm
 A refusal names every device and the reason why it was rejected.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain

@@ -1,7 +1,5 @@
 """Parses sizes such as 20GiB, 512MB or 1.5T. As in gluster, all units are powers of 1024."""
 
-from __future__ import annotations
-
 import re
 
 UNITS = ("", "K", "M", "G", "T", "P")

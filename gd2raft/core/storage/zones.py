@@ -1,7 +1,5 @@
 """Decides how many bricks of a set may share a zone, and finds the sets that cannot lose a zone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Builds the event that records what a command changed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ The description is derived from the plan's changes, so it covers every command. 
 stored records, because they may hold secrets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 import msgspec

@@ -3,8 +3,6 @@
 core/transactions/transaction.py decides when these are stored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -124,5 +122,5 @@ def filled_in(text: str, step: Step) -> str:
     """
     try:
         return text.format_map(step.arguments)
-    except (KeyError, ValueError, IndexError, AttributeError):
+    except KeyError, ValueError, IndexError, AttributeError:
         return ""

@@ -3,8 +3,6 @@
 The state machine that moves through the phases is in core/transactions/transaction.py.
 """
 
-from __future__ import annotations
-
 import enum
 import zlib
 from base64 import b64decode, b64encode

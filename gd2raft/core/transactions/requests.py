@@ -12,8 +12,6 @@ up itself and which can differ on a retry. For example, a probed peer describes 
 once it has joined.
 """
 
-from __future__ import annotations
-
 import hashlib
 from functools import cache
 from typing import Annotated, Any, get_args, get_origin

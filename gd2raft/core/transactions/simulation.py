@@ -1,7 +1,5 @@
 """A private copy of the state on which plans are carried out without running their steps."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -19,8 +19,6 @@ phase. This fences off a deposed leader that still believes it leads, and a dela
 arrives after the undo has begun.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Iterator, Mapping
 from types import MappingProxyType

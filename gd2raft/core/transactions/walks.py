@@ -6,8 +6,6 @@ step's peer continues the walk. When all walks have ended, the leader plans the 
 the locks and repeats the checks (transaction/after_walks.py).
 """
 
-from __future__ import annotations
-
 import hashlib
 
 import msgspec

@@ -8,8 +8,6 @@ without it refuses reads as well as writes. A disperse set needs all bricks but 
 brick counts only if its copy is complete, because a write to a file that it lacks fails there.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator, Mapping
 from collections.abc import Set as AbstractSet

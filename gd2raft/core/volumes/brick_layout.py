@@ -1,7 +1,5 @@
 """The locations of GlusterFS's internal files, relative to a brick's directory."""
 
-from __future__ import annotations
-
 INDICES = ".glusterfs/indices"
 INDEX = ".glusterfs/indices/xattrop"
 """Contains a link, named by gfid, for each file whose other copies may be missing changes."""

@@ -9,8 +9,6 @@ Keys:
     health/brick-lists/VOLUME-ID    Discovery, written by the peer that found the latest list
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from gd2raft.core import model

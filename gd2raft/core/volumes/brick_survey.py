@@ -1,7 +1,5 @@
 """Turns the answers of peers into evidence for the rating of copies (rating.py)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import msgspec

@@ -3,8 +3,6 @@
 rest/v1/check_schemas.py shows them to clients. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal
 

@@ -12,8 +12,6 @@ which `*` matches any text, including several groups of an address:
     2001:db8::/32     2001:db8:*
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from fnmatch import fnmatchcase

@@ -4,8 +4,6 @@ Bricks then compress what they send, but no mover's graph decompresses it. A mov
 consist of the compressed stream, and the job would count no failure.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.volumes import jobs

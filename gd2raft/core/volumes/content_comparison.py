@@ -3,8 +3,6 @@
 copy_comparison.py has the rules for names, attributes and marks. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

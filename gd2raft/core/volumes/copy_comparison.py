@@ -10,8 +10,6 @@ describe the past, so they explain nothing. This module compares names and attri
 content_comparison.py the bytes. Neither performs I/O.
 """
 
-from __future__ import annotations
-
 import itertools
 import posixpath
 import stat

@@ -5,8 +5,6 @@ lower bound exceeds the free space, and doubtful if only the upper one does. Thi
 I/O.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools

@@ -19,8 +19,6 @@ The stamp also says whose directory it is, so a disk in the wrong place does not
 The only exception is that of `interchangeable`.
 """
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Maps op-versions to GlusterFS releases, and finds the op-version that clients need."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from gd2raft.core.volumes.option_values import truth

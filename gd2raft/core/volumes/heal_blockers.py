@@ -1,7 +1,5 @@
 """Finds what keeps self-heal from finishing, however long one waits. This module performs no I/O."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from typing import Final, Literal

@@ -4,8 +4,6 @@ The index is read at intervals, with a pass of self-heal between two readings. A
 an entry only if self-heal has finished it without healing anything, and nobody is using the file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

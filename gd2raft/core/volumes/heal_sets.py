@@ -4,8 +4,6 @@ A self-heal daemon heals only from the bricks of its own peer. If it had all set
 the peers of a wide volume would need a connection for each pair of peer and brick.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 
 SMALL_VOLUME_PEERS = 4

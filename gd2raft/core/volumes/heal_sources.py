@@ -5,8 +5,6 @@ brick as pending only after a write has failed there. Fragment versions only inc
 compared with the versions that the other bricks had a moment earlier.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 import msgspec

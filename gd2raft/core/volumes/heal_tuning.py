@@ -4,8 +4,6 @@ They are not stored, and reach only the volfiles of bricks and self-heal daemons
 therefore get them too, and clients notice nothing.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.core import model

@@ -4,8 +4,6 @@ glusterd checks a range by building the graph, so it accepts any number for an x
 the graph. Playbooks rely on that, for example to set a window of 0B with write-behind off.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping
 

@@ -5,8 +5,6 @@ own Progress record, so that peers do not contend for one record. Progress of a 
 stored but queried from the peers. Only a volume's latest job, named in Volume.job, is current.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Collection, Mapping
 

@@ -3,8 +3,6 @@
 Features can add sources of such damage.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 

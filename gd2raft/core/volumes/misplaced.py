@@ -9,8 +9,6 @@ Keys:
     health/strays/PEER-ID    Strays, written by that peer
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 

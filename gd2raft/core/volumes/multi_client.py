@@ -4,8 +4,6 @@ The option group `multi-client-locking` turns off the caches in GlusterFS's clie
 turn off those of the kernel, so every mount of such a volume also needs MOUNT_OPTIONS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from gd2raft.core.volumes import read_mostly

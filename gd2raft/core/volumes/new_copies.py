@@ -5,8 +5,6 @@ full only after the comparison in features/check/new_brick_comparison.py. The co
 of their own, because the plans of commands depend on `Filling`, and would conflict with their progress.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes.option_values import truth

@@ -3,8 +3,6 @@
 glusterd accepts them. `./dev bench options use` discovers them with real bricks and a client.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11

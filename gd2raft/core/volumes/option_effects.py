@@ -4,8 +4,6 @@ Existing scripts set these options, so they are not refused. A test checks that 
 is not listed here reaches a volfile or is read by the daemon.
 """
 
-from __future__ import annotations
-
 import fnmatch
 from collections.abc import Iterable, Iterator, Mapping
 

@@ -4,8 +4,6 @@ The syntax is GlusterFS's own, so its xlators accept any value that passes here.
 no option by name.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 

@@ -6,8 +6,6 @@ was given and appears verbatim in volfiles, where GlusterFS interprets it. Addre
 exception (see client_addresses.py).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import Literal

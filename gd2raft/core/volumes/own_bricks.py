@@ -5,8 +5,6 @@ from 127.0.0.1 instead of the allowed address. Also, a brick refuses a rejected 
 of the password, so auth.reject can lock out a peer's services.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from gd2raft.core import model

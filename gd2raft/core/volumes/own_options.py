@@ -5,8 +5,6 @@ to glusterd. This table serves only `gd2 volume set help` and the dashboard. The
 option also reads and checks its value.
 """
 
-from __future__ import annotations
-
 from gd2raft.core.volumes.options import Option
 
 OWN_OPTIONS = (

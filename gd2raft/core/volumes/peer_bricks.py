@@ -1,7 +1,5 @@
 """An index of one peer's bricks, which can change without reading its other claims again."""
 
-from __future__ import annotations
-
 import bisect
 from collections.abc import Callable, Mapping
 from typing import NamedTuple, TypeVar

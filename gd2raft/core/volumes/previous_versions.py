@@ -4,8 +4,6 @@ Each is mounted separately. GlusterFS's directory `.snaps` cannot be used, becau
 ACLs to the mount, and answers one user from the look-ups of another.
 """
 
-from __future__ import annotations
-
 import re
 
 from gd2raft.core import model

@@ -5,8 +5,6 @@ differ only in the evidence that they add to what the pool's state holds (stored
 kind of fault is a row of `RULES`. availability.py and removal.py decide what follows from the faults.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Mapping, Sequence
 

@@ -6,8 +6,6 @@ md-cache stays in the graph with a timeout of 0, because it drops the kernel's p
 ctime of a file changes. A volfile cannot set the kernel's timeouts, so mounts need MOUNT_OPTIONS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from gd2raft.core.volumes.option_values import truth

@@ -1,7 +1,5 @@
 """The progress of self-heal on the new bricks of a volume, as the feature `refill` measures it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.core import model

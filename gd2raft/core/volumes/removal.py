@@ -3,8 +3,6 @@
 Unlike availability.py, this is about the disks. A copy counts even if its brick is not running.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ It relies only on what GlusterFS itself stores, so it also applies to bricks of 
 the copies of a set are current is decided in copy_comparison.py. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

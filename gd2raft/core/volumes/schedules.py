@@ -4,8 +4,6 @@ All periods are in UTC. A week begins on Monday. The caller supplies the time, i
 extension/scheduler.py carries schedules out. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 import calendar
 import re
 from collections.abc import Collection

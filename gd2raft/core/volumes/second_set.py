@@ -12,8 +12,6 @@ Giving the old set all hashes at first would keep the listings whole too. But th
 have to change under the clients, and a mount with the option `acl` would not notice and lose saves.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.core import model

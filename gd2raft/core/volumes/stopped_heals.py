@@ -4,8 +4,6 @@ GlusterFS heals replicas only while all of them are online. Meanwhile, a file th
 brick lacks has no quorum. This module reads only stored conditions, so alerts see the same as health.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Collects what the pool's state knows about a volume's copies, for the rating (rating.py)."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 

@@ -3,8 +3,6 @@
 The rules that need several bricks are in reused_bricks.py. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from typing import NamedTuple

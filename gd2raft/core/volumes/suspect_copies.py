@@ -11,8 +11,6 @@ Keys:
     health/copies/PEER-ID    Suspects, written by that peer
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from typing import Literal

@@ -5,8 +5,6 @@ short network.ping-timeout would also disconnect a brick that is merely busy. No
 dead machine from a break in the network, so no volume has them by default.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Mapping
 

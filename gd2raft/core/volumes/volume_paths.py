@@ -1,7 +1,5 @@
 """Paths of directories and files inside a volume."""
 
-from __future__ import annotations
-
 import re
 from typing import Annotated
 

@@ -4,8 +4,6 @@ This module holds the built-in rows. Features add theirs through `Feature.servic
 hands the complete table to everything that lists services or tells them from a volume's clients.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 import msgspec

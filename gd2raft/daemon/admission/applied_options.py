@@ -3,8 +3,6 @@
 The change is already committed, so a brick or peer that does not confirm it only causes a warning.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.volume_profile_start import VolumeProfileStart
 from gd2raft.commands.volume_profile_stop import VolumeProfileStop
 from gd2raft.commands.volume_reset import VolumeReset

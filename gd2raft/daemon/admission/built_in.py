@@ -1,7 +1,5 @@
 """The admission entries of the built-in commands and the built-in rules, in the order in which they run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from gd2raft.commands import lookup

@@ -4,8 +4,6 @@ The bricks know every client, whichever peer served its volfile, so only the vol
 queried.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from gd2raft.commands import lookup

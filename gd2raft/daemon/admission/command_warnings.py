@@ -3,8 +3,6 @@
 Warnings about the reachability of peers are in connectivity.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 

@@ -3,8 +3,6 @@
 daemon/monitoring/network_checks.py runs the checks. This module chooses them for each command.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.commands.peer_replace import PeerReplace

@@ -3,8 +3,6 @@
 The command itself only changes a record. The moves follow later, when nobody can be asked.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.commands import lookup

@@ -5,8 +5,6 @@ command to the leader. What the checks have found describes the volumes as they 
 leader is therefore asked to plan only on those revisions, and otherwise the checks are repeated.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

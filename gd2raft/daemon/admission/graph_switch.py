@@ -6,8 +6,6 @@ spare a brick whose daemon is restarting, the command waits. If the daemon stays
 runs anyway and returns a warning.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

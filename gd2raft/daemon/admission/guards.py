@@ -1,7 +1,5 @@
 """Applies the rules to the effects of a plan: their amendments on the leader, and their checks."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """The rules that keep a plan from giving up the only good copy of something."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.commands import brick_change

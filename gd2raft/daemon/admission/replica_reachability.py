@@ -5,8 +5,6 @@ and asks the peers of the existing copies to connect to it by the name that clie
 that cannot be queried are ignored, and a DNS timeout does not cause a refusal.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Sequence
@@ -123,7 +121,7 @@ class NewCopies:
             server = await asyncio.start_server(
                 lambda _, writer: writer.close(), config.client_host or None, port
             )
-        except (Refusal, OSError):
+        except Refusal, OSError:
             yield ()
         else:
             with contextlib.closing(server):

@@ -1,7 +1,5 @@
 """Runs a command with the admission entries that apply to its request."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """Warns when a new volume has bricks whose mount options let a power cut undo renames."""
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec

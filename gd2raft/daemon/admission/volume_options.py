@@ -1,7 +1,5 @@
 """Expands option groups from files, and checks `volume set` for user xlators."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from typing import TypeVar

@@ -1,7 +1,5 @@
 """Warns when a command leaves a set unable to lose a zone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from gd2raft.commands.peer_edit import PeerEdit

@@ -1,7 +1,5 @@
 """Continues this peer's walks over bricks, and deletes those that nothing needs any more."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Any

@@ -14,8 +14,6 @@ a new peer. They are not in danger, so a working one also waits while its move h
 a suitable zone (core/storage/drains.py). The reason is stored as the brick's hold.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Mapping

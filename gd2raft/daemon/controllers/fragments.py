@@ -1,7 +1,5 @@
 """Examines this peer's dispersed bricks before they start, and releases the holds of 1.1.0."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections.abc import Iterator

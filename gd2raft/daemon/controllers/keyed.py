@@ -1,7 +1,5 @@
 """Tracks the keys of a KeyedController, so that a change costs only the work of its own subject."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 

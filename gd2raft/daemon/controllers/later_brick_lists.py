@@ -1,7 +1,5 @@
 """Publishes the brick lists on this peer's bricks that are later than the restored pool's state."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.volumes import brick_lists

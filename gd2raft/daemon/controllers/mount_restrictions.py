@@ -4,8 +4,6 @@ Mounts outlive the daemon, so they may come from an earlier release, from gluste
 that glusterd and heketi have added to /etc/fstab.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection
 

@@ -4,8 +4,6 @@ If a refill does not fit beside them, the brick stays offline while the files th
 copy are deleted. The others can be last copies, so health names them until they are purged.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import stat

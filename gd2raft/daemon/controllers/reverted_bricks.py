@@ -7,8 +7,6 @@ Every brick of the set must answer. A replica has no record of the writes that i
 absent brick may be the only one to know that the others are outdated.
 """
 
-from __future__ import annotations
-
 import contextlib
 
 import msgspec

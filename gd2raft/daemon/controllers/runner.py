@@ -3,8 +3,6 @@
 extension/controller.py states what a controller can rely on.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 

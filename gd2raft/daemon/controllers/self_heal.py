@@ -1,7 +1,5 @@
 """Runs healing/controller.py for each brick of this peer that has work for self-heal."""
 
-from __future__ import annotations
-
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.healing.controller import NAME, Healing

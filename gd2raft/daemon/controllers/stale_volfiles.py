@@ -6,8 +6,6 @@ volfile server, and a new mount fails. Unchanged volumes are still served, and s
 while no leader answers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ The result travels with the pool's soft state. `cluster status` queries only tho
 healthy pool any peer answers it without opening a connection.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from gd2raft.core import model

@@ -4,8 +4,6 @@ Anyone may be able to scrape, and a collector may read a disk that hangs. Each c
 runs at most once at a time and for a bounded share of the time, and a scrape does not wait long.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

@@ -3,8 +3,6 @@
 A stall is understated by at most the timer's interval, because it may begin just after a tick.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

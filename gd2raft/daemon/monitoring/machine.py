@@ -3,8 +3,6 @@ devices, its own HTTPS certificate and its failing background tasks. A hanging d
 does not delay the answer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable

@@ -6,8 +6,6 @@ exceptions are this peer's own id, the zones and the few peers that are in maint
 add series for this peer's own bricks (feature_metrics.py).
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from typing import NamedTuple

@@ -5,8 +5,6 @@ that cannot be queried, or is too old, reports nothing. core/monitoring/reachabi
 checks, and peers/reach.py performs them. The links between daemons belong to peers/links.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

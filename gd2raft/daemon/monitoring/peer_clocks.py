@@ -3,8 +3,6 @@
 core/monitoring/clock_skew.py decides which clock is wrong.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

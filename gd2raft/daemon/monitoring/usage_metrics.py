@@ -1,7 +1,5 @@
 """The metrics that change even on an idle peer: peer RPC traffic, CPU time and memory."""
 
-from __future__ import annotations
-
 import os
 import resource
 import time

@@ -5,8 +5,6 @@ of them. Create a new part in one of the `_make_` methods. Add it to `_connect` 
 `handlers()`, follows the state or runs background work.
 """
 
-from __future__ import annotations
-
 import functools
 import secrets
 import socket

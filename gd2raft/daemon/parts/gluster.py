@@ -1,7 +1,5 @@
 """Creates the parts that run GlusterFS on this peer, and that answer queries about it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

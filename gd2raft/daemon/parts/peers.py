@@ -1,7 +1,5 @@
 """Creates the parts that talk to other peers: the peer RPC, joining and address changes."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """The interface of a back end, which stores copies as subvolumes, images or logical volumes."""
 
-from __future__ import annotations
-
 import os
 import re
 from typing import Protocol

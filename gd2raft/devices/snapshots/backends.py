@@ -1,7 +1,5 @@
 """Finds out which back end stores a brick, and returns the back end of a location."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 

@@ -5,8 +5,6 @@ through a mount that is attached nowhere and disappears with its descriptor, so 
 which subvolume the administrator has mounted, and a crash leaves no mount behind.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import os

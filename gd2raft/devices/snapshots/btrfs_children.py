@@ -1,7 +1,5 @@
 """Lists the subvolumes inside a btrfs subvolume, without reading its directories."""
 
-from __future__ import annotations
-
 import os
 import struct
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Measures, copies and deletes directory trees, for restoring a brick that shares its file system."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import fcntl

@@ -4,8 +4,6 @@ The most important one is C (no copy-on-write) on btrfs. It can only be given to
 a reflink is possible only between files that agree in it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

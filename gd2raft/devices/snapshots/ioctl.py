@@ -4,8 +4,6 @@
 then stops for as long as the disk takes, whichever thread has made the call.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 

@@ -4,8 +4,6 @@ The keeper is level-triggered, and each copy that needs work has a task of its o
 delays only its own copies. Nothing is deleted while this peer's state may be out of date.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import os

@@ -5,8 +5,6 @@ its log at the next mount. Without reflinks, only a new brick with space of its 
 the source is frozen while its image is copied.
 """
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import os

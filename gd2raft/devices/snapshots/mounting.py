@@ -8,8 +8,6 @@ The directory `mount` is created before a copy is attached, and removed after it
 crash, it therefore shows that a logical volume may still be active.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import uuid

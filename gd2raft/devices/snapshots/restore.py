@@ -9,8 +9,6 @@ takes no time. Otherwise only its directory is, and its files are copied, so tha
 its file system stays as it is. A logical volume that was enlarged since the copy keeps its size.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Checks that a restore which copies files leaves room for everything else on the disk."""
 
-from __future__ import annotations
-
 import os
 
 from gd2raft.core.storage.placement import shown

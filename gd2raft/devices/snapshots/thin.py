@@ -5,8 +5,6 @@ system is already frozen or suspended, so nothing here does that. A command that
 never killed, because it could leave the brick's device suspended.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

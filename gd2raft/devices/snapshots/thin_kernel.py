@@ -1,7 +1,5 @@
 """Reads what the kernel knows about an active thin volume. Unlike `lvs`, this scans no disks."""
 
-from __future__ import annotations
-
 import re
 import struct
 from pathlib import Path

@@ -3,8 +3,6 @@
 The pools of bricks on gd2raft's own devices are checked by devices/lvm_watch.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
@@ -77,7 +75,7 @@ class CopyWatch(Worker):
                 found += self._compare(disk, await backends.of(disk).copies(disk), copies)
             except DeviceAway as error:
                 found += self._compare(disk, [], copies, str(error))
-            except (ProvisionFailed, OSError):
+            except ProvisionFailed, OSError:
                 continue
         self.problems = found
         await self._store_losses()

@@ -3,8 +3,6 @@
 Each function returns the reason for a failure, or "" on success.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The findings about alerts and heartbeats that do not arrive."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """Requests a URL while the pool is healthy, so that an outside service notices when it is not."""
 
-from __future__ import annotations
-
 import time
 
 from gd2raft.core import model

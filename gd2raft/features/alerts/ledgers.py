@@ -3,8 +3,6 @@
 Both fall back to memory, because a full disk must neither prevent an alert nor repeat it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

@@ -1,7 +1,5 @@
 """Words reports as one message in plain text, in the layout of `gd2 health`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Sends the messages that wait for a receiver. A refused message holds back no other."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

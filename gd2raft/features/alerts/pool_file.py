@@ -1,7 +1,5 @@
 """The `alerts` and `heartbeat` sections of the pool file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated, Literal
 

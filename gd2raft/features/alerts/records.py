@@ -1,7 +1,5 @@
 """The receivers of alerts, what has been reported to each of them, and the heartbeat."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from gd2raft.core import model

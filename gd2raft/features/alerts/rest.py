@@ -1,7 +1,5 @@
 """The routes that list and test receivers, and the check of a new URL. No reply shows a URL."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from datetime import datetime

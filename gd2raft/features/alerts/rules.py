@@ -4,8 +4,6 @@ Short delays use the monotonic clock of the sending peer and start again with a 
 reported is stored, so a change of leader only postpones a message.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Sequence, Set
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Chooses one peer to send alerts among those that can reach each other but have no leader."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 

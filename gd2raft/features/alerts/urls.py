@@ -1,7 +1,5 @@
 """Corrects the URLs that Apprise would silently misread. This module performs no I/O."""
 
-from __future__ import annotations
-
 import re
 from urllib.parse import quote
 

@@ -4,8 +4,6 @@ A message is stored before it is sent and removed afterwards, so a crash can rep
 it. A peer that has stood in for the leader also reports the end of the incidents that it opened.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import defaultdict

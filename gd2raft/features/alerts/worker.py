@@ -4,8 +4,6 @@ Its argument is the action, and it reads the action's parameters as JSON from st
 a failure it prints the reason, without any part of the URL, and exits with 1.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Warns about the changes that GlusterFS's scrubber takes for corruption."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """Handles `gluster volume bitrot`."""
 
-from __future__ import annotations
-
 from gd2raft.core.plan import CommandError
 from gd2raft.features.bitrot.rest import ScrubNode, ScrubStatus
 from gd2raft.gluster_cli.call import GlusterCall, Refusal

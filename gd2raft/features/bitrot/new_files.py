@@ -4,8 +4,6 @@ Each new file gets a hard link in one of the 65,536 directories .glusterfs/XX/YY
 directory's time. One look examines a bounded number of them, and the next one continues from there.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

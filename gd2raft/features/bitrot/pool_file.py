@@ -1,7 +1,5 @@
 """The key `bitrot` of a volume in the pool file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """Queries to this peer's scrub daemon: report its findings for a volume, or start a scrub now."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

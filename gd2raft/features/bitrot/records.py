@@ -5,8 +5,6 @@ Keys:
     features/bitrot/unsigned/VOLUME/BRICK-ID    Unsigned, written by the brick's peer
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 

@@ -3,8 +3,6 @@
 These routes do not change the pool's state.
 """
 
-from __future__ import annotations
-
 from gd2raft.core.plan import Failed, Refused, View
 from gd2raft.features.bitrot import queries
 from gd2raft.features.bitrot.commands import common as bitrot

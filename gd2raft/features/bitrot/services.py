@@ -1,7 +1,5 @@
 """The two bitrot daemons. bitd signs files, and scrub compares them with their signatures."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 import gd2volgen

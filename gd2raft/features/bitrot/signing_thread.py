@@ -4,8 +4,6 @@ Whenever a brick loads a changed volfile, it stops that thread if it runs, and s
 After every second change of a brick's options, the signer would therefore wait forever.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 

@@ -1,7 +1,5 @@
 """Measures this peer's bricks and file systems. A disk that hangs is reported without sizes."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 

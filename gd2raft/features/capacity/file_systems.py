@@ -5,8 +5,6 @@ disk can have after a reboot. So the ids are read again when the daemon starts o
 While a takeover can be undone, the claims also say where each brick lies in its file system.
 """
 
-from __future__ import annotations
-
 import os
 import uuid
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Lists what capacity reporting adds to the daemon."""
 
-from __future__ import annotations
-
 from gd2raft.extension.feature import Feature
 from gd2raft.features.capacity import disks, file_systems, metrics, rest
 

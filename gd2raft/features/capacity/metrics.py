@@ -4,8 +4,6 @@ No peer knows the size of a whole volume without asking others. Each one reports
 imply for their subvolumes, and the recording rules in docs/deploy/prometheus add those up.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The route that shows how full the pool is. It sends one query to each peer that it reports on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Literal
 

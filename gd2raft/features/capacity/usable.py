@@ -1,7 +1,5 @@
 """Computes the space that users can fill in all volumes together. This module performs no I/O."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 

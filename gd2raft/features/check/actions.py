@@ -4,8 +4,6 @@ Names, links and attributes are written directly, because a lookup would follow 
 delete a name. Self-heal copies the data.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Sequence
 from typing import Any

@@ -4,8 +4,6 @@ A replaced brick could stay without shards, and a second set could hide director
 show in the names of one directory, so a limited automatic check finds them without reading the volume.
 """
 
-from __future__ import annotations
-
 import time
 import uuid
 

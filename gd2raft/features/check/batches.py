@@ -1,7 +1,5 @@
 """Lets the tasks that work on several files at once share each expensive step."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Generic, TypeVar

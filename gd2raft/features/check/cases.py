@@ -1,7 +1,5 @@
 """What an examination has found at one place, and the lines that this adds to a run's list."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 import msgspec

@@ -1,7 +1,5 @@
 """The records that say which bricks are damaged. damaged_bricks.py and inherited.py explain them."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 
 INHERITED = f"{model.FEATURES}check/inherited/"

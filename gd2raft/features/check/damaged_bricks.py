@@ -5,8 +5,6 @@ summary names the contents that the bricks had then. It stops applying to a bric
 replaced or emptied, and it passes to the bricks that self-heal may have filled from a damaged one.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple, Protocol

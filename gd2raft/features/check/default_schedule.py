@@ -1,7 +1,5 @@
 """The check schedule that a new volume with redundancy gets. This module performs no I/O."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 

@@ -1,7 +1,5 @@
 """Updates the records of checks when a peer is detached or replaced."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

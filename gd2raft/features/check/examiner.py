@@ -1,7 +1,5 @@
 """Examines single places of a volume: a path in all sets, or a gfid that has no name."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import hashlib

@@ -1,7 +1,5 @@
 """Explains the actions of a repair, and what an administrator can do about an open problem."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Sequence
 

@@ -5,8 +5,6 @@ the file, so a client's change is never mistaken for damage. The contents of a f
 are compared in a quick check too, so that its plan is complete.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import AsyncIterator, Callable, Iterable
 from typing import TypeVar

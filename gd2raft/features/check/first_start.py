@@ -4,8 +4,6 @@ Self-heal does not copy a file before a client has used it. Until a repair adopt
 of them has one copy, and only a check makes health say so.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools
@@ -49,7 +47,7 @@ class FirstStart:
                 async with self._starting:
                     request = commands.VolumeCheck(volume=key.subject)
                     await context.run_command(commands.CHECK.name, request, COMMAND_S)
-        except (CommandError, TimeoutError):
+        except CommandError, TimeoutError:
             return SETTLE_S
         self._done.add(key)
         return None

@@ -3,8 +3,6 @@
 Each list is in a safe order. After any prefix of it, GlusterFS still trusts the good copies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from gd2raft.brick.marks import EC_DIRTY, EC_VERSION, against

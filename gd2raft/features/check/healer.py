@@ -1,7 +1,5 @@
 """Lets GlusterFS copy what a repair has marked, and waits for it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

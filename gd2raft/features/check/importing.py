@@ -3,8 +3,6 @@
 That is needed where self-heal cannot copy it, which is on an arbiter and on a dispersed volume.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

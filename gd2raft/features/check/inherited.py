@@ -5,8 +5,6 @@ run. The damage that was known when the bricks were copied applies again, until 
 compared everything. This module performs no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

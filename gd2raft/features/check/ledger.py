@@ -1,7 +1,5 @@
 """What a run has found so far. Its stages advance `Ledger.run`, from which a restart continues."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable
 from typing import Any

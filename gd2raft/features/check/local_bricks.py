@@ -1,7 +1,5 @@
 """Answers a run's requests for the bricks on this peer, by passing them to worker processes."""
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core import model

@@ -3,8 +3,6 @@
 The client's graph ends at that xlator. So it also reaches shards and link files, and has no caches.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

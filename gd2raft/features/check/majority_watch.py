@@ -9,8 +9,6 @@ The daemon does not undo such a heal. The outvoted copy may have held the last w
 and programs may have read it since.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 
@@ -62,7 +60,7 @@ async def overwritten(bricks: Bricks, group: Sequence[Finding]) -> list[Finding]
         return []
     try:
         digest = await _digest_now(bricks, site, site.majority)
-    except (Busy, Impossible):  # A client has deleted or replaced the file.
+    except Busy, Impossible:  # A client has deleted or replaced the file.
         return []
     if digest not in site.majority.outvoted:
         return []

@@ -1,7 +1,5 @@
 """Lists what volume checks and repairs add to the daemon."""
 
-from __future__ import annotations
-
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.amend import combined

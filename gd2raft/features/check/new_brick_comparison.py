@@ -5,8 +5,6 @@ the volume's last check alone. Only if the older bricks disagree does it start a
 damage is known before any command relies on the new brick.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 import uuid

@@ -1,7 +1,5 @@
 """Lists a new brick beside the other bricks of its set, and marks what it lacks for self-heal."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import AsyncGenerator
@@ -56,7 +54,7 @@ class NewBrickWalk:
         self._unreadable: set[int] = set()
         self._lacking_directories: set[str] = set()
 
-    async def stretches(self, after: str) -> AsyncGenerator[Stretch, None]:
+    async def stretches(self, after: str) -> AsyncGenerator[Stretch]:
         start = requests.ListPage(after=after)
         async for window in windows(self._page, self._bricks.online, start):
             yield await self._compare(window)

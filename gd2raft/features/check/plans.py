@@ -1,7 +1,5 @@
 """Shows the plan of a repair. The repair computes the same plan from the same check."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The check schedule in the pool file of `gd2 apply`. This module performs no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated, Any, Literal
 

@@ -1,7 +1,5 @@
 """The full list of a run's problems, which is a file on the peer that carries the run out."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

@@ -10,8 +10,6 @@ Keys, below features/check/:
     upgrade             UpgradeChecks, in a pool that an earlier release has run
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection
 from typing import Literal

@@ -1,7 +1,5 @@
 """Reports a disperse set whose sparse files would not fit on a new disk of the same size."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace

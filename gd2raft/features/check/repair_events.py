@@ -1,7 +1,5 @@
 """Builds the events of repairs that no command records."""
 
-from __future__ import annotations
-
 import time
 
 from gd2raft.core.events import Event, Severity

@@ -5,8 +5,6 @@ have cleared the way, and lists what is left. The third examines what the check 
 The fourth opens the names whose link files have changed, as a new client would.
 """
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections.abc import Iterator

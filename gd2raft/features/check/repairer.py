@@ -4,8 +4,6 @@ The place is judged again first, and once more under GlusterFS's lock for the fi
 unless the plan covers every action that results.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

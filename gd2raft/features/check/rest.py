@@ -1,7 +1,5 @@
 """The routes that show checks and their schedules, and the replies of the commands."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Sequence

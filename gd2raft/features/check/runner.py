@@ -1,7 +1,5 @@
 """Carries out the checks and repairs that are assigned to this peer, and stores their progress."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

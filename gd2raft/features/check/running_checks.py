@@ -1,7 +1,5 @@
 """Warns that a migration ends a running check, whose findings would otherwise have refused it."""
 
-from __future__ import annotations
-
 from gd2raft.core.guards.effects import FilesMigrated
 from gd2raft.core.guards.harms import Harm
 from gd2raft.extension.rule import Caller, Rule

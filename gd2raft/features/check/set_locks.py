@@ -4,8 +4,6 @@ A client may wait for one of our locks while it holds another that we want. So a
 locks that are free. Whoever finds one taken waits for it alone, after the group has released its own.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Sequence

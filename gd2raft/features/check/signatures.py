@@ -3,8 +3,6 @@
 If it has not, a copy that lost a write can match its signature while the right ones do not.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.features.bitrot.records import SIGNING, Signing
 

@@ -1,7 +1,5 @@
 """The stages of a check: all files, the files without a name, and the problems of the run before."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from itertools import zip_longest
 

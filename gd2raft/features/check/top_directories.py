@@ -4,8 +4,6 @@ core/volumes/second_set.py explains why, and how clients list them until then. A
 looks each directory up, as any client could. No layout changes, and no file moves.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Background work around checks: it starts scheduled ones, and removes what has expired."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

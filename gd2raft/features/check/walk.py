@@ -1,7 +1,5 @@
 """Goes through all files of a volume, and examines those whose copies do not look alike."""
 
-from __future__ import annotations
-
 import asyncio
 import stat
 import time
@@ -83,7 +81,7 @@ class Walk:
 
     async def files(
         self, top: str, after: str = "", *, below: bool = False
-    ) -> AsyncGenerator[Stretch, None]:
+    ) -> AsyncGenerator[Stretch]:
         """Examine a path and its contents, or with `below` only its contents."""
         found = list[tuple[Probe, Case]]()
         files = 0

@@ -1,7 +1,5 @@
 """Lists what the clean-up after deleted volumes adds to the daemon."""
 
-from __future__ import annotations
-
 from gd2raft.extension.feature import Feature
 from gd2raft.features.cleanup import sweep
 

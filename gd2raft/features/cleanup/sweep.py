@@ -1,7 +1,5 @@
 """Finds and removes the run directories, notes, TLS keys and logs that nothing uses."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

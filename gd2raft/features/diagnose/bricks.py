@@ -1,7 +1,5 @@
 """Compares each brick with its partners, one kind of call at a time. This module does no I/O."""
 
-from __future__ import annotations
-
 import statistics
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping

@@ -4,8 +4,6 @@ Every GlusterFS process times its xlators even while profiling is off, and repor
 dump of its metrics. Each dump resets them, so the totals are kept here for all who are watching.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import re

@@ -6,8 +6,6 @@ reply is as large as its request, so a fault in either direction shows. Missing 
 taken for loss, because firewalls limit ICMP.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """The health findings about a brick or a link that stays far slower than its partners."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """Ranks a volume's clients, and recognizes background work and small files. It does no I/O."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Literal

@@ -1,7 +1,5 @@
 """The query with which a peer watches its bricks of a volume, their clients and its links."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """The bricks and links that have been slow for minutes. The key is features/diagnose/slow/VOLUME."""
 
-from __future__ import annotations
-
 import hashlib
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The diagnosis as the REST API returns it. A figure that could not be measured is null."""
 
-from __future__ import annotations
-
 import enum
 from dataclasses import dataclass, field
 from typing import Literal, NamedTuple

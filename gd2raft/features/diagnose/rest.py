@@ -1,7 +1,5 @@
 """The route that diagnoses a slow volume."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup
 from gd2raft.features.diagnose.measure import SECONDS, SECONDS_MAX, SECONDS_MIN, MeasurementQuery
 from gd2raft.features.diagnose.report import VolumeDiagnosis

@@ -1,7 +1,5 @@
 """What a peer has measured. Peers of different versions exchange this, so only add fields."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import msgspec

@@ -1,7 +1,5 @@
 """Attributes traffic to SMB users, whom the bricks see only as the mount of a serving peer."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.diagnose.samples import Flow

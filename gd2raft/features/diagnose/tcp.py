@@ -1,7 +1,5 @@
 """Follows the kernel's statistics of this machine's TCP connections during a measurement."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Collects the measurements of a volume's peers, and turns them into a diagnosis."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from gd2raft.core import model

@@ -3,8 +3,6 @@
 The evacuation decides each move again when its turn comes, so a target can differ.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple

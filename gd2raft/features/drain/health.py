@@ -1,7 +1,5 @@
 """The health findings of drains. All drained peers share one, because a zone has many."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from gd2raft.core import model

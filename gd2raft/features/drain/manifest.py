@@ -1,7 +1,5 @@
 """Lists what drains add to the daemon."""
 
-from __future__ import annotations
-
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.storage import devices, drains
 from gd2raft.extension.feature import Feature

@@ -1,7 +1,5 @@
 """Tries the moves of a forecast as dry runs, so that a preview shows what the rules will say."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

@@ -1,7 +1,5 @@
 """Reads from the state how far the drain of some peers has come. This module performs no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
 from typing import Literal, NamedTuple

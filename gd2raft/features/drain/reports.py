@@ -1,7 +1,5 @@
 """The bodies of a drain's preview and status. Their lists are cut short, but their counts are not."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from collections.abc import Set as AbstractSet

@@ -1,7 +1,5 @@
 """The routes that preview a drain and show its progress."""
 
-from __future__ import annotations
-
 from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.commands.peer_selection import PeerSelection, selected_peers

@@ -1,7 +1,5 @@
 """Warns about a new brick on a drained peer, and forgets the hold of a brick that leaves."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.core.findings import brick_name

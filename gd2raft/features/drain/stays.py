@@ -1,7 +1,5 @@
 """Finds what the evacuation can never take from some peers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple

@@ -4,8 +4,6 @@ The account is an unprivileged system user. Root owns its home directory and its
 runs programs/gate.py. It can run programs only in a jail that contains that one volume.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -5,8 +5,6 @@ can enter. glusterd uses the same links, so either daemon can unmount what the o
 The mounts outlive the daemon, and the links are the only record of them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
@@ -77,7 +75,7 @@ def find(root: Path, link: Path) -> BrokerMount | None:
     try:
         point = Path(os.path.normpath(link.parent / os.readlink(link)))
         return BrokerMount(link, point, point.parent.lstat().st_uid)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

@@ -1,7 +1,5 @@
 """Stores what the controllers observe, without overwriting the work of a command."""
 
-from __future__ import annotations
-
 import time
 import uuid
 from collections.abc import Callable, Iterable

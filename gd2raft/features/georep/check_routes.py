@@ -1,7 +1,5 @@
 """The REST route that reports on the checks of a secondary, and the reply of their commands."""
 
-from __future__ import annotations
-
 import time
 from datetime import datetime
 

@@ -5,8 +5,6 @@ the primary from before the session caught up until it was compared again. This 
 between the clocks of the two sites.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

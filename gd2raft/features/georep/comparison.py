@@ -4,8 +4,6 @@ The primary is read through a mount like an ordinary client's. So is a secondary
 other secondary offers only gsyncd's mount, which looks the same unless the volume is sharded.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -4,8 +4,6 @@ gsyncd can report success while every file arrives empty. One peer therefore wri
 bytes to the root of the primary, compares it at both sites as their clients see it, and deletes it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import secrets

@@ -1,7 +1,5 @@
 """Finds out why a worker is faulty, because gsyncd's log rarely contains the cause."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import NamedTuple
 

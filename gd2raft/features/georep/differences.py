@@ -3,8 +3,6 @@
 Paths are relative to the volume's root, which is ".".
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ Changelogs stay enabled, as with glusterd, because glusterfind or a new session 
 session must not continue across deleted changelogs, so its reset is stored before any is deleted.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.core.volumes.schedules import DAY_S

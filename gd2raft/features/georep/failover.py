@@ -10,8 +10,6 @@ The command has made the primary read-only. The phases are:
 The secondary then promotes itself (promotion.py) and redeems the token, which deletes the session.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -1,7 +1,5 @@
 """The health codes of geo-replication. The leader stores the problems that they report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Collects the ssh host keys of a secondary's peers, which also proves that their sshd runs."""
 
-from __future__ import annotations
-
 import time
 
 import msgspec

@@ -6,8 +6,6 @@ end, so it fails on a punched hole, but it accepts fewer entries than the brick 
 start of the file is therefore cut off in one step, which XFS and ext4 can do while the brick writes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import fcntl

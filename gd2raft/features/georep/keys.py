@@ -3,8 +3,6 @@
 cryptography is imported on first use, because it would add 7 MiB to every daemon without a session.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from typing import TYPE_CHECKING
@@ -73,7 +71,7 @@ def parse_token(text: str) -> Token:
         common.check_text(common.NAME, token.user, "user name")
         if not 1 <= token.port <= 65535:
             raise ValueError
-    except (ValueError, msgspec.MsgspecError, Refused):
+    except ValueError, msgspec.MsgspecError, Refused:
         raise Refused(
             "that is not a complete geo-replication token",
             hint="run `gd2 georep invite VOLUME` on the secondary, and copy the whole token",

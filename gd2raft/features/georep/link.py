@@ -4,8 +4,6 @@ Each request is one line of JSON. It passes through programs/gate.py to control.
 need no open port except ssh. The sites may run different versions, so only ever add fields.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import tempfile

@@ -5,8 +5,6 @@ after a change. programs/gsyncd_shim.py then waits until `prepare` has written t
 A paused session has no process, because gsyncd continues from the progress marks on the bricks.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -5,8 +5,6 @@ decides who may mount what, and broker_mounts.py performs the mounts. `gluster` 
 error number of a refusal, so the reason goes to the daemon's log.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import pwd

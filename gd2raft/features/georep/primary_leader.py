@@ -4,8 +4,6 @@ It stores the problems for `gd2 health`, exchanges news with the secondary, and 
 stand-in brick.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -1,7 +1,5 @@
 """The controllers on each peer of a primary, for gsyncd's files, its workers and old changelogs."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ only those that contain changes. After sending one, gsyncd sets the brick's `sti
 the brick is idle, programs/changelog_reader.py moves that mark to just before the latest rollover.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -50,7 +48,7 @@ def read_file(directory: Path, kind: str, brick: str, suffix: str, type_: type[T
     try:
         text = (directory / f"{kind}_{quote_plus(brick)}{suffix}").read_bytes()
         return msgspec.json.decode(text, type=type_)
-    except (OSError, msgspec.MsgspecError):
+    except OSError, msgspec.MsgspecError:
         return type_()
 
 
@@ -94,7 +92,7 @@ def journal(brick: str) -> Journal:
     try:
         index = Index(index_paths(brick)[-1])
         return Journal(index.first(), index.latest())
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return Journal()
 
 

@@ -7,8 +7,6 @@ The command has locked out the former primary and enabled changelogs. The steps 
 3. Once the former primary has sent a token, create the session that replicates back to it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 import uuid

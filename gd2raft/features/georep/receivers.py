@@ -1,7 +1,5 @@
 """Starts programs/receiver.py for each connection that a primary opens to a secondary volume."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import socket

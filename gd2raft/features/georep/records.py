@@ -11,8 +11,6 @@ Keys, below features/georep/:
     secondaries/VOLUME             Secondary, on the secondary
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """Asks the workers of a session to send files again, and waits until they have (programs/resend.py)."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """The REST routes that report on geo-replication, and the replies of its commands."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The REST bodies of geo-replication. They use GlusterD2's field names, which have underscores."""
 
-from __future__ import annotations
-
 import time
 from typing import Literal
 

@@ -3,8 +3,6 @@
 A run that is interrupted by a restart or by the loss of its peer begins again from the first file.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -3,8 +3,6 @@
 They run GlusterFS's own helpers, as `gsec_create` and `push-pem` do, so the session logs in as root.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, TypeVar
 

@@ -1,7 +1,5 @@
 """Combines the reports of a session's peers into its status, and derives its health problems."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from typing import Literal
 

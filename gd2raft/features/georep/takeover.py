@@ -4,8 +4,6 @@ A session's progress is on its bricks, and its keys stay in glusterd's directory
 names, states and settings have to be converted, along with the time of marker.tstamp.
 """
 
-from __future__ import annotations
-
 import configparser
 import contextlib
 import fcntl

@@ -1,7 +1,5 @@
 """Finds and runs the programs that geo-replication depends on."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 from collections.abc import Sequence

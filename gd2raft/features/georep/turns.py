@@ -9,8 +9,6 @@ set. This needs no quorum. A worker reads its Turn from a file, and sends nothin
 accounts for the latest start of its brick.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 import os

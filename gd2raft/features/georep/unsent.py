@@ -1,7 +1,5 @@
 """Lists the changes that a primary has not sent, by reading the changelogs of its bricks."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

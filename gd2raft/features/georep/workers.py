@@ -1,7 +1,5 @@
 """Watches the workers on this peer: reports their true state, and restarts those that stall."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

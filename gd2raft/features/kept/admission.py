@@ -1,7 +1,5 @@
 """Looks up the item of a restore, and declares the last copies that a brick keeps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

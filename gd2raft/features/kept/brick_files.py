@@ -1,7 +1,5 @@
 """Describes and reads kept files on a brick, without following links. This module blocks."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

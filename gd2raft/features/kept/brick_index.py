@@ -4,8 +4,6 @@ The files decide what exists, and the index only describes them. A file that the
 explain is listed as a last copy with an unknown path.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import posixpath
@@ -63,7 +61,7 @@ _DECODER = msgspec.json.Decoder(Line)
 def names_in(directory: bytes) -> list[str]:
     try:
         return sorted(name.decode("latin-1") for name in os.listdir(directory))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []
 
 
@@ -128,7 +126,7 @@ class _Run:
                     try:
                         if rest := text[start:].rstrip():
                             yield (offset + start, len(rest)), _DECODER.decode(rest)
-                    except (ValueError, RecursionError, msgspec.MsgspecError):
+                    except ValueError, RecursionError, msgspec.MsgspecError:
                         self._damaged = True
                     offset += len(text)
         except OSError:

@@ -1,7 +1,5 @@
 """Gathers the kept copies of a volume from all of its bricks."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import NamedTuple
 

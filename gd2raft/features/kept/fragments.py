@@ -5,8 +5,6 @@ of chunk J times (P + 1) ** (K - 1 - J) in GF(256). A chunk holds its 512 number
 bytes, one plane for each bit, so a multiplication is an exclusive or of planes.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """The health findings about the space that kept copies and orphaned shards take."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.core import model

@@ -4,8 +4,6 @@ An item is everything that one repair kept of one file: its copies on all bricks
 Names on disk are exchanged as latin-1 text, and paths for users in their readable form.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Lists what the handling of kept copies adds to the daemon."""
 
-from __future__ import annotations
-
 from gd2raft.core.amend import on_departure
 from gd2raft.extension.feature import Feature
 from gd2raft.features.kept import (

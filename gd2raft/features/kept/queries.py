@@ -1,7 +1,5 @@
 """The queries with which any peer lists, reads and deletes the kept copies on another one."""
 
-from __future__ import annotations
-
 import asyncio
 import bisect
 import contextlib

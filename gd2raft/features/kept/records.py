@@ -5,8 +5,6 @@ Keys, below features/kept/:
     restores/VOLUME     Restore, the latest one
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.features.check import records as checks

@@ -3,8 +3,6 @@
 It needs no free space. The data goes first, and lines of the index are overwritten in place.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

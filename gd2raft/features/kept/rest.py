@@ -3,8 +3,6 @@
 A purge is not a command, because it must work when a full disk prevents every commit.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Restores one item into a mounted volume. This module blocks."""
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 from pathlib import Path

@@ -3,8 +3,6 @@
 A restore that the daemon's end has interrupted starts again from the beginning.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import sys

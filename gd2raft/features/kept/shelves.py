@@ -3,8 +3,6 @@
 A brick is read from its disk, so neither its process nor its volume has to run.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

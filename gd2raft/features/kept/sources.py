@@ -1,7 +1,5 @@
 """Reads kept files from any brick of a volume, through the daemon. This module blocks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple, Protocol, TypeVar
 

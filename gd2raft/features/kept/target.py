@@ -4,8 +4,6 @@ A file or a tree is built under a hidden name, and gets its real name only when 
 call follows a symbolic link, because users can plant one anywhere in the volume.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os
@@ -62,7 +60,7 @@ def is_directory(root: Path, path: str) -> bool:
     try:
         with directory(root, path):
             return True
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
 
 

@@ -4,8 +4,6 @@ A brick is scanned only when its kept copies have changed or one of them is due.
 committed only when it differs. A peer without kept copies has no timer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import defaultdict

@@ -3,8 +3,6 @@
 The version consists of the kept blocks and ranges. The current file supplies everything else.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import itertools

@@ -5,8 +5,6 @@ starts, and the daemon could not even be killed. Each message is a line of JSON.
 its unfinished copy and exits when its input ends.
 """
 
-from __future__ import annotations
-
 import contextlib
 import select
 import sys

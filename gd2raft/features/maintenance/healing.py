@@ -4,8 +4,6 @@ This controller runs on the returning peer. It hurries self-heal, because a disp
 seconds to tell the last writes that the peer missed from those that are still under way.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

@@ -1,7 +1,5 @@
 """The health finding that reminds administrators of a peer in maintenance."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.core import model

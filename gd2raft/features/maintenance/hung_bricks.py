@@ -1,7 +1,5 @@
 """Isolates this peer's hung bricks where a volume asks for that."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import structlog

@@ -1,7 +1,5 @@
 """Turns the shortages of the availability model into messages for an administrator."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from collections.abc import Set as AbstractSet
 

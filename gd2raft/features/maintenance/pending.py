@@ -1,7 +1,5 @@
 """Lists what has yet to happen before peers can be stopped, or before they are back in service."""
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 from collections.abc import Iterable, Mapping, Sequence

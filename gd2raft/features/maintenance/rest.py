@@ -1,7 +1,5 @@
 """The routes that answer whether peers, zones or bricks can be stopped, and show maintenance."""
 
-from __future__ import annotations
-
 from collections.abc import Set as AbstractSet
 from datetime import UTC, datetime
 from typing import Literal

@@ -1,7 +1,5 @@
 """Decides whether peers can be stopped now. This module performs no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple

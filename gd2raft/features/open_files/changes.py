@@ -1,7 +1,5 @@
 """Changes the stored list of a volume's endangered files."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

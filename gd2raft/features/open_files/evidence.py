@@ -5,8 +5,6 @@ it again. So a descriptor's end proves a close only while the brick's connection
 Otherwise the file must stay closed on all bricks for a while.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 

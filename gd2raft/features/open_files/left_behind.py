@@ -5,8 +5,6 @@ descriptors when it switches, and the brick logs each of them when the old graph
 tells them from the files that were opened after the switch. The functions block.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 

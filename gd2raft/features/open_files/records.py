@@ -1,7 +1,5 @@
 """The stored list of a volume's endangered files, and the health finding that shows it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

@@ -6,8 +6,6 @@ The list is limited. A peer whose files do not all fit follows the others in mem
 entry for them in the list. If it does not know which they are, it takes all files that are open now.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

@@ -1,7 +1,5 @@
 """Sends a query to every online peer on behalf of a `gluster` command."""
 
-from __future__ import annotations
-
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import PeerQuery, QueryFailed
 from gd2raft.gluster_cli.call import GlusterCall, Refusal

@@ -1,7 +1,5 @@
 """`gluster system:: copy file /PATH` copies a file in glusterd's directory to every peer."""
 
-from __future__ import annotations
-
 import asyncio
 import stat
 from pathlib import Path

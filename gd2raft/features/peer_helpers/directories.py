@@ -3,8 +3,6 @@
 glusterd creates most of them when it starts. Debian's package omits the one for glusterfind's keys.
 """
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

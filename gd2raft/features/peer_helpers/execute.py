@@ -1,7 +1,5 @@
 """`gluster system:: execute NAME ARGUMENTS` runs GlusterFS's program peer_NAME on every peer."""
 
-from __future__ import annotations
-
 import os
 
 import msgspec

@@ -1,7 +1,5 @@
 """Lists what the peer helpers add to the daemon."""
 
-from __future__ import annotations
-
 from gd2raft.extension.feature import Feature
 from gd2raft.features.peer_helpers import copy_file, directories, execute
 

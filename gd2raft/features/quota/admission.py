@@ -1,7 +1,5 @@
 """Looks up the directory that a limit is about, because a plan cannot mount the volume."""
 
-from __future__ import annotations
-
 import uuid
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Encodes and parses glusterd's quota.conf, which lists the directories that have a limit."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ The leader polls the usage that the bricks record on disk, which needs no mount.
 limits that are reached, so the state changes only when a directory crosses its limit.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

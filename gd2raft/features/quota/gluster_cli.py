@@ -1,7 +1,5 @@
 """Handles `gluster volume quota`. For `list`, `gluster` reads files that gluster_list.py writes."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial

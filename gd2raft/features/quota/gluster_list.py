@@ -5,8 +5,6 @@ pid file and a mount of the volume. If it is given paths, it reads their limits 
 Otherwise it queries quotad for each directory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

@@ -5,8 +5,6 @@ using a client pid that the quota xlator trusts with its attributes. The directo
 its gfid, so a concurrent rename is harmless.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

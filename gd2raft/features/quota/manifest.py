@@ -1,7 +1,5 @@
 """Lists what quota adds to the daemon."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.extension.feature import Feature

@@ -1,7 +1,5 @@
 """The metrics of quota limits, with the usage that this peer's bricks have recorded."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -1,7 +1,5 @@
 """The quota queries. Those that look at directories mount the volume for a moment."""
 
-from __future__ import annotations
-
 import errno
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A machine has one quotad, because its bricks find it through a socket path that 
 GlusterFS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import gd2volgen

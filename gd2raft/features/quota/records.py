@@ -9,8 +9,6 @@ Keys:
     quota/VOLUME/XX     QuotaLimits;    guard key: quota
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from gd2raft.core import model, plan

@@ -1,7 +1,5 @@
 """The route that lists directory quotas and their usage. It does not change the pool's state."""
 
-from __future__ import annotations
-
 import asyncio
 
 from gd2raft.core import model

@@ -4,8 +4,6 @@ The attributes are set directly on the brick, because no client can reach it yet
 do not need this, because DHT creates them on the new brick with their limits.
 """
 
-from __future__ import annotations
-
 import os
 
 from gd2raft.features.quota.commands.step_kinds import LIMIT_ROOT, LimitRoot

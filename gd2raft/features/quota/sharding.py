@@ -3,8 +3,6 @@
 GlusterFS stores every shard of a file but the first in /.shard, so only the root counts them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.commands.volume_set import VolumeSet

@@ -4,8 +4,6 @@ quota.conf lists the directories that have a limit. The limits themselves are ex
 the bricks.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import uuid
@@ -67,6 +65,6 @@ def _limit(bricks: list[Path], gfid: str, version: str) -> QuotaLimit | None:
 def _bound(directory: Path, name: str) -> Bound | None:
     try:
         hard, soft = struct.unpack_from(">qq", os.getxattr(directory, name))
-    except (OSError, struct.error):
+    except OSError, struct.error:
         return None
     return Bound(hard=hard, soft=soft) if hard > 0 else None

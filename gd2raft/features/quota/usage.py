@@ -3,8 +3,6 @@
 These functions block. This module must not depend on which directories have limits.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import struct

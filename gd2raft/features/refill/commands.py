@@ -1,7 +1,5 @@
 """Removes the progress of a volume's refills together with the volume."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.core import plan

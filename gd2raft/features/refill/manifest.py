@@ -1,7 +1,5 @@
 """Lists what the progress of refills adds to the daemon."""
 
-from __future__ import annotations
-
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.volumes import refills
 from gd2raft.extension.feature import Feature

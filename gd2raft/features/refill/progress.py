@@ -1,7 +1,5 @@
 """Turns the measurements of a new brick into its progress and its remaining time. Pure."""
 
-from __future__ import annotations
-
 import math
 
 from msgspec.structs import replace

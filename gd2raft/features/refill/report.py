@@ -1,7 +1,5 @@
 """Shows the stored progress of refills in the REST API and in the metrics."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator
 

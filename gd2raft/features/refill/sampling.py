@@ -5,8 +5,6 @@ The heal index is no measure, because it lists a file only once its directory ha
 the used space of a file system, which can hold other bricks, or the files that were set aside.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Callable

@@ -4,8 +4,6 @@ The progress has a key of its own, because the plans of commands depend on that 
 conflict with each measurement.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 

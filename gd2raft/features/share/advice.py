@@ -1,7 +1,5 @@
 """The warnings of `share add` and `share set`."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import stat
@@ -98,7 +96,7 @@ async def _unwritable(context: FeatureContext, request: ShareAdd | ShareSet) -> 
     try:
         async with context.mounts.shared(volume, client_pid=0, timeout_s=checks.MOUNT_S) as root:
             found = await context.disks.run(root, os.lstat, f"{root}{share.path}", timeout_s=STAT_S)
-    except (MountFailed, OSError):
+    except MountFailed, OSError:
         return [
             f"the permissions of {share.path} could not be read, so share users may be unable to "
             "write in it. Check the volume with `gd2 health`."

@@ -1,7 +1,5 @@
 """The steps that check a peer before it serves, and that create the directory of a share."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

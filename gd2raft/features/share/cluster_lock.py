@@ -5,8 +5,6 @@ leader notices neither. It holds the lock through a helper process, and calls an
 process exits. Clients stay connected during the election.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

@@ -1,7 +1,5 @@
 """The files of Samba, CTDB and systemd on a serving peer, as a pure function of the state."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path

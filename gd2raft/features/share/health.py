@@ -1,7 +1,5 @@
 """The leader collects the serving peers' reports, and stores the problems that last."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping
 

@@ -1,7 +1,5 @@
 """Reads the administrator's own settings for Samba, with Samba's parser."""
 
-from __future__ import annotations
-
 import os
 import re
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The `smb` section of the pool file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated, Literal
 

@@ -1,7 +1,5 @@
 """Runs the tools of systemd, CTDB and Samba, and manages the Unix accounts of share users."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import grp

@@ -1,7 +1,5 @@
 """The stored addresses, users and shares, and what the leader last saw of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """What one peer sees of CTDB, the shares and their clients, and the steps that wait for it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import csv

@@ -1,7 +1,5 @@
 """The routes that list shares, users and groups, and show their status."""
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core import model

@@ -4,8 +4,6 @@ The units are not enabled. The daemon starts them after a boot, unless the peer 
 From then on systemd restarts them, whether or not the daemon runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Mapping

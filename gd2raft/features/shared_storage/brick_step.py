@@ -3,8 +3,6 @@
 glusterd deletes that brick. We keep the most recent one, which also makes the step undoable.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 

@@ -1,7 +1,5 @@
 """Turns a change of cluster.enable-shared-storage into commands on the shared storage volume."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Lists what shared storage adds to the daemon."""
 
-from __future__ import annotations
-
 from gd2raft.extension.feature import Feature
 from gd2raft.features.shared_storage import brick_step, commands, mounting
 

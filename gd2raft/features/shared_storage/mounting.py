@@ -5,8 +5,6 @@ leaves one behind at a takeover, and its line in /etc/fstab makes one at each bo
 mount point names the mounted volume, and marks the mount as ours to remove.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """The health finding about a disk that is about to fail."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

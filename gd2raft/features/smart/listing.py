@@ -1,7 +1,5 @@
 """The route that lists the disks under a peer's bricks, with their last readings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 from typing import Literal

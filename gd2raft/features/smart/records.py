@@ -1,7 +1,5 @@
 """What each peer knows about its disks. The key is features/smart/disks/PEER-ID."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.core import model, plan

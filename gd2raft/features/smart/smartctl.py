@@ -1,7 +1,5 @@
 """Runs smartctl, and reads the few fields of its JSON output that predict a failure."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 

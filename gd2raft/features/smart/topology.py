@@ -3,8 +3,6 @@
 It reads the mount table and sysfs, and never wakes a disk. The functions block.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

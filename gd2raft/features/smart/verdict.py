@@ -1,7 +1,5 @@
 """Decides from a reading whether a disk should be replaced. This module performs no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from gd2raft.core.wording import counted, listed

@@ -1,7 +1,5 @@
 """Examines the bricks before a snapshot is taken, and warns about commands that affect snapshots."""
 
-from __future__ import annotations
-
 import time
 from typing import TypeVar
 

@@ -1,7 +1,5 @@
 """Runs the brick processes of activated snapshots on this peer, and reports on them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping
 

@@ -4,8 +4,6 @@ By default, clients do not mark a rename, a new name or a change of attributes o
 it is in flight, so a drain (gluster/brick_drain.py) would miss it. The option stays off afterwards.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ For `delete` and `status` of several snapshots, `gluster` first requests their n
 one request for each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

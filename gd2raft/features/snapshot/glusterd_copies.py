@@ -11,8 +11,6 @@ in one of three ways:
 Only the brick's own peer can complete that description, by asking LVM.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import uuid

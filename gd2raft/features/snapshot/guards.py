@@ -1,7 +1,5 @@
 """Says what other commands do to snapshots, when they change a volume's bricks or give up disks."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The health findings about snapshots. The core reports on their disks and processes."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

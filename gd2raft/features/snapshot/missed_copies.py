@@ -6,8 +6,6 @@ again, which `gd2 takeover finish` has archived. It only adds records, and only 
 that exist.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
@@ -106,7 +104,7 @@ def missed(view: model.View, known: GlusterdDirectory, peer_id: str) -> Iterator
 def _copied(old: GlusterdVolume) -> list[CopiedBrick | None]:
     try:
         return glusterd_copies.of_volume(old)
-    except (KeyError, ValueError):  # Those releases also accepted copies on ZFS.
+    except KeyError, ValueError:  # Those releases also accepted copies on ZFS.
         return []
 
 

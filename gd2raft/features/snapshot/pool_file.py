@@ -1,7 +1,5 @@
 """The snapshot settings and schedules in the pool file of `gd2 apply`. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import Annotated, Any

@@ -8,8 +8,6 @@ Keys, below features/snapshot/:
     successions/PEER-ID    Succession
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Decides what can still be read of a snapshot that has lost some of its copies."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from msgspec.structs import replace

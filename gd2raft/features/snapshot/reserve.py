@@ -1,7 +1,5 @@
 """Warns about a schedule whose snapshots have no room reserved in their thin pool."""
 
-from __future__ import annotations
-
 import contextlib
 
 from gd2raft.commands import lookup

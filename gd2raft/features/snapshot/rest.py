@@ -1,7 +1,5 @@
 """The routes that read snapshots, and the replies of the snapshot commands."""
 
-from __future__ import annotations
-
 from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """Takes scheduled snapshots and deletes expired ones. It runs on the leader."""
 
-from __future__ import annotations
-
 import structlog
 
 from gd2raft.core.plan import Failed, NotFound, Refused, Request

@@ -1,7 +1,5 @@
 """The REST bodies of snapshots. Those that GlusterD2 has keep its field names."""
 
-from __future__ import annotations
-
 import time
 from datetime import UTC, datetime
 

@@ -4,8 +4,6 @@
 a Succession if any are left, and the leader hands those over in further commits.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Finds the mounted subdirectories, and looks them up until some bricks have them."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

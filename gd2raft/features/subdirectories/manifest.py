@@ -1,7 +1,5 @@
 """Lists what the care of mounted subdirectories adds to the daemon."""
 
-from __future__ import annotations
-
 from gd2raft.extension.feature import Feature
 from gd2raft.features.subdirectories import new_bricks, records, sharded
 

@@ -1,7 +1,5 @@
 """Notices new and emptied bricks in the state, and lets a command wait for their directories."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The mounted subdirectories of sharded volumes, and the finding about them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The queries with which a peer describes its software and returns the end of a log."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import platform

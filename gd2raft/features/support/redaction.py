@@ -4,8 +4,6 @@ GlusterFS writes whole volfiles to its logs, including the volumes' internal pas
 recognized by their form, which also covers former ones, and by their current values.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """The routes that return a peer's versions and logs."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup
 from gd2raft.core.plan import Failed, NotFound
 from gd2raft.features.support import queries

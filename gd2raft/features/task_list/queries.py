@@ -1,7 +1,5 @@
 """The query through which a peer reports its background tasks."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """The route that lists the background tasks."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.plan import Refused

@@ -1,7 +1,5 @@
 """The route that lists the zones. It reads only the stored state, and queries no peer."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 

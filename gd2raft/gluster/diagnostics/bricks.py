@@ -1,7 +1,5 @@
 """Queries that each brick process answers: status, profile and top."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 

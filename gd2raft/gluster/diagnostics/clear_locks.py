@@ -3,8 +3,6 @@
 This frees a client that is blocked on a lock whose holder will never return.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 from pathlib import Path
@@ -37,7 +35,7 @@ def _clear(root: Path, path: str, key: str) -> LocksCleared:
     try:
         with inside(root, path) as place:
             report = _read_once(place, key)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return {"missing": True}
     return {
         "lines": [

@@ -1,7 +1,5 @@
 """Mounts a volume briefly for queries that only a client can answer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar

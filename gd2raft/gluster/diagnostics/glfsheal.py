@@ -5,8 +5,6 @@ and reaches the bricks over the network, so no other daemon is involved. It gets
 file and therefore needs neither glusterd nor its socket.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

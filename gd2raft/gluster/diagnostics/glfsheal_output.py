@@ -6,8 +6,6 @@ file names as they are, so a line continues the previous entry unless it begins 
 ending of a paragraph.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

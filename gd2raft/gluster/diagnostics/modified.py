@@ -1,7 +1,5 @@
 """Reads the modification time of each copy of a file from its brick."""
 
-from __future__ import annotations
-
 import os
 import stat
 import struct
@@ -47,6 +45,6 @@ def _mtime(brick: str, file: str) -> int | None:
             if TIMES not in os.listxattr(path):
                 return None  # glfsheal cannot have made the times equal.
             seconds, nanoseconds = _MTIME.unpack_from(os.getxattr(path, TIMES))
-    except (OSError, ValueError, struct.error):
+    except OSError, ValueError, struct.error:
         return None
     return int(seconds * 10**9 + nanoseconds)

@@ -1,7 +1,5 @@
 """Converts the flat keys of GlusterFS dictionaries to nested data. This module does no I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -4,8 +4,6 @@ Keys have forms such as "<interval>-<fop number>-hits", where interval -1 covers
 startup (observed with 10.3). Latencies are converted from nanoseconds to microseconds.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -4,8 +4,6 @@ Call `send` on the query to run it (gd2raft/queries/kind.py). The annotations of
 function declare the types of its arguments and its reply.
 """
 
-from __future__ import annotations
-
 import functools
 import typing
 from collections.abc import Awaitable, Callable

@@ -3,8 +3,6 @@
 As with glusterd, the old log stays in the same directory with a timestamp in its name.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Self-heal queries: pending entries per brick, the daemon's statistics, and starting a heal."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping
 

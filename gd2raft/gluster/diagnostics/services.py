@@ -1,7 +1,5 @@
 """Reports the status of a volume's services (its daemons other than bricks) on this peer."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.volumes.volume_services import listed
 from gd2raft.feature_context import FeatureContext

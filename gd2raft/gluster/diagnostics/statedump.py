@@ -1,7 +1,5 @@
 """Takes statedumps. A GlusterFS process writes its internal state to a file on SIGUSR1."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

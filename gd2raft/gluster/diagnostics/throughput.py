@@ -5,8 +5,6 @@ also opens a fixed name in the volume's root, where any client can put a symboli
 therefore does the same writes and reads, in a file that has no name.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import tempfile

@@ -1,7 +1,5 @@
 """Queries the space and the format of directories that are bricks or are about to become bricks."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Iterable

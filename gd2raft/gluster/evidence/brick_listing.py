@@ -4,8 +4,6 @@ The directory need not belong to a volume yet. File names can be any bytes, so p
 as Latin-1 text.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import hashlib
@@ -197,7 +195,7 @@ def _entry(brick: str, file: bytes, *, digest: bool) -> Entry | None:
             entry = msgspec.structs.replace(entry, limits=shared_attributes.quota_limits(file))
         counts = marks.read(file)
         return msgspec.structs.replace(entry, marks=tuple(counts), counts=counts)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
 
 

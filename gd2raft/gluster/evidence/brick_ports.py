@@ -4,8 +4,6 @@ Only that daemon could look up the brick's port. The other bricks of the set rem
 their stamps, so their peers try it.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """The query through which a peer reports the state of its bricks of a volume."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -4,8 +4,6 @@ The markers of a brick that was rolled back describe the past, so such a brick c
 One query reads one page of the index. gluster/marks_search.py reads them all.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

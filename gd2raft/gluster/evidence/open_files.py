@@ -1,7 +1,5 @@
 """Finds the FUSE mounts of a volume and the files that are open on its bricks."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools
@@ -146,7 +144,7 @@ async def _look_at(
             timeout_s,
             down="the brick is not online",
         )
-    except (QueryFailed, TimeoutError):
+    except QueryFailed, TimeoutError:
         return None
     ends = {key: end for key, end in reply.output.items() if key.endswith(".hostname")}
     names = {

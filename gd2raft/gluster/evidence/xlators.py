@@ -1,7 +1,5 @@
 """Checks that this peer has the xlators for options that are about to be set."""
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core import model

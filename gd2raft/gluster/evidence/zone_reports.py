@@ -4,8 +4,6 @@ A zone of a large pool has bricks of thousands of volumes, and one query for eac
 would take minutes. This query goes to each peer once, and is relayed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

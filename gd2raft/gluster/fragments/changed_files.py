@@ -4,8 +4,6 @@ XFS lists the change times of all its inodes in the order in which they are on t
 file system, each handle in .glusterfs is visited. A rename hides nothing from either search.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import errno

@@ -13,8 +13,6 @@ fragments. Directories are therefore listed only when no heal needs a changed fr
 Every step can be repeated, so an interrupted examination simply starts again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import time

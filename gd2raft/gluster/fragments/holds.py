@@ -7,8 +7,6 @@ Only the hold then keeps the bytes for another brick that still lacks them. So a
 fragment has its new name.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Reads and outdates the fragments of a brick. All functions block."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

@@ -1,7 +1,5 @@
 """The query by which a returning brick learns what the other bricks of its set have."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -3,8 +3,6 @@
 This needs no quorum. A brick that fails to answer is left out for good, unless it is needed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Container
 

@@ -4,8 +4,6 @@ While all bricks are online, a write need not raise a file's version. So after a
 prove nothing, and only the contents can tell. Bricks are named by their positions in the set.
 """
 
-from __future__ import annotations
-
 import enum
 from collections import Counter
 from collections.abc import Mapping

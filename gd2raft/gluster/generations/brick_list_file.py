@@ -3,8 +3,6 @@
 It is not part of the stamp, because it changes rarely and can be large. All functions block.
 """
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 
@@ -19,7 +17,7 @@ def read(brick_path: str) -> BrickList | None:
     """Return None if the brick has no intact list. Raises OSError."""
     try:
         return msgspec.json.decode(Path(brick_path, BRICK_LIST).read_bytes(), type=BrickList)
-    except (FileNotFoundError, msgspec.MsgspecError):
+    except FileNotFoundError, msgspec.MsgspecError:
         return None
 
 

@@ -4,8 +4,6 @@ One query carries stamps in both directions, and both peers apply the same rules
 receive. Each peer judges only its own bricks.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import Any

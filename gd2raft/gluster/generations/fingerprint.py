@@ -8,8 +8,6 @@ of its set then change too. A witness therefore confirms a fingerprint only if i
 stayed the same since it received that fingerprint.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import time

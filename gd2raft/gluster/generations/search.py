@@ -4,8 +4,6 @@ A disk that was moved keeps the paths below its mount point. The search therefor
 a brick's path below each mount point, and never lists a directory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
@@ -57,7 +55,7 @@ def marked(path: str) -> Marked | None:
         stamp = stamp_file.latest(Path(path, STAMP))[1]
         volume_id = uuid.UUID(bytes=os.getxattr(path, "trusted.glusterfs.volume-id"))
         listed = brick_list_file.read(path)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     was_left = listed is not None and listed.left
     return Marked(path, str(volume_id), stamp, was_left) if stamp else None

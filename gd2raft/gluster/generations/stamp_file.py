@@ -7,8 +7,6 @@ no free space and no journal commit, and a torn write leaves the previous stamp 
 All functions block.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import mmap
@@ -127,7 +125,7 @@ def may_have_pending_heals(brick_path: str) -> bool:
 def recall(state: Path, brick_id: str) -> Memory:
     try:
         return msgspec.json.decode((state / MEMORIES / brick_id).read_bytes(), type=Memory)
-    except (OSError, msgspec.MsgspecError):
+    except OSError, msgspec.MsgspecError:
         return Memory()
 
 

@@ -4,8 +4,6 @@ A process is in use if it has written anything, which includes every reply to a 
 reports which processes change a file system. Where it cannot, every use counts as a change.
 """
 
-from __future__ import annotations
-
 import contextlib
 import enum
 import os

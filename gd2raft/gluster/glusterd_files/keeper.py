@@ -1,7 +1,5 @@
 """Decides where glusterd's files are kept, and updates them after each change."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import datetime

@@ -1,7 +1,5 @@
 """Makes the logs available under glusterd's names, and writes cmd_history.log."""
 
-from __future__ import annotations
-
 import contextlib
 import datetime
 import glob

@@ -1,7 +1,5 @@
 """Writes glusterd.info, where scripts read the peer's id and op-version."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from gd2raft.durable_files import write_durably

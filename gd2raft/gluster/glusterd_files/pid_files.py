@@ -7,8 +7,6 @@ process is running.
 An update visits every process, so it uses strings for paths. Path objects would take most of its time.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator, Mapping

@@ -4,8 +4,6 @@ The package and the bundle run this command when they are uninstalled. A gluster
 would otherwise write through our links, or fail on those whose targets are gone.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from pathlib import Path

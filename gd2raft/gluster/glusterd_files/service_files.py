@@ -1,7 +1,5 @@
 """Writes the volfiles of the services that run once per peer, such as bitd/bitd-server.vol."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The files are in the daemon's run directory, and vols/VOLUME is a link to them. 
 them, because volfiles contain the volume's password.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -12,8 +12,6 @@ would miss that brick's files and could create them again, so they get time to r
 must not depend on what a job does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Sequence

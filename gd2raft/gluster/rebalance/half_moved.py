@@ -11,8 +11,6 @@ Removing the bits from a file that another peer is still moving would lose write
 are therefore only listed before the next run, and corrected once they have left their brick.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Serves the options that mounts need during a job, and takes them back while a peer is offline."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

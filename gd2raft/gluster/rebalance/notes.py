@@ -1,7 +1,5 @@
 """Saves this peer's progress on each volume's job in a file, so that it survives a restart."""
 
-from __future__ import annotations
-
 import threading
 from concurrent.futures import Future
 from pathlib import Path
@@ -111,7 +109,7 @@ class Notes:
     def _read(self, job: Job) -> Note | None:
         try:
             note = msgspec.json.decode(self._path(job).read_bytes(), type=Note)
-        except (OSError, msgspec.MsgspecError):
+        except OSError, msgspec.MsgspecError:
             return None  # The process will scan everything again.
         return note if note.job == job.id else None
 

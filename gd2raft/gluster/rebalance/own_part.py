@@ -4,8 +4,6 @@ A job pauses while a brick is offline, because a file that moves while a client'
 that brick can be corrupted. A result is kept in a note on disk until the store has it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import structlog

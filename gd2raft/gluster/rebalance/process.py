@@ -4,8 +4,6 @@ This module must not depend on when the process runs or on what happens to its r
 (process_runs.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec
@@ -165,7 +163,7 @@ def progress_of(counters: Mapping[str, str]) -> Progress | None:
             max(0, int(float(counters.get(key) or 0)))
             for key in ("files", "size", "lookups", "failures", "skipped", "run-time", "time-left")
         )
-    except (ValueError, KeyError, OverflowError):
+    except ValueError, KeyError, OverflowError:
         return None
     return Progress(
         status=status,

@@ -10,8 +10,6 @@ glusterd does not notice this. The log shows when each subvolume connected. This
 depend on jobs or on who runs the process.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

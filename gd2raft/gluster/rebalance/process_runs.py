@@ -5,8 +5,6 @@ supervisor restarts it and it scans everything again. The job's note keeps the c
 runs. GlusterFS has no pause, so the process is stopped and later restarted.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import signal

@@ -10,8 +10,6 @@ other one, which has some. The first one then calls that offset a hole, and the 
 The loop does not occur while the process reads from the replica whose data ends last.
 """
 
-from __future__ import annotations
-
 import re
 import time
 

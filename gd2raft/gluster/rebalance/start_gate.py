@@ -1,7 +1,5 @@
 """Delays a job's process or worker until clients know the volume's state and all bricks answer."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -4,8 +4,6 @@ The files are moved by our own worker (worker_runs.py) or by GlusterFS's process
 This module must not depend on volfiles or on who requests the status.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Mapping

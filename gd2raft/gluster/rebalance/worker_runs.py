@@ -1,7 +1,5 @@
 """Runs our worker for this peer's part of a job, and decides what follows from its last report."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

@@ -11,8 +11,6 @@ store/raft/history.py decides what a comparison means, and this module acts on i
 peer compares too, so one request reaches both sides.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator, Callable

@@ -4,8 +4,6 @@ The list is stored next to the log. A restart while the other peer is offline th
 make this peer accept changes again.
 """
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 from pathlib import Path

@@ -6,8 +6,6 @@ old connections close immediately when a process exits, and within dead_after_s 
 fails. This module must not depend on sockets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from gd2raft.rpc.hello import HelloInfo, Refusal

@@ -4,8 +4,6 @@ The monotonic clock stands still while a machine is suspended. While a virtual m
 all of its kernel's clocks may stand still, and only the hardware clock follows the host's time.
 """
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 from typing import NamedTuple
@@ -25,7 +23,7 @@ class Moment(NamedTuple):
     def now(cls) -> Moment:
         try:
             hardware = int(HARDWARE_CLOCK.read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             hardware = None
         return cls(time.clock_gettime(time.CLOCK_BOOTTIME), time.time(), hardware)
 

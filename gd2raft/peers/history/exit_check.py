@@ -5,8 +5,6 @@ connections and refuses new ones, so a refused TCP connection proves that it has
 outcome (accepted, no answer, no route) proves nothing, and the lease decides.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """`gd2 cluster recover keep`: continue with one of two histories that have diverged."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from typing import NamedTuple

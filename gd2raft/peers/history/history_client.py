@@ -1,7 +1,5 @@
 """Ask another peer for its history and for its state."""
 
-from __future__ import annotations
-
 import contextlib
 import hmac
 from collections.abc import AsyncIterator, Callable

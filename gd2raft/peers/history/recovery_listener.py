@@ -1,7 +1,5 @@
 """Act on the notice that this peer's pool was recovered on a stopped daemon, as a new pool."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable

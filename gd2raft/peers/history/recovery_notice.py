@@ -6,8 +6,6 @@ old pool's key. It invites those that are still members, and tells the others th
 detached. recovery_listener.py is the receiving side.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 from pathlib import Path
@@ -101,7 +99,7 @@ class RecoveryNotifier:
                         await to.call(methods.PEER_RECOVERED, news, timeout_s=TIMEOUT_S)
                     finally:
                         to.drop("notified")
-                except (RpcError, OSError, TimeoutError):
+                except RpcError, OSError, TimeoutError:
                     return  # The peer is down, has diverged, or has already left the old pool.
                 if news.detached:
                     self._dismissed.add(peer_id)

@@ -4,8 +4,6 @@ This module finds out which daemon answers at an address, invites it, revokes in
 dismisses detached peers. The probed side is in probed.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import re

@@ -4,8 +4,6 @@ The probed daemon decides whether to join. If it has no volumes and is not in an
 the first peer that probes it. If it has a join secret, that peer must know the secret.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import Callable

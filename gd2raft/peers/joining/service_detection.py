@@ -5,8 +5,6 @@ GlusterFS RPC call are sent, each on its own connection. This module must not de
 is for.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 
@@ -65,7 +63,7 @@ async def _ask(host: str, port: int, question: bytes) -> bytes | None:
             ):
                 heard += more
             return heard
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         return None if writer is None else b""
     finally:
         if writer is not None:

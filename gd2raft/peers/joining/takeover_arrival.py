@@ -10,8 +10,6 @@ Once its daemon runs, the arriving peer records in the pool that it runs gd2raft
 data that only it can see.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import hmac
@@ -49,7 +47,7 @@ def invitation(state: Path) -> Invitation | None:
     """Return the invitation for the token that this peer printed last, if any."""
     try:
         return model.load(INVITATION, (state / INVITATION).read_bytes(), Invitation)
-    except (OSError, model.BadRecord):
+    except OSError, model.BadRecord:
         return None
 
 

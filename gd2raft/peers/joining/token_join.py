@@ -5,8 +5,6 @@ thus proves over TLS that it knows the token's secret before the pool's keys are
 the join is the same as for any other peer.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Awaitable, Callable
 

@@ -5,8 +5,6 @@ names its peer and its pool in each HTTP reply, even if it refuses the request. 
 authenticated, so it may only keep a peer from being given up.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket

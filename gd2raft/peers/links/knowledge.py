@@ -1,7 +1,5 @@
 """Answers every question about the links between peers. See the package's description."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import math

@@ -1,7 +1,5 @@
 """What the log's own messages show: whether this peer reaches the leader, and who keeps up."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from gd2raft.core.monitoring.checks.pool import PEER_BEHIND

@@ -1,7 +1,5 @@
 """Tests this peer's link to one other peer, and explains what is wrong with it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 
@@ -65,7 +63,7 @@ class Probe:
         except HelloRefused as error:
             if error.code != H_CLOSED:
                 return Link(State.STRANGER, error.message if error.code in SOMEBODY_ELSE else "")
-        except (RpcError, OSError):
+        except RpcError, OSError:
             pass
         else:
             return Link(State.WORKS)

@@ -4,8 +4,6 @@
 hands over its leadership. If it was the only voter, its successor then removes its vote.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Protocol
 

@@ -9,8 +9,6 @@ The notices are soft state and are discarded when leadership changes. This modul
 how a peer is replaced.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import Awaitable, Callable, Mapping
@@ -176,7 +174,7 @@ class HealthNotices:
             reply, key = await self._ask(*parse_address(address), ASK_S)
         except HelloRefused as error:
             return in_place_of(peer, address, OTHER_SECRET) if error.code == H_WRONG_KEY else ""
-        except (RpcError, OSError, TimeoutError):
+        except RpcError, OSError, TimeoutError:
             return ""
         if not self._ours(reply.pool_id):
             return in_place_of(peer, address, foreign_service(reply))

@@ -4,8 +4,6 @@ Before a command that removes a peer, this module takes away the peer's vote, wh
 cannot do.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec

@@ -5,8 +5,6 @@ all members on every peer after each change would be most of the cost of forming
 module must not depend on who is online.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence, Set
 

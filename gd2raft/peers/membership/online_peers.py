@@ -5,8 +5,6 @@ upstream has been silent for too long. This is soft state and is never written t
 in seconds on any monotonic clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import structlog

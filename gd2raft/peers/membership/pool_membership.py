@@ -5,8 +5,6 @@ This module does not change pools. peers/pool_switch.py replaces the identity an
 the peer joins a pool or is detached.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import uuid

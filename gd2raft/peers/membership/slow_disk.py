@@ -1,7 +1,5 @@
 """Reports this peer's state disk to `gd2 health` while its flushes are slow or one does not finish."""
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.rpc import methods
 from gd2raft.store.raft.pace import Pace

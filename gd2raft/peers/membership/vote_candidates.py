@@ -1,7 +1,5 @@
 """Reports each peer's fitness to be a voter. This implements the autopilot's Lead interface."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Protocol
 

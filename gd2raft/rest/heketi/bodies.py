@@ -5,8 +5,6 @@ Go, unknown fields are ignored and null is the same as an absent field. Unlike i
 accepted as an integer, because JSON Schema, which describes the API, treats it as one.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Annotated, Any, ClassVar, TypeVar
 

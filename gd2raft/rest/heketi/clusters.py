@@ -3,8 +3,6 @@
 The cluster's flags are stored and reported. A client that creates a cluster receives the pool.
 """
 
-from __future__ import annotations
-
 from gd2raft.core.plan import Conflict
 from gd2raft.rest.call import Call
 from gd2raft.rest.heketi import schemas

@@ -4,8 +4,6 @@ These cover the database dump, check and backup, the read-only mode and the log 
 state takes the place of heketi's database.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import AsyncIterator
 from typing import Any

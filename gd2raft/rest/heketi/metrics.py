@@ -6,8 +6,6 @@ over all peers correct. Every peer reports the cluster-wide counts. Sizes are in
 9 and later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """Generation of the OpenAPI 3.1 document for the heketi API, like rest/openapi.py for /v1."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Any, cast

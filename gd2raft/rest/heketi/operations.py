@@ -5,8 +5,6 @@ point. Its commands are repeated with the same idempotency keys (see work.py), a
 already done is skipped.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Mapping
@@ -300,7 +298,7 @@ async def volume_delete(work: Work) -> str:
         await work.run(*stop)
         try:
             await work.run(*delete)
-        except (Refused, Failed):
+        except Refused, Failed:
             # A hook script or a new snapshot can still refuse it, and heketi cannot start a volume.
             if was_started and work.view().volume(name) is not None:
                 await work.run("volume-start", VolumeStart(volume=name), about="undo")

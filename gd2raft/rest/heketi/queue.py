@@ -8,8 +8,6 @@ over. If it restarts, it resumes them. It is harmless for two peers to run the s
 work.py). The first one to finish records the outcome.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 import uuid

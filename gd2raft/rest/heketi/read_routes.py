@@ -3,8 +3,6 @@
 They read this peer's copy of the state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TypeVar
 

@@ -3,8 +3,6 @@
 This module must not depend on any particular route.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 Validation raises Invalid, which results in status 400.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ They use heketi's field names, ids (32 hexadecimal digits) and units. Volume siz
 all other sizes are in KiB.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import msgspec

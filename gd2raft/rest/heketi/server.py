@@ -1,7 +1,5 @@
 """The server for heketi's clients: its paths, authentication and the rules for every request."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

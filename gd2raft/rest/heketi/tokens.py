@@ -11,8 +11,6 @@ although heketi itself allows only /volumes.
 This module performs no I/O. The current time is an argument.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import jwt

@@ -6,8 +6,6 @@ that takes over an operation starts it from the beginning and receives the store
 commands that have already run.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar

@@ -3,8 +3,6 @@
 A handler performs the checks that it can make immediately and queues an operation for the rest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """Serves the dashboard's static files, with headers that forbid loading from other sites."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 from importlib import resources

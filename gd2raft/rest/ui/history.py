@@ -4,8 +4,6 @@ The peers of the bricks record the figures (see observe/brick_history.py). This 
 peers and adds up their figures.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from gd2raft.commands import lookup

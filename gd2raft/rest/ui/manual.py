@@ -1,7 +1,5 @@
 """Serves the pages and pictures of the installed manual, which the dashboard displays."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sysconfig

@@ -8,8 +8,6 @@ A request that changes anything must come from one of our own pages (see `check_
 because a browser also sends the cookie from pages served on other ports of the same host.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 import time

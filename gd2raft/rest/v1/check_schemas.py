@@ -1,7 +1,5 @@
 """The REST body that describes a check or a repair (core/volumes/check_results.py)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any

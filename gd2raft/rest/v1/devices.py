@@ -3,8 +3,6 @@
 These routes do not change the pool's state.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterable
 

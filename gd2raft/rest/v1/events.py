@@ -5,8 +5,6 @@ state, so every peer has them. A client that resumes at another peer with `since
 misses none.
 """
 
-from __future__ import annotations
-
 import re
 import time
 import uuid
@@ -165,7 +163,7 @@ def seconds_of(text: str) -> float:
     try:
         found = datetime.fromisoformat(text)
         return (found if found.tzinfo else found.replace(tzinfo=UTC)).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise Refused(
             f"since {text[:60]!r} is neither the id of an event nor a time",
             hint="give an event id or a time, for example since=2026-01-31T12:00:00Z",

@@ -3,8 +3,6 @@
 `gd2 cluster verify` and `gd2 cluster restore` read this file.
 """
 
-from __future__ import annotations
-
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core.plan import Refused
 from gd2raft.core.security.export_secrets import WARNING

@@ -1,7 +1,5 @@
 """GET /v1/health: the pool's problems, when each began, and what to do about it."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import hashlib

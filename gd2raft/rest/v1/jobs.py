@@ -1,7 +1,5 @@
 """Routes that read jobs: long-running operations, with the progress of each peer."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Builds the replies that show options, from stored values and the option table's defaults."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 
 from msgspec.structs import replace

@@ -6,8 +6,6 @@ within it (core/security/inputs.py). These checks run before the handler, so the
 runs and the routes of extensions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ A plan is a list of ordinary requests, which the client sends one after the othe
 hooks and undo therefore work exactly as they do for single commands.
 """
 
-from __future__ import annotations
-
 import hashlib
 from typing import TYPE_CHECKING, Any
 

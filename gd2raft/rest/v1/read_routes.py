@@ -3,8 +3,6 @@
 They read this peer's copy of the state and change nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 They are not commands, because they must work without a leader.
 """
 
-from __future__ import annotations
-
 from gd2raft.core.plan import Request
 from gd2raft.rest.call import Call
 from gd2raft.rest.recovery_backend import ChoiceInfo, RecoveryInfo

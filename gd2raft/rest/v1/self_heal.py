@@ -3,8 +3,6 @@
 These routes do not change the pool's state.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Literal

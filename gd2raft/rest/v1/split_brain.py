@@ -1,7 +1,5 @@
 """The route that resolves a split-brain by choosing a copy. It does not change the pool's state."""
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """Routes about the server itself: version, ping, route list, state dump, metrics and OpenAPI."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from typing import Any

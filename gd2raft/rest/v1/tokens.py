@@ -1,7 +1,5 @@
 """The REST representation of API tokens, and the route that lists them."""
 
-from __future__ import annotations
-
 import secrets
 import time
 from datetime import UTC, datetime

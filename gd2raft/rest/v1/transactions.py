@@ -5,8 +5,6 @@ other transaction is available by id. Plans are never shown, because they contai
 written, including secrets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Literal
 

@@ -4,8 +4,6 @@ The mode is written directly as a record. A command would not work, because the 
 daemon that does not know it. See core/pool/feature_levels.py.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 import msgspec

@@ -1,7 +1,5 @@
 """Routes for GlusterFS's own TLS: a volume's TLS status, and certificates for client machines."""
 
-from __future__ import annotations
-
 import re
 import secrets
 from fnmatch import fnmatchcase

@@ -8,8 +8,6 @@ Only the kinds of keys listed in this file are sent. Other keys may contain secr
 do.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from typing import Any

@@ -3,8 +3,6 @@
 Webhooks are added and removed by commands.
 """
 
-from __future__ import annotations
-
 import functools
 import ssl
 import time

@@ -12,8 +12,6 @@ which sequence number that has happened. A late copy of an old transaction, for 
 suspended etcd member, therefore fails the comparison and changes nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from collections.abc import Awaitable, Callable

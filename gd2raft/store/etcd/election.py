@@ -7,8 +7,6 @@ because a leader's commits succeed only while its key exists (commits.py). A lea
 renew its lease stops leading, by its own clock, before etcd lets another peer take over.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

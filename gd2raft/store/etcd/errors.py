@@ -4,8 +4,6 @@ All of them derive from `EtcdError`. The store converts them into the errors of 
 module does not depend on keys or commits.
 """
 
-from __future__ import annotations
-
 
 class EtcdError(Exception):
     """A call to etcd failed."""

@@ -9,8 +9,6 @@ grpcio and protobuf, which add tens of megabytes for the five calls that are nee
 This module does not interpret keys.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl
@@ -184,7 +182,7 @@ class Gateway:
 
     async def watch(
         self, prefix: bytes, end: bytes, revision: int, *, silence_s: float
-    ) -> AsyncGenerator[WatchPart, None]:
+    ) -> AsyncGenerator[WatchPart]:
         """Yield the parts of a watch in order, starting at `revision`.
 
         The watch always ends with an EtcdError, including after `silence_s` without data. etcd

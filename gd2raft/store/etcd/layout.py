@@ -14,8 +14,6 @@ Every peer watches the keys under state/. Sessions and answers concern only the 
 them, and they expire with its lease.
 """
 
-from __future__ import annotations
-
 from gd2raft.store.etcd.messages import prefix_end
 
 FORMAT = b"1"

@@ -4,8 +4,6 @@
 therefore expires here before it expires in etcd.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

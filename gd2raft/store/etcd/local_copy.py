@@ -8,8 +8,6 @@ At startup, the copy also reveals that etcd was restored from a backup. An admin
 the older state by removing the file.
 """
 
-from __future__ import annotations
-
 import zlib
 
 import msgspec
@@ -46,7 +44,7 @@ class CopyFile:
             if zlib.crc32(data[CRC_BYTES:]).to_bytes(CRC_BYTES, "big") != data[:CRC_BYTES]:
                 return None
             copy = msgspec.msgpack.decode(data[CRC_BYTES:], type=Copy)
-        except (OSError, StorageError, msgspec.MsgspecError):
+        except OSError, StorageError, msgspec.MsgspecError:
             return None
         return copy if copy.pool == pool else None
 

@@ -4,8 +4,6 @@ Bytes are encoded as base64, and 64-bit numbers as strings. Only the fields that
 declared. Absent fields have protobuf's defaults.
 """
 
-from __future__ import annotations
-
 from typing import Any, TypeVar
 
 import msgspec

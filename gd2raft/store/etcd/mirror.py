@@ -11,8 +11,6 @@ deletes (etcd-io/etcd#18089), so it must not start at a revision that the copy s
 This module does not depend on commits or sessions.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -1,7 +1,5 @@
 """Implements `Store` on etcd by combining the mirror, commits, election and a health check."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

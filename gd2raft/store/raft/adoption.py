@@ -4,8 +4,6 @@ A log snapshot of that history is first stored as the file ADOPTED. That single 
 next RaftStore.open() then replaces the log, and repeats the work if a crash interrupted it.
 """
 
-from __future__ import annotations
-
 import random
 
 import msgspec

@@ -4,8 +4,6 @@ The format is MessagePack because every peer decodes every operation, and msgspe
 times faster than a CBOR library.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """The callbacks through which a RaftStore reaches other peers and notifies the daemon."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 
 import msgspec

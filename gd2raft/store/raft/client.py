@@ -8,8 +8,6 @@ no attempt can have reached a log.
 This module does not depend on the log. See Raft 8 and thesis 6.3.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Protocol, TypeVar

@@ -1,7 +1,5 @@
 """The store's clock. It is replaceable so that simulated peers can run too fast or too slow."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Protocol

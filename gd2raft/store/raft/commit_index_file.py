@@ -10,8 +10,6 @@ exact entry. The hint therefore cannot be too high, even if the log has lost its
 to another pool. This module does not interpret entries.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import struct

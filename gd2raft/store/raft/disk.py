@@ -7,8 +7,6 @@ substitute a disk that loses data, tears writes and fills up.
 are written by one thread (writer.py), and all other operations run in a second thread.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -20,8 +20,6 @@ network and enforces these rules:
 See also Raft 5.2 and thesis 3.4 and 6.4.
 """
 
-from __future__ import annotations
-
 import random
 
 from gd2raft.store.raft import messages as m

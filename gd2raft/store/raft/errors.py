@@ -7,8 +7,6 @@ written. Such damage is never repaired silently.
 BadMessage means that a peer sent an invalid message, which is dropped.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 from gd2raft.core.pool.lost_state import BEGIN_ANEW

@@ -4,8 +4,6 @@ A separate frame, task and timer for each operation would cost more than all of 
 it. This module does not depend on sessions, retries or the transport.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

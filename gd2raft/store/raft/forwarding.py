@@ -6,8 +6,6 @@ reply holds one answer for each, in the same order. This module does not depend 
 See thesis 6.2 (routing requests to the leader).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from typing import Protocol

@@ -8,8 +8,6 @@ because every daemon writes some as soon as it starts.
 Both peers reach complementary verdicts from the same two summaries.
 """
 
-from __future__ import annotations
-
 import enum
 
 import msgspec

@@ -1,7 +1,5 @@
 """The output of the Raft core: messages to send, and instructions that voter.py carries out."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import msgspec

@@ -6,8 +6,6 @@ implemented in raft_store.py.
 See Raft 5.3 (entries are applied in order) and 7 (compaction and installing a snapshot).
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import logging

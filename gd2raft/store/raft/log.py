@@ -10,8 +10,6 @@ that needs a change to be durable waits for its number.
 This module does not depend on disks, time or messages.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections import deque
 from collections.abc import Iterable, Sequence

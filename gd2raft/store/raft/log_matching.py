@@ -1,7 +1,5 @@
 """How a follower's log relates to what a leader has sent (Raft 5.3). Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from gd2raft.store.raft import timelines

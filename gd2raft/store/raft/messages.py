@@ -5,8 +5,6 @@ may only be appended. This module checks types and limits, so that the Raft core
 well-formed messages. It does not interpret them.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Any
 
 import cbor2

@@ -5,8 +5,6 @@ holds the voter's answers back until the learner confirms that the entry is on i
 waiting when the learner is offline or stalled. The entry itself is committed either way.
 """
 
-from __future__ import annotations
-
 import asyncio
 import enum
 import math

@@ -4,8 +4,6 @@ Reading applies the whole log, including entries that were not known to be commi
 peer that knew may be lost. This module does not depend on peer identities.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -3,8 +3,6 @@
 It never writes to test the disk, so a disk that hangs is noticed at the next change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 SLOW_FLUSH_S = 0.9

@@ -9,8 +9,6 @@ A follower is in one of three states, as in the literature on pipelined Raft:
 See Raft 5.3 (nextIndex and matchIndex) and thesis 10.2 (batching and pipelining).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from enum import Enum

@@ -3,8 +3,6 @@
 The queue is bounded. This module does not know the callers. Retries are handled in client.py.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 from typing import Protocol

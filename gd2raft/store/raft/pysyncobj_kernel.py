@@ -14,8 +14,6 @@ windows and limits), queue, forwarding, compaction, serializer, membership, jour
 pickles.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any

@@ -12,8 +12,6 @@ The package's docstring explains the model. D1, D2, ... are the kernel's defects
 docs/design/consensus.md. Section numbers refer to the extended Raft paper and to Ongaro's thesis.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections import deque

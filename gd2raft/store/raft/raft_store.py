@@ -8,8 +8,6 @@ This module does not depend on sockets, the peer RPC or the feed's topology. Mes
 operations and entries leave through callbacks and arrive through methods.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -4,8 +4,6 @@ The peer requests a read index from the leader and waits until it has applied th
 and thesis 6.4.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Protocol
 
@@ -74,6 +72,6 @@ async def _read_index(store: Reading, deadline: float) -> int | None:
                 return await store.read_index()
             if leader := store.leader():
                 return await store.forward_read(leader, deadline)
-    except (TimeoutError, OSError, StoreError):
+    except TimeoutError, OSError, StoreError:
         pass
     return None

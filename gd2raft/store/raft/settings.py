@@ -1,7 +1,5 @@
 """The tuning parameters of the Raft store. Times are in seconds and sizes are in bytes."""
 
-from __future__ import annotations
-
 import msgspec
 
 

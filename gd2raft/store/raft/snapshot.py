@@ -11,8 +11,6 @@ swapped chunk is therefore detected. A damaged file raises SnapshotCorrupt and i
 See Raft 7 and thesis 5.
 """
 
-from __future__ import annotations
-
 import struct
 import zlib
 from collections.abc import Iterator

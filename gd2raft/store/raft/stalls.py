@@ -12,8 +12,6 @@ Both rules only delay timeouts, on which neither commits nor reads rely for thei
 connection to the leader is not silence, so an election after a crash needs no such flush.
 """
 
-from __future__ import annotations
-
 import math
 
 from gd2raft.store.raft.raft_core import RaftCore

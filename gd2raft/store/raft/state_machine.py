@@ -3,8 +3,6 @@
 Voters and learners use the same code, which does not depend on where the entries come from.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 

@@ -11,8 +11,6 @@ Nothing that was read at startup therefore counts as durable until it has been w
 This module does not depend on voting, messages or clients.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import logging

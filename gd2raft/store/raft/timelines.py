@@ -8,8 +8,6 @@ the next form a timeline. Two logs that are in the same timeline at an index are
 A log keeps its timelines when it is compacted, so histories can be compared behind a log snapshot.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 from typing import NamedTuple

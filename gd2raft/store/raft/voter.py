@@ -7,8 +7,6 @@ stalls.py schedules for the core.
 A failed assertion in the core indicates a bug or a broken assumption, so it stops the voter.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -6,8 +6,6 @@ The daemon decides which changes to make.
 See thesis 4.1 (one change at a time), 4.2.1 (catching up) and 3.10 (leadership transfer).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Protocol

@@ -4,8 +4,6 @@ The configuration in the local log determines the mode. A voter runs a Raft core
 starts and stops. A learner has none, and knows the leader only from the feed.
 """
 
-from __future__ import annotations
-
 import logging
 import random
 from typing import Protocol

@@ -16,8 +16,6 @@ Zeros may follow the last record. They are preallocated so that an append does n
 size. The file is only ever appended to. Compaction writes a new file and renames it into place.
 """
 
-from __future__ import annotations
-
 import struct
 import zlib
 from collections.abc import Iterable, Iterator, Sequence

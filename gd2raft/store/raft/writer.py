@@ -5,8 +5,6 @@ with it for the interpreter, costs more than a flush on a fast disk. The loop ca
 a job, but never for longer than BRIEF_S.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import threading

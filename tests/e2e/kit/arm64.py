@@ -4,8 +4,6 @@ Debian's packages are only unpacked, and nothing is registered with the machine'
 daemon starts the machine's own bricks and clients, but its workers load ARM's GlusterFS libraries.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Power cuts, backups and restores of a peer's machine."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Creates volumes of every type, and runs checks and repairs of them through gd2."""
 
-from __future__ import annotations
-
 import json
 import os
 from typing import Any

@@ -1,7 +1,5 @@
 """Crashes that the daemon records, and what an administrator does after the automatic check."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

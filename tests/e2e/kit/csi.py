@@ -1,7 +1,5 @@
 """Runs the CSI driver on a machine, and calls it as Kubernetes does."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

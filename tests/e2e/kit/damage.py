@@ -1,7 +1,5 @@
 """Damages the bricks of a volume behind GlusterFS's back, and compares them without gd2raft."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

@@ -1,7 +1,5 @@
 """Gives peers loop devices, and compares their records with their disks."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ Use them on machines with mounts of their own (the setting "namespaces", or a gu
 are mounted below /run/gluster. LVM works only in a guest.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Sequence

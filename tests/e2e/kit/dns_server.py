@@ -3,8 +3,6 @@
 ZONE is a JSON file that is read for each query: {"names": {name: IPv4 address}, "delay_s": seconds}.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import socket

@@ -7,8 +7,6 @@ with three descriptors: a socket for the replies, stdout and stderr. The replies
 the pid, then the exit code. The program is killed when that socket closes.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import ctypes

@@ -5,8 +5,6 @@ in its own process, but it cannot show the startup, the memory use, or peers wit
 seeds. Tests of these set `Machine.forks` to False. GD2_E2E_EXEC=1 does so for all tests.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import functools

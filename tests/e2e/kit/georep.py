@@ -1,7 +1,5 @@
 """Inspects geo-replication sessions and their processes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

@@ -5,8 +5,6 @@ at the returned location, and reads errors as text. `topology_load` does what he
 topology file.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import time

@@ -1,7 +1,5 @@
 """Sends requests to a peer over HTTPS."""
 
-from __future__ import annotations
-
 import json
 import sys
 

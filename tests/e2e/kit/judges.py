@@ -1,7 +1,5 @@
 """Applications that keep a file open, and that show whether a mount has lost their changes."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sqlite3

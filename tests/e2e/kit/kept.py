@@ -3,8 +3,6 @@
 `set_aside` covers what only some releases keep, such as whole trees.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import stat

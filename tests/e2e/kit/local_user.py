@@ -1,7 +1,5 @@
 """Tries a machine's mounts as the user `nobody`, with the files that any client could store."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 Shell = Callable[[str], str]

@@ -4,8 +4,6 @@ Tests use the interface `Machine` to start, run, connect, listen and mount, and 
 machine's own files. The same test therefore runs on both kinds.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

@@ -1,7 +1,5 @@
 """Moves a peer to another address, and checks that all other peers learn of it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from .peer import PEER_PORT, REST_PORT, Peer

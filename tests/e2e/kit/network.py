@@ -1,7 +1,5 @@
 """Names, firewalls and clients for machines that are network namespaces."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import sys

@@ -1,7 +1,5 @@
 """Causes the two faults of new bricks and new sets, and looks at their outcome."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import random

@@ -1,7 +1,5 @@
 """Runs the daemon of an earlier release."""
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Tests start and kill it, and query it as users do: over REST and with `gd2`.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

@@ -1,7 +1,5 @@
 """A pool of peers with its volumes, mounts and invariants, and a complete teardown."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

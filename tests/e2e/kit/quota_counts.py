@@ -1,7 +1,5 @@
 """Calls the code that compares and corrects quota's counts, on the real bricks of one peer."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

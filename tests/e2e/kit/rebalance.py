@@ -1,7 +1,5 @@
 """Waits for jobs that move files between bricks, and checks where the files are."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

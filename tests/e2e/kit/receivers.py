@@ -1,7 +1,5 @@
 """A real mail server and a real web server on loopback, which keep what they receive."""
 
-from __future__ import annotations
-
 import contextlib
 import email
 import email.policy

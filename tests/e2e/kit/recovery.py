@@ -1,7 +1,5 @@
 """Runs the offline recovery of a peer."""
 
-from __future__ import annotations
-
 from kit.peer import BIN, Peer, Ran
 
 

@@ -1,7 +1,5 @@
 """Fills volumes, kills machines and waits for self-heal."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from pathlib import Path

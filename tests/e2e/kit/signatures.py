@@ -1,7 +1,5 @@
 """Waits for bitrot signatures."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """A pool and volumes for tests that take snapshots."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What volume snapshots must do on every back end, as checks that take a pool and its disks."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import http.client

@@ -1,7 +1,5 @@
 """Makes one copy of a volume stale, and compares the copies."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Gives a host of a rig another /usr/bin/python3. The daemon and gd2 keep their own Python."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

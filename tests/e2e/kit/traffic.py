@@ -3,8 +3,6 @@
 They use only a mount, and know nothing about daemons.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

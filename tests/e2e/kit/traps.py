@@ -5,8 +5,6 @@ number of its occurrence in the command, as in "rename 2". The test arms a trap 
 daemon's configuration, and the daemon records there at which point it was interrupted.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 from typing import NamedTuple

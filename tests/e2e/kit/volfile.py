@@ -1,7 +1,5 @@
 """Requests volfiles as GlusterFS's processes do, with GETSPEC of the handshake program."""
 
-from __future__ import annotations
-
 import asyncio
 
 from gd2raft.sunrpc.client import call

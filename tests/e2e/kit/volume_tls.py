@@ -1,7 +1,5 @@
 """Certificates and clients for volumes that use TLS."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -23,7 +21,7 @@ def talks_tls(peer: Peer, port: int) -> bool:
     with peer.machine.connect(port) as sock:
         try:
             context.wrap_socket(sock).close()
-        except (ssl.SSLError, TimeoutError, ConnectionError):
+        except ssl.SSLError, TimeoutError, ConnectionError:
             return False
     return True
 

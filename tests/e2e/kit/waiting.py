@@ -1,7 +1,5 @@
 """Waits for a condition, with a deadline. This is the only module of these tests that sleeps."""
 
-from __future__ import annotations
-
 import http.client
 import time
 from collections.abc import Callable

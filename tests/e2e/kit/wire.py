@@ -1,7 +1,5 @@
 """Records every byte of every TCP stream in a machine's network namespace."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Clients that keep changing a volume, and the check of a copy that was made meanwhile."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import itertools

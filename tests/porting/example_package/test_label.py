@@ -1,7 +1,5 @@
 """The package's own tests. The plan needs only a state, and the step only a directory."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

@@ -4,8 +4,6 @@ Tests inject faults through `store.fault`, which is called for every commit, and
 is called for every step.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import Callable, Coroutine

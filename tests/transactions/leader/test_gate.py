@@ -1,7 +1,5 @@
 """Evidence that is gathered before a command's lock never outlives the state that it describes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from types import SimpleNamespace

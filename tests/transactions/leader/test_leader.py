@@ -1,7 +1,5 @@
 """Commands on a leader's engine: locks, exactly once, limits."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Commands that lose their caller, leader or response are completed or undone, and reported once."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The health of bricks and services, from the conditions that their peers store."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

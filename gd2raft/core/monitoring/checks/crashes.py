@@ -1,7 +1,5 @@
 """The finding about bricks and services that have crashed. observe/crash_watch.py stores them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from gd2raft.core import model

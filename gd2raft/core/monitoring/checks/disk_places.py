@@ -1,7 +1,5 @@
 """Findings about bricks whose directories are not where the pool expects them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.core import model

@@ -3,8 +3,6 @@
 Those problems are detected in gluster/machine_notices.py and daemon/monitoring/machine.py.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """The health of the pool's own work: jobs, transactions and webhooks."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Iterator
 

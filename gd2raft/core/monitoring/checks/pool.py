@@ -3,8 +3,6 @@
 The codes without a check here arrive as notices from gd2raft/peers.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Container, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """The health of devices. The codes without a check here are notices from gd2raft/devices."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.core import model

@@ -1,7 +1,5 @@
 """Whether clients can use each started volume and read all of its files."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """What bitrot adds to the plans of other commands."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.core.amend import planned_volume, with_planned_options

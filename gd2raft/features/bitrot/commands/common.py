@@ -1,7 +1,5 @@
 """Option names and volume lookup shared by the bitrot commands. This module performs no I/O."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Refused, View

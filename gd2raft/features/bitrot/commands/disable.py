@@ -3,8 +3,6 @@
 Existing signatures stay on the bricks, and the settings are kept for the next enable.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.features.bitrot.commands import common as bitrot

@@ -4,8 +4,6 @@ The settings are the signing delay, the number of signer threads, and the freque
 the scrubber.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from gd2raft.commands import refusals

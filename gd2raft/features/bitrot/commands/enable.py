@@ -4,8 +4,6 @@ Files are signed some time after their last write. The scrubber later rereads th
 with their signatures.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup, refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View

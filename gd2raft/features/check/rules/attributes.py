@@ -3,8 +3,6 @@
 The size of a sharded file is one of these attributes, and an arbiter has no vote on it.
 """
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Collection, Hashable, Iterator
 

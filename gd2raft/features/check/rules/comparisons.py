@@ -1,7 +1,5 @@
 """Compares copies. These are facts about the evidence, which both the rules and the gate use."""
 
-from __future__ import annotations
-
 from gd2raft.core.copies.entries import Entry, SetShape
 from gd2raft.features.check.rules.evidence import File
 

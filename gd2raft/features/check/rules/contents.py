@@ -1,7 +1,5 @@
 """Decides from digests which copies or fragments of a range of a file are wrong."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Collection, Hashable, Mapping, Sequence
 

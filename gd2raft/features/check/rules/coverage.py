@@ -1,7 +1,5 @@
 """Decides whether a plan covers the actions that the current evidence about a path leads to."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from gd2raft.features.check.rules.verdicts import Verdict

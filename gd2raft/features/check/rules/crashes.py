@@ -5,8 +5,6 @@ leaves no mark. It also undoes changes of names. No rule concludes anything from
 that a crash has brought back looks like the last copy of a file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Mapping
 
 from gd2raft.features.check.rules.evidence import File, SetEvidence

@@ -5,8 +5,6 @@ detection and bitrot signatures. The last three convict single copies. No kind o
 where they contradict each other, nothing is proven.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from typing import Any
 

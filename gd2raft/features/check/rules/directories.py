@@ -5,8 +5,6 @@ different names have missed a rename. Bricks that have different gfids under one
 created it on their own.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections import Counter
 from collections.abc import Iterator

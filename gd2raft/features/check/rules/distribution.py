@@ -5,8 +5,6 @@ one subvolume, and others may hold a link file that points to it. A migration fi
 before it turns it into the file, so a link file can hold the only data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """Everything that the bricks of a volume know about one path. The rules read nothing else."""
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Collection, Mapping
 

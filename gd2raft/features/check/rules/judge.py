@@ -3,8 +3,6 @@
 The verdicts number the bricks through the volume, set after set.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any

@@ -4,8 +4,6 @@ Self-heal never compares bricks. It repairs only what another brick marked when 
 difference with such a mark is left to self-heal, provided that the file is on its list.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from gd2raft.core.copies.entries import (

@@ -4,8 +4,6 @@ A client's deletion removes the link from a majority of the bricks. So the links
 remnant, whereas those of a majority mean that somebody has removed the name on the bricks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Decides which file a name stands for within a set, and how each brick gets that file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 

@@ -4,8 +4,6 @@ A new brick has no authority, so it simply gets what the others agree on. Any ot
 damage, about which only a check with its full rules can decide.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 

@@ -4,8 +4,6 @@ The plan is a pure function of a check's list of sites and of the request, so th
 the same one that was shown.
 """
 
-from __future__ import annotations
-
 import enum
 import posixpath
 from collections.abc import Iterable, Iterator, Sequence

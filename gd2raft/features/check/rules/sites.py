@@ -1,7 +1,5 @@
 """What a check stores about a path with problems: its actions for every possible choice."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Collection, Iterable, Iterator

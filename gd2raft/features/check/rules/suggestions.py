@@ -1,7 +1,5 @@
 """Suggests a choice for an open problem. Nothing follows it unless an administrator chooses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

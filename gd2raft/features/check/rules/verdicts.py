@@ -1,7 +1,5 @@
 """A verdict names one kind of damage at a path, and the action that would repair it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Literal
 

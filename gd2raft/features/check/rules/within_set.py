@@ -4,8 +4,6 @@ A difference that self-heal does not know about is damage, provided that no clie
 file while the bricks were read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from typing import get_args
 

@@ -1,7 +1,5 @@
 """Reads the attributes of a copy, and gives another copy those that belong to the file."""
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -5,8 +5,6 @@ removed or is about to be overwritten is kept (keeping.py). A directory is remov
 empty, so no change can take a file with it that the plan did not name.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

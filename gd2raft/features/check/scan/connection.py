@@ -1,7 +1,5 @@
 """Lets the worker, which has no event loop, use the client of its brick."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable
 from typing import TypeVar

@@ -1,7 +1,5 @@
 """Computes the digests of a file's ranges (features/check/rules/contents.py), and of whole files."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import itertools

@@ -1,7 +1,5 @@
 """Gives a directory of a brick another gfid or another name, and keeps everything in it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

@@ -1,7 +1,5 @@
 """Reads and clears the flags of `chattr` that forbid changes. GlusterFS never sets them."""
 
-from __future__ import annotations
-
 import array
 import contextlib
 import fcntl

@@ -1,7 +1,5 @@
 """Reads the links in .glusterfs by which a brick finds a file from its gfid."""
 
-from __future__ import annotations
-
 import contextlib
 import heapq
 import itertools

@@ -4,8 +4,6 @@ It goes to a directory below .glusterfs/gd2-kept, whose file `index` has one lin
 item. The line is written first, so nothing is ever there without one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import json

@@ -1,7 +1,5 @@
 """Writes the records by which a brick ties a gfid to a file and its names."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

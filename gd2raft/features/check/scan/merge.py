@@ -1,7 +1,5 @@
 """Lists several bricks in step, so that memory does not grow with the number of files."""
 
-from __future__ import annotations
-
 import asyncio
 import bisect
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Tells from a directory's hash range whether clients look for a name on this brick."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from gd2raft.brick import name_hash

@@ -1,7 +1,5 @@
 """Describes the files of a brick (core/copies/entries.py). It changes nothing."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools
@@ -54,7 +52,7 @@ RESERVE = 0.01
 """The share of a brick that GlusterFS keeps free by default."""
 TRACES = ("trusted.gfid2path.", "trusted.glusterfs.", AFR, EC)
 
-Walk = Generator[Entry, None, None]
+Walk = Generator[Entry]
 
 
 class Reader:

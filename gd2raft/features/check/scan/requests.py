@@ -1,7 +1,5 @@
 """The requests that a brick's worker answers, and its replies."""
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core.copies.entries import Entry

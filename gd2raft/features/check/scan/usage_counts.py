@@ -8,8 +8,6 @@ subtracts the cached value when the child is deleted.
 Each function covers one directory, and trusts the totals of its subdirectories.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

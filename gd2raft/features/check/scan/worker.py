@@ -5,8 +5,6 @@ asking. It also releases its locks on its own, so
 that a daemon that hangs cannot keep clients waiting.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

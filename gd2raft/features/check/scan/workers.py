@@ -1,7 +1,5 @@
 """Starts a worker process for each brick that is being read, and passes requests to it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import subprocess
@@ -69,7 +67,7 @@ class Worker:
                 return reply.decode()
             except TimeoutError:
                 return refusal("its disk does not respond")
-            except (OSError, EOFError, asyncio.LimitOverrunError):
+            except OSError, EOFError, asyncio.LimitOverrunError:
                 return refusal("the process that reads it has exited; see the daemon's log")
             finally:
                 if not answered:  # A late reply would be taken for that of the next request.

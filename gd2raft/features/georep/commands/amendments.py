@@ -1,7 +1,5 @@
 """What geo-replication adds to the plans of other commands."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The commands that begin or cancel a change of roles. Controllers carry it out."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.commands import lookup

@@ -1,7 +1,5 @@
 """Refuses `gd2 takeover undo` while the pool has sessions that glusterd cannot run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from gd2raft.commands.takeover_back import TakeoverBack

@@ -1,7 +1,5 @@
 """georep invite and revoke: the commands that make a volume a secondary, and that end this."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.commands import lookup

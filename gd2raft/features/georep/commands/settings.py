@@ -1,7 +1,5 @@
 """The settings of a session: gsyncd's own, and those that the daemon adds."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, NamedTuple
 

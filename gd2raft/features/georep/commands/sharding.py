@@ -4,8 +4,6 @@ The size of a sharded file is an attribute that only root may set, and its other
 files that only a sharded secondary joins to it.
 """
 
-from __future__ import annotations
-
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.features.georep import records

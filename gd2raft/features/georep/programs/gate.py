@@ -79,7 +79,7 @@ def gsyncd_arguments(words: list[str], volume: str) -> list[str]:
     if len(words) < 4 or words[3].rpartition("::")[2] != volume:
         raise Denied(f"this key gives access only to volume {volume}")
     arguments = ["primary", f"localhost::{volume}", "-c", "/gsyncd.conf"]
-    for name, value in zip(words[4:], words[5:]):  # noqa: B905, RUF007 (for Python 3.9)
+    for name, value in zip(words[4:], words[5:]):
         if name in SECONDARY_OPTIONS and re.fullmatch(SECONDARY_OPTIONS[name], value):
             arguments += [name, value]
     return arguments

@@ -1,7 +1,5 @@
 """`gluster volume geo-replication VOLUME SECONDARY config [[!]NAME [VALUE]]`."""
 
-from __future__ import annotations
-
 import asyncio
 import fnmatch
 from pathlib import Path

@@ -4,8 +4,6 @@ As with glusterd, the checks and `push-pem` log in to the secondary with root's 
 session itself uses the keys that `gluster system:: execute gsec_create` has made.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """Reads the name of a secondary as the `gluster` command and glusterd's files give it."""
 
-from __future__ import annotations
-
 from typing import NamedTuple, cast
 
 from gd2raft.core.plan import Refused, View

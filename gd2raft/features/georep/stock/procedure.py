@@ -1,7 +1,5 @@
 """Dispatches `gluster volume geo-replication`, and translates refusals into glusterd's wording."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 

@@ -1,7 +1,5 @@
 """`gluster volume geo-replication [VOLUME [SECONDARY]] status [detail]`."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

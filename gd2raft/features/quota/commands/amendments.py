@@ -1,7 +1,5 @@
 """What quota adds to the plans of other commands."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.commands import lookup

@@ -4,8 +4,6 @@ They look up the volume, parse paths and sizes, and encode limits for the quota 
 performs no I/O.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 

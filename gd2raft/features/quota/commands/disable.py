@@ -3,8 +3,6 @@
 The quota attributes on the bricks are cleaned up in the background.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.commands.volume_change import follow_on_peers

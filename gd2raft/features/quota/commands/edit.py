@@ -4,8 +4,6 @@ The settings are the default soft limit, how long usage is cached below and abov
 and the interval between alerts.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands.option_checks import with_options
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View

@@ -1,7 +1,5 @@
 """quota enable: make the bricks track usage per directory, so that limits can be set."""
 
-from __future__ import annotations
-
 from gd2raft.commands import lookup, refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View

@@ -3,8 +3,6 @@
 Enabling quota normally includes this, but a volume from an old GlusterFS version may lack it.
 """
 
-from __future__ import annotations
-
 from gd2raft.commands import refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View

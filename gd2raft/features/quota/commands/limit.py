@@ -4,8 +4,6 @@ The initiator mounts the volume, resolves the path and passes the directory's `g
 The limit is also set through a mount, so that every brick has it before it is committed.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

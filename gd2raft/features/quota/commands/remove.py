@@ -4,8 +4,6 @@ The initiator resolves the path, as it does when a limit is set. The limit of a 
 found by the path that the directory had when the limit was set.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View

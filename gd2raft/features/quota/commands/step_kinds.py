@@ -1,7 +1,5 @@
 """The steps of the quota commands and their arguments."""
 
-from __future__ import annotations
-
 from gd2raft.core.plan import Arguments, StepKind
 
 

@@ -4,8 +4,6 @@ smb.conf has no way to quote `%` or a line break, and it collapses repeated spac
 would not keep as it is gets refused.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import posixpath
 import re

@@ -3,8 +3,6 @@
 It is MD4 (RFC 1320) of the password in UTF-16. OpenSSL 3 no longer offers MD4 to Python.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable
 

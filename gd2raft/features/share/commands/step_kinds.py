@@ -1,7 +1,5 @@
 """The steps that the commands of shares run on peers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from gd2raft.core import model

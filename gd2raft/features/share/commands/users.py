@@ -1,7 +1,5 @@
 """The commands for the users of shares. No refusal, result or event contains a password."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

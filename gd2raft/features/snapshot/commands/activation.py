@@ -1,7 +1,5 @@
 """snapshot activate and deactivate: start or stop serving a snapshot to clients."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Keeps other commands from taking a snapshot's volume or schedule away."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.commands.takeover_back import TakeoverBack

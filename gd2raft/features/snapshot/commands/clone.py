@@ -1,7 +1,5 @@
 """snapshot clone: create a writable volume with the contents of a snapshot."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.commands import lookup, volume_clone

@@ -1,7 +1,5 @@
 """What the snapshot commands share: their step, their lock and the rule for options."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from gd2raft.commands import disk_copies

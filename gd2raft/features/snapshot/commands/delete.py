@@ -1,7 +1,5 @@
 """snapshot delete: remove a snapshot and free its space."""
 
-from __future__ import annotations
-
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands import common

@@ -5,8 +5,6 @@ still holds newer data, and nothing marks that data as stale. Such a brick is th
 service as by `reset-brick start`, until an administrator refills it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Annotated, NamedTuple
 

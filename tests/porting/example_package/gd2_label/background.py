@@ -47,7 +47,7 @@ async def label_new_bricks(context: FeatureContext) -> float | None:
         request = VolumeLabel(volume=label.volume, label=label.text, passphrase=label.passphrase)
         try:
             await context.run_command(COMMAND.name, request, timeout_s=60)
-        except (Refused, Failed):  # For example, the volume is locked or a peer is offline.
+        except Refused, Failed:  # For example, the volume is locked or a peer is offline.
             retry_s = 5.0
     return retry_s
 

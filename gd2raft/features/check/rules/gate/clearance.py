@@ -1,7 +1,5 @@
 """Clears the actions at one path together. They number the bricks through the volume."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

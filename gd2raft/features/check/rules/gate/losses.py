@@ -1,7 +1,5 @@
 """States what an action takes out of the volume. Giving something up needs an administrator's choice."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -5,8 +5,6 @@ had finished their first heal. It may also tidy GlusterFS's own records. It neve
 from clients, never changes a file on a brick that kept running, and never spreads what no witness has.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from gd2raft.features.check.rules import comparisons
