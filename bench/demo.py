@@ -20,7 +20,7 @@ import time
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from bench.clean import END_WAIT_S, PREFIX, Failed, end_all
 
@@ -31,7 +31,6 @@ COMMAND_WAIT_S = 60.0
 FILE_BYTES = 4 << 20
 ENDING = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-T = TypeVar("T")
 
 
 class CommandFailed(Failed):
@@ -48,7 +47,7 @@ def shown(words: list[str | Path]) -> str:
     return shlex.join(str(word).removeprefix(here) for word in words)
 
 
-def wait_for(what: str, condition: Callable[[], T], seconds: float) -> T:
+def wait_for[T](what: str, condition: Callable[[], T], seconds: float) -> T:
     """Poll `condition` until it gives something true; Failed names `what` and the last error."""
     deadline, last = time.monotonic() + seconds, ""
     while time.monotonic() < deadline:

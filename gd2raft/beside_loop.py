@@ -12,13 +12,10 @@ import gc
 import os
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, TypeVar, TypeVarTuple
+from typing import Any
 
 from gd2raft.core import model
 from gd2raft.core.kv import Items
-
-T = TypeVar("T")
-Arguments = TypeVarTuple("Arguments")
 
 _UNREAD = object()
 _COPY = "frozen copy"
@@ -33,7 +30,7 @@ class _FrozenView(model.View):
         self._found: dict[str, Any] = {}
         self._listed: dict[str, list[Any]] = {}
 
-    def record(self, key: str, type_: type[model.R]) -> model.R | None:
+    def record[R: model.Record](self, key: str, type_: type[R]) -> R | None:
         found = self._found.get(key, _UNREAD)
         if found is None or isinstance(found, type_):
             return found
@@ -41,7 +38,7 @@ class _FrozenView(model.View):
         self._found[key] = record
         return record
 
-    def records(self, prefix: str, type_: type[model.R]) -> list[model.R]:
+    def records[R: model.Record](self, prefix: str, type_: type[R]) -> list[R]:
         listed = self._listed.get(prefix)
         if not listed or not isinstance(listed[0], type_):
             listed = super().records(prefix, type_)
@@ -71,13 +68,13 @@ def _copy(view: model.View, revision: int) -> Items:
     return Items(dict(view.reader.list("")))
 
 
-async def beside_loop(work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
+async def beside_loop[*Arguments, T](work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
     """Call `work` in the readers' thread. It never begins if the caller is cancelled first."""
     call = functools.partial(contextvars.copy_context().run, _uncollected, lambda: work(*arguments))
     return await asyncio.wrap_future(_thread(os.getpid()).submit(call))
 
 
-def _uncollected(work: Callable[[], T]) -> T:
+def _uncollected[T](work: Callable[[], T]) -> T:
     """Postpone garbage collection until the work is done.
 
     A large read creates enough objects to cause several full collections, and each stops the loop.

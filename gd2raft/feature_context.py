@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from gd2raft.core import model
 from gd2raft.core.kv import Expect
@@ -19,7 +19,6 @@ from gd2raft.rest.v1.health import Health
 from gd2raft.sunrpc.brickop import BrickOpClient
 from gd2raft.sunrpc.messages import BrickOpReply
 
-T = TypeVar("T")
 Operation = Callable[[BrickOpClient], Awaitable[BrickOpReply]]
 
 
@@ -45,7 +44,7 @@ class FeatureContext(Membership, Protocol):
     are compiled into the `gluster` command.
     """
 
-    def instance(self, factory: Callable[[FeatureContext], T]) -> T:
+    def instance[T](self, factory: Callable[[FeatureContext], T]) -> T:
         """Return this daemon's one instance of a class, in which a feature keeps state in memory."""
         ...
 

@@ -9,10 +9,7 @@ import time
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Hashable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Generic, NamedTuple, TypeVar
-
-T = TypeVar("T")
-K = TypeVar("K", bound=Hashable)
+from typing import Any, NamedTuple
 
 RESTART_FIRST_S, RESTART_MAX_S = 1.0, 15.0
 RECOVERED_AFTER_S = 300.0
@@ -55,7 +52,7 @@ _failures: dict[object, Failure] = {}
 _activities: dict[str, Activity] = {}
 
 
-class _Watched(Generator[Any, Any, T]):
+class _Watched[T](Generator[Any, Any, T]):
     """Awaits work, and notes each time that it continues. Most work is a loop that never returns."""
 
     def __init__(self, work: Awaitable[T], activity: Activity) -> None:
@@ -109,7 +106,7 @@ def loop_time() -> float:
     return asyncio.get_running_loop().time()
 
 
-async def supervised(name: str, work: Callable[[], Awaitable[T]], item: str = "") -> T:
+async def supervised[T](name: str, work: Callable[[], Awaitable[T]], item: str = "") -> T:
     """Call `work` until it returns, and return its result.
 
     Each exception is logged and listed by `failures`. The pause before the next call doubles.
@@ -161,7 +158,7 @@ def failures() -> list[Failure]:
     return sorted(f for f in _failures.values() if loop_time() - f.at < RECOVERED_AFTER_S)
 
 
-def start_supervised(name: str, work: Callable[[], Awaitable[T]]) -> asyncio.Task[T]:
+def start_supervised[T](name: str, work: Callable[[], Awaitable[T]]) -> asyncio.Task[T]:
     """Run `work` under `supervised` in a new task. The caller must keep and cancel the task."""
     return asyncio.create_task(supervised(name, work), name=name)
 
@@ -189,7 +186,7 @@ class Worker:
         raise NotImplementedError
 
 
-class KeyedQueue(Generic[K]):
+class KeyedQueue[K: Hashable]:
     """Calls `work` for each key that is due, so that a key that hangs or fails delays no other.
 
     `work` returns the seconds until its next call for that key, or None to wait for `wake`. Calls
@@ -259,7 +256,7 @@ class Tasks(dict[asyncio.Task[Any], None]):
     A dict keeps them in order, so that simulations replay exactly.
     """
 
-    def spawn(self, work: Coroutine[Any, Any, T], name: str | None = None) -> asyncio.Task[T]:
+    def spawn[T](self, work: Coroutine[Any, Any, T], name: str | None = None) -> asyncio.Task[T]:
         task = asyncio.create_task(work, name=name)
         self[task] = None
         task.add_done_callback(self.pop)

@@ -13,7 +13,7 @@ import tempfile
 from collections import Counter
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from bench.rig import ours
 from bench.rig.namespaces import RigError
@@ -30,10 +30,7 @@ class Verdict(Protocol):
     def violations(self) -> Sequence[str]: ...
 
 
-V = TypeVar("V", bound=Verdict)
-
-
-def proved(
+def proved[V: Verdict](
     name: str,
     options: argparse.Namespace,
     of: str,

@@ -8,7 +8,6 @@ import datetime
 import re
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from pathlib import Path
-from typing import Generic, TypeVar
 
 import msgspec
 
@@ -28,10 +27,6 @@ class Record(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     glusterfs: str = ""
 
 
-R = TypeVar("R", bound=Record)
-K = TypeVar("K", bound=Hashable)
-
-
 def now() -> str:
     return datetime.datetime.now(datetime.UTC).isoformat(timespec="seconds")
 
@@ -41,7 +36,7 @@ def published(name: str) -> Path:
     return report.RESULTS / f"{name}.jsonl"
 
 
-def load(path: Path, kind: type[R]) -> list[R]:
+def load[R: Record](path: Path, kind: type[R]) -> list[R]:
     try:
         return msgspec.json.Decoder(kind).decode_lines(path.read_bytes())
     except (OSError, msgspec.DecodeError) as error:
@@ -68,7 +63,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     add("--render", nargs="+", type=Path, metavar="FILE", help="only report stored attempts")
 
 
-class Log(Generic[R]):
+class Log[R: Record]:
     """The attempts that a command reports: those in the files that it names, and its own."""
 
     def __init__(self, name: str, kind: type[R], options: argparse.Namespace) -> None:
@@ -86,7 +81,9 @@ class Log(Generic[R]):
         self.attempts.extend(attempts)
 
 
-def grouped(attempts: Iterable[R], key: Callable[[R], K]) -> dict[K, list[R]]:
+def grouped[R: Record, K: Hashable](
+    attempts: Iterable[R], key: Callable[[R], K]
+) -> dict[K, list[R]]:
     """Group attempts in the order in which each key first appears."""
     groups: dict[K, list[R]] = {}
     for attempt in attempts:

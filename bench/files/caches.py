@@ -16,7 +16,6 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeVar
 
 from bench import debian
 from bench.common import arguments, report
@@ -32,11 +31,9 @@ from bench.rig.sides import NotDone, wait_for
 VOLUMES = {**pools.VOLUMES, "distributed": (), "sharded": ("replica", "3")}
 SITUATION_S = 360.0
 INODES = "network.inode-lru-limit"
-T = TypeVar("T")
-R = TypeVar("R")
 
 
-def _each(work: Callable[[T], R], items: Iterable[T]) -> list[R]:
+def _each[T, R](work: Callable[[T], R], items: Iterable[T]) -> list[R]:
     with ThreadPoolExecutor(len(VOLUMES)) as threads:
         return list(threads.map(work, items))
 

@@ -5,7 +5,6 @@ This module performs no I/O.
 
 import re
 from collections.abc import Sequence
-from typing import TypeVar
 
 import msgspec
 
@@ -17,8 +16,6 @@ from gd2raft.core.wording import counted
 DISPERSE_DATA_MAX = 16
 BRICKS_MAX = 1024
 SHOWN_MAX = 300
-
-T = TypeVar("T")
 
 
 class BrickPlace(msgspec.Struct, frozen=True):
@@ -167,7 +164,7 @@ def check_multiple(bricks: int, size: int, word: str) -> None:
         )
 
 
-def in_sets(bricks: Sequence[T], size: int) -> list[tuple[T, ...]]:
+def in_sets[T](bricks: Sequence[T], size: int) -> list[tuple[T, ...]]:
     """Split the bricks into consecutive sets of the given size.
 
     >>> in_sets("abcd", 2)

@@ -3,14 +3,11 @@
 from collections.abc import Callable
 from importlib import import_module
 from importlib.metadata import entry_points
-from typing import TypeVar
 
 from gd2raft.core.plan import BadExtension
 
-T = TypeVar("T")
 
-
-def load_all(group: str, type_: type[T]) -> list[T]:
+def load_all[T](group: str, type_: type[T]) -> list[T]:
     """Import the entry points of a group. Raises BadExtension with the name of a broken package."""
     found = []
     for entry in sorted(entry_points(group=group), key=lambda e: e.name):

@@ -31,7 +31,7 @@ nothing under the prefix has changed by checking one key.
 
 import contextlib
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 import msgspec
 
@@ -137,10 +137,6 @@ def guard_of(key: str) -> str | None:
     return None
 
 
-R = TypeVar("R", bound=Record)
-T = TypeVar("T")
-
-
 class BadRecord(ValueError):
     """A stored value cannot be decoded. The message names the key and the problem."""
 
@@ -154,7 +150,7 @@ def prepare_decoding(base: type[msgspec.Struct] = Record) -> None:
         prepare_decoding(type_)
 
 
-def load(key: str, value: bytes, type_: type[R]) -> R:
+def load[R: Record](key: str, value: bytes, type_: type[R]) -> R:
     try:
         return msgspec.json.decode(value, type=type_)
     except msgspec.MsgspecError as error:
@@ -189,13 +185,13 @@ class Reader(Protocol):
     ) -> list[tuple[str, Versioned]]: ...
 
 
-def read(reader: Reader, key: str, type_: type[R]) -> R | None:
+def read[R: Record](reader: Reader, key: str, type_: type[R]) -> R | None:
     """Return the record stored under `key`, or None. Raise BadRecord if it is invalid."""
     item = reader.get(key)
     return None if item is None else load(key, item.value, type_)
 
 
-def read_all(reader: Reader, prefix: str, type_: type[R]) -> list[R]:
+def read_all[R: Record](reader: Reader, prefix: str, type_: type[R]) -> list[R]:
     """Return the records under `prefix` in key order. Raise BadRecord if one is invalid."""
     return [load(key, item.value, type_) for key, item in reader.list(prefix)]
 
@@ -389,7 +385,7 @@ class View:
         """Return the index of peer names, which is cached until a peer's record changes."""
         return self.index(PEERS, lambda: addresses.PeerIndex(self.peers()))
 
-    def index(self, prefix: str, build: Callable[[], T]) -> T:
+    def index[T](self, prefix: str, build: Callable[[], T]) -> T:
         """Return the one index of the records under a prefix, which is cached until they change."""
         key = prefix.rstrip("/")
         guard = self.reader.get(key)
@@ -419,16 +415,16 @@ class View:
         }
         return self.peer(had.pop()) if len(had) == 1 else None
 
-    def record(self, key: str, type_: type[R]) -> R | None:
+    def record[R: Record](self, key: str, type_: type[R]) -> R | None:
         """Like `read`, but cached, for a record that is read again and again."""
         item = self.reader.get(key)
         return None if item is None else self._decoded(key, item, type_)
 
-    def records(self, prefix: str, type_: type[R]) -> list[R]:
+    def records[R: Record](self, prefix: str, type_: type[R]) -> list[R]:
         """Like `read_all`, but cached."""
         return [self._decoded(key, item, type_) for key, item in self.reader.list(prefix)]
 
-    def _decoded(self, key: str, item: Versioned, type_: type[R]) -> R:
+    def _decoded[R: Record](self, key: str, item: Versioned, type_: type[R]) -> R:
         cached = self._cache.get(key)
         if cached is not None and cached[0] == item.modified and isinstance(cached[1], type_):
             return cached[1]

@@ -14,7 +14,7 @@ core/transactions/transaction.py carries out a plan in five stages:
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -129,10 +129,7 @@ class Arguments(msgspec.Struct, frozen=True, kw_only=True):
     """The base class of step arguments, which must be small and serializable as JSON."""
 
 
-A = TypeVar("A", bound=Arguments)
-
-
-class StepKind(msgspec.Struct, Generic[A], frozen=True):
+class StepKind[A: Arguments](msgspec.Struct, frozen=True):
     """Describes one kind of step.
 
     Only an `undoable` step may run before the changes are committed. `timeout_s` limits one run on
@@ -238,9 +235,6 @@ class Ids(msgspec.Struct, frozen=True):
     now: float
 
 
-Q = TypeVar("Q")
-
-
 class Route(msgspec.Struct, frozen=True):
     """The REST endpoint of a command.
 
@@ -259,7 +253,7 @@ class Route(msgspec.Struct, frozen=True):
     internal: tuple[str, ...] = ()
 
 
-class Command(msgspec.Struct, Generic[Q], frozen=True, kw_only=True):
+class Command[Q](msgspec.Struct, frozen=True, kw_only=True):
     """The definition of a command. Each one has its own module in gd2raft/commands.
 
     `role` is the role required to run it, where None means admin. For `scope`, see core/users.py.

@@ -7,13 +7,10 @@ and names its override, and a count is shown as unknown.
 """
 
 from dataclasses import dataclass
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
-class Incomplete(Generic[T]):
+class Incomplete[T]:
     """`why` is a clause that can follow "because"."""
 
     so_far: T
@@ -23,7 +20,7 @@ class Incomplete(Generic[T]):
         raise TypeError("an incomplete result is neither true nor false")
 
 
-def at_least(found: T | Incomplete[T]) -> T:
+def at_least[T](found: T | Incomplete[T]) -> T:
     """Return what a search has found, for a caller that concludes nothing from what is missing.
 
     >>> at_least([1]), at_least(Incomplete([1], "the time was up"))

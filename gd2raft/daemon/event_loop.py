@@ -11,13 +11,11 @@ import os
 import subprocess
 from asyncio.base_subprocess import BaseSubprocessTransport
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 import uvloop
 
 from gd2raft.process.pidfd import pidfd_open
-
-Result = TypeVar("Result")
 
 
 class Loop(uvloop.Loop):
@@ -97,7 +95,7 @@ class _Child(BaseSubprocessTransport):
         return await self._wait()
 
 
-def run(main: Coroutine[Any, Any, Result]) -> Result:
+def run[Result](main: Coroutine[Any, Any, Result]) -> Result:
     """Run a coroutine like asyncio.run(), but on this module's loop."""
     with asyncio.Runner(loop_factory=Loop) as runner:
         return runner.run(main)

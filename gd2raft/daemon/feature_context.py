@@ -4,7 +4,7 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from gd2raft.core import model
 from gd2raft.core.kv import Expect
@@ -27,8 +27,6 @@ from gd2raft.rest.v1.health import Health
 from gd2raft.store.interface import Store
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed
 from gd2raft.sunrpc.messages import BrickOpReply
-
-T = TypeVar("T")
 
 
 class DaemonFeatureContext:
@@ -99,7 +97,7 @@ class DaemonFeatureContext:
     def address_of(self, peer_id: str) -> str:
         return self._pool.address_of(peer_id)
 
-    def instance(self, factory: Callable[[FeatureContext], T]) -> T:
+    def instance[T](self, factory: Callable[[FeatureContext], T]) -> T:
         if factory not in self._instances:
             self._instances[factory] = factory(self)
         return cast(T, self._instances[factory])

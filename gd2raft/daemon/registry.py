@@ -8,7 +8,7 @@ import pkgutil
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from types import ModuleType
-from typing import Any, TypeVar
+from typing import Any
 
 import gd2raft.commands
 import gd2raft.features
@@ -35,15 +35,12 @@ from gd2raft.healing.marking import DIRTY_ROOT, UNRECORDED
 from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.steps.step import StepCode
 
-K = TypeVar("K")
-T = TypeVar("T")
-
 
 class Registry:
     """The parts of all features. Raises BadExtension if two of them conflict."""
 
     def __init__(self, features: Sequence[Feature]) -> None:
-        def index(what: str, parts: Callable[[Feature], Iterable[tuple[K, T]]]) -> dict[K, T]:
+        def index[K, T](what: str, parts: Callable[[Feature], Iterable[tuple[K, T]]]) -> dict[K, T]:
             return _index(what, features, parts)
 
         self.features = index("feature", lambda f: [(f.name, f)])
@@ -163,7 +160,7 @@ def _modules(package: ModuleType, suffix: str = "") -> list[ModuleType]:
     return [importlib.import_module(f"{package.__name__}.{name}{suffix}") for name in names]
 
 
-def _index(
+def _index[K, T](
     what: str, features: Sequence[Feature], parts: Callable[[Feature], Iterable[tuple[K, T]]]
 ) -> dict[K, T]:
     found: dict[K, T] = {}

@@ -1,14 +1,11 @@
 """Queries LVM for the disks and logical volumes of devices. Each field is a column of LVM's."""
 
 from collections.abc import Sequence
-from typing import TypeVar
 
 import msgspec
 
 from gd2raft.devices import command_lines
 from gd2raft.devices.run_command import ProvisionFailed, run
-
-Row = TypeVar("Row", bound=msgspec.Struct)
 
 
 class Disk(msgspec.Struct, frozen=True):
@@ -91,7 +88,7 @@ def is_complete(group: Sequence[Disk]) -> bool:
     return bool(group) and not any(disk.pv_missing for disk in group)
 
 
-def parse(report: str, section: str, kind: type[Row]) -> list[Row]:
+def parse[Row: msgspec.Struct](report: str, section: str, kind: type[Row]) -> list[Row]:
     """Parse a JSON report, in which all values are strings and unknown ones are empty."""
     try:
         rows = msgspec.json.decode(report)["report"][0][section]

@@ -7,7 +7,7 @@ feature's health check finds it. After a late success, the stored text only desc
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -33,10 +33,8 @@ CLOCK = "the clock"
 """The one subject that is not the key of a schedule. It wakes the others if the clock is set."""
 CLOCK_SET_S = 1.0
 
-S = TypeVar("S", bound=Schedule)
 
-
-class ScheduledWork(msgspec.Struct, Generic[S], frozen=True, kw_only=True):
+class ScheduledWork[S: Schedule](msgspec.Struct, frozen=True, kw_only=True):
     """One kind of schedule. List its `controller()` in the feature's manifest."""
 
     name: str
@@ -84,7 +82,7 @@ class Retry(NamedTuple):
     circumstances: object = None
 
 
-class Scheduler(Generic[S]):
+class Scheduler[S: Schedule]:
     def __init__(self, context: FeatureContext, work: ScheduledWork[S]) -> None:
         self._context = context
         self._work = work

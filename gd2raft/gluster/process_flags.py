@@ -5,7 +5,6 @@ rebalance gets none: changing a log setting must not interrupt a migration.
 """
 
 from collections.abc import Iterable, Iterator
-from typing import TypeVar
 
 import msgspec
 
@@ -16,10 +15,10 @@ from gd2raft.process import BrickSpec, ServiceSpec
 
 LOG_LEVEL = "cluster.daemon-log-level"
 
-S = TypeVar("S")
 
-
-def with_flags(view: model.View, specs: Iterable[S], *, threaded_services: bool = False) -> list[S]:
+def with_flags[S](
+    view: model.View, specs: Iterable[S], *, threaded_services: bool = False
+) -> list[S]:
     """Return the specs with the flags that the options of the pool and of their volumes ask for."""
     pool = view.global_options()
     shared = ("--localtime-logging",) if truth(pool.get(LOCALTIME, "")) else ()
@@ -39,7 +38,7 @@ def with_flags(view: model.View, specs: Iterable[S], *, threaded_services: bool 
     return [_extended(spec, tuple(flags(spec))) for spec in specs]
 
 
-def _extended(spec: S, flags: tuple[str, ...]) -> S:
+def _extended[S](spec: S, flags: tuple[str, ...]) -> S:
     if flags and isinstance(spec, BrickSpec | ServiceSpec):
         return msgspec.structs.replace(spec, extra=(*spec.extra, *flags))
     return spec

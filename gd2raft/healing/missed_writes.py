@@ -14,7 +14,6 @@ import os
 import stat
 import time
 from collections.abc import Callable, Iterable, Mapping
-from typing import TypeVar
 
 import msgspec
 
@@ -42,8 +41,6 @@ RETRY_S = 0.2
 BEHIND_S = QUERY_S
 """A copy that is older than another by this much is not merely seen later."""
 DATA_MISSED = (1, 0, 0)
-
-T = TypeVar("T")
 
 
 class Returning(msgspec.Struct, frozen=True):
@@ -124,7 +121,7 @@ async def record(
             await partners.send(ACCUSE, missed)
 
 
-async def _read_disk(read: Callable[..., T], brick: str, *arguments: object) -> T:
+async def _read_disk[T](read: Callable[..., T], brick: str, *arguments: object) -> T:
     return await DISKS.run(brick, read, brick, *arguments, timeout_s=QUERY_S)
 
 

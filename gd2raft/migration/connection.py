@@ -11,7 +11,6 @@ import functools
 import threading
 import time
 from collections.abc import Awaitable, Iterable, Iterator, Mapping, Sequence
-from typing import TypeVar
 
 import uvloop
 from msgspec.structs import replace
@@ -32,7 +31,6 @@ PORT_S = 10.0
 RETRY_S = 0.004
 RETRY_MAX_S = 0.1
 BRICK_LOST = ConnectionError, TimeoutError
-T = TypeVar("T")
 
 LocksByBrick = dict[BrickFiles, list[Lock]]
 
@@ -143,7 +141,7 @@ class VolumeConnection:
                 brick_set.bricks = self.gather(_connect(info.login) for info in brick_set.infos)
         self.may_hold_locks = False
 
-    def attempt(
+    def attempt[T](
         self, calls: Iterable[Awaitable[T]], timeout_s: float = ANSWER_S
     ) -> list[T | OSError]:
         """Make calls at once, and return the result or the error of each."""
@@ -162,7 +160,7 @@ class VolumeConnection:
 
         return asyncio.run_coroutine_threadsafe(outcomes(), _event_loop()).result()
 
-    def gather(self, calls: Iterable[Awaitable[T]]) -> list[T]:
+    def gather[T](self, calls: Iterable[Awaitable[T]]) -> list[T]:
         """Make calls at once, and return their results or raise one of their errors."""
         return results_or_raise(self.attempt(calls))
 
@@ -253,7 +251,7 @@ def _event_loop() -> asyncio.AbstractEventLoop:
     return loop
 
 
-def results_or_raise(outcomes: Sequence[T | OSError]) -> list[T]:
+def results_or_raise[T](outcomes: Sequence[T | OSError]) -> list[T]:
     """Raise an error among the outcomes, preferably that of a lost brick."""
     if errors := [outcome for outcome in outcomes if isinstance(outcome, OSError)]:
         raise max(errors, key=lambda error: isinstance(error, BRICK_LOST))

@@ -10,7 +10,6 @@ import socket
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
-from typing import TypeVar
 
 import structlog
 
@@ -18,8 +17,6 @@ from gd2raft.core.addresses import canonical, host_of, identifies, ip_address, j
 from gd2raft.process.threads import THREADS
 from gd2raft.sunrpc.addresses import interface_addresses
 from gd2raft.tasks import Tasks, cancel_tasks
-
-T = TypeVar("T")
 
 LOOKUP_S = 2.0
 THREADS_MAX = 8
@@ -102,7 +99,7 @@ class Names:
             future.add_done_callback(lambda done: self._ended(host, done))
         return future
 
-    def _in_thread(self, lookup: Callable[[], T]) -> asyncio.Future[T]:
+    def _in_thread[T](self, lookup: Callable[[], T]) -> asyncio.Future[T]:
         """Run a lookup in a thread for which the daemon's exit does not wait."""
 
         async def run() -> T:

@@ -15,12 +15,9 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar, TypeVarTuple
+from typing import Any, NamedTuple
 
 from gd2raft.process.threads import THREADS
-
-T = TypeVar("T")
-Arguments = TypeVarTuple("Arguments")
 
 
 class Budget(NamedTuple):
@@ -58,7 +55,7 @@ class DiskCalls:
         self._lock = threading.Lock()
         self._calls: dict[tuple[str, Budget], _Calls] = {}
 
-    async def run(
+    async def run[*Arguments, T](
         self,
         place: str | Path,
         work: Callable[[*Arguments], T],
@@ -89,7 +86,7 @@ class DiskCalls:
         with self._lock:
             return next(iter(self._calls.get((place, BRIEF), _Calls()).running), None)
 
-    def _submit(self, key: tuple[str, Budget], work: Callable[[], T]) -> Future[T]:
+    def _submit[T](self, key: tuple[str, Budget], work: Callable[[], T]) -> Future[T]:
         (place, budget), call = key, Future[T]()
         call.add_done_callback(partial(self._ended, key))
         with self._lock:

@@ -7,7 +7,6 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Collection
 from concurrent.futures import Executor
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from structlog.typing import FilteringBoundLogger as Log
 
@@ -20,7 +19,6 @@ from gd2raft.process.spawn import Spawned, spawn
 from gd2raft.process.specs import Crash, Timing
 
 Terminate = Callable[[str, str, float], Awaitable[object]]
-T = TypeVar("T")
 CRASHES_MAX = 1000
 
 
@@ -46,7 +44,7 @@ class Resources:
     admit: Callable[[str], Awaitable[int]] | None = None
     exits: RecentExits = field(default_factory=RecentExits)
 
-    def in_thread(self, work: Callable[[], T]) -> asyncio.Future[T]:
+    def in_thread[T](self, work: Callable[[], T]) -> asyncio.Future[T]:
         return asyncio.get_running_loop().run_in_executor(self.executor, work)
 
     async def spawn(

@@ -10,9 +10,8 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 
-T = TypeVar("T")
 SPARE_MAX, LINGER_S = 2, 2.0
 """Further threads end after this idle time. Starting one blocks the caller until it is scheduled."""
 
@@ -29,7 +28,7 @@ class Threads:
         self._calls = deque[tuple[Future[Any], Callable[[], Any]]]()
         self._spare = 0
 
-    def submit(self, result: Future[T], work: Callable[[], T]) -> None:
+    def submit[T](self, result: Future[T], work: Callable[[], T]) -> None:
         """Set `result` to the outcome of `work`, unless it is cancelled before the work begins."""
         with self._changed:
             self._calls.append((result, work))
@@ -67,7 +66,7 @@ class Threads:
             return call
 
 
-def _call(result: Future[T], work: Callable[[], T]) -> None:
+def _call[T](result: Future[T], work: Callable[[], T]) -> None:
     if result.set_running_or_notify_cancel():
         try:
             result.set_result(work())

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 import msgspec
 
@@ -10,9 +10,6 @@ from gd2raft.core import model
 from gd2raft.core.plan import Failed
 from gd2raft.core.pool import older_messages
 
-A = TypeVar("A")
-R = TypeVar("R")
-T = TypeVar("T")
 QUERY_S = 15.0
 UNSUPPORTED = "unsupported"
 """The `kind` in the value of an error from a daemon that does not know a query."""
@@ -34,7 +31,7 @@ class Answered(msgspec.Struct, frozen=True, kw_only=True):
         marked = bool(self.error) and self.value.get("kind") == UNSUPPORTED
         return marked or older_messages.is_unsupported_query(self.error)
 
-    def read(self, type_: type[T]) -> T:
+    def read[T](self, type_: type[T]) -> T:
         """Return the answer as the struct that the query returned. Check `error` first."""
         return msgspec.convert(self.value, type_)
 
@@ -59,7 +56,7 @@ class Sender(Protocol):
 
 
 @dataclass(frozen=True)
-class Replies(Generic[R]):
+class Replies[R]:
     """The outcome of a query. Each of `peers` is a key of either `values` or `failures`."""
 
     peers: tuple[str, ...]
@@ -71,7 +68,7 @@ class Replies(Generic[R]):
         """Why each peer in `failures` has not replied."""
         return {peer_id: failure.error for peer_id, failure in self.failures.items()}
 
-    def merged(self: Replies[dict[str, T]]) -> dict[str, T]:
+    def merged[T](self: Replies[dict[str, T]]) -> dict[str, T]:
         """Combine replies that map the ids of each peer's bricks to their facts."""
         return {key: value for reply in self.values.values() for key, value in reply.items()}
 
@@ -83,7 +80,7 @@ class Replies(Generic[R]):
         return value
 
 
-class Sendable(Generic[A, R]):
+class Sendable[A, R]:
     """A query that takes arguments of type A, and to which each peer replies with an R."""
 
     __slots__ = ()
@@ -124,7 +121,7 @@ class Sendable(Generic[A, R]):
 
 
 @dataclass(frozen=True)
-class QueryKind(Sendable[A, R]):
+class QueryKind[A, R](Sendable[A, R]):
     """Declares a query for code that cannot import its implementation. See `Query.of`."""
 
     name: str

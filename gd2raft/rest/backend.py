@@ -5,7 +5,7 @@ the peer RPC. All calls run on the server's event loop.
 """
 
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 import msgspec
 
@@ -25,8 +25,6 @@ from gd2raft.core.volumes.options import OptionTable
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.queries.kind import Answered as Answered
 from gd2raft.rest.recovery_backend import Recovery
-
-T = TypeVar("T")
 
 Builtins = Mapping[str, Any]
 

@@ -7,7 +7,7 @@ import functools
 import json
 from collections import Counter
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec import inspect
@@ -16,9 +16,6 @@ from gd2raft.core.plan import Refused
 
 INTEGER_DIGITS_MAX = 15
 """No count or size needs more digits, and other JSON parsers would lose precision."""
-
-T = TypeVar("T")
-Q = TypeVar("Q")
 
 
 class BadBody(Refused):
@@ -63,7 +60,7 @@ def decode_object(body: bytes) -> dict[str, Any]:
     return value
 
 
-def decode_as(type_: type[T], body: bytes) -> T:
+def decode_as[T](type_: type[T], body: bytes) -> T:
     """Decode a body that is not a struct, such as a list. Raises BadBody."""
     try:
         return msgspec.json.decode(body, type=type_)
@@ -71,7 +68,7 @@ def decode_as(type_: type[T], body: bytes) -> T:
         raise BadBody(f"unable to use the request: {error}") from error
 
 
-def to_request(type_: type[Q], given: Mapping[str, Any]) -> Q:
+def to_request[Q](type_: type[Q], given: Mapping[str, Any]) -> Q:
     """Convert a JSON object to a request. Raise BadBody for an unknown, missing or invalid field.
 
     An optional field that is null counts as absent, because Go encodes empty lists and maps so.

@@ -15,7 +15,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.users import EVERYTHING
 from gd2raft.rest.backend import Api, ApiSender, Limits
-from gd2raft.rest.body import Q, decode_object, to_request
+from gd2raft.rest.body import decode_object, to_request
 from gd2raft.rest.reply import Late
 from gd2raft.tasks import loop_time
 
@@ -219,7 +219,7 @@ class Call(ApiSender):
         """
         raise NotImplementedError
 
-    async def parsed(self, type_: type[Q]) -> Q:
+    async def parsed[Q](self, type_: type[Q]) -> Q:
         """Convert the JSON body and the fields of the path to `type_`.
 
         Raises BadBody and the errors of `body`.

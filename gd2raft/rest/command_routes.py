@@ -1,7 +1,7 @@
 """Routes generated from the commands' declarations. A new command needs no change here."""
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from gd2raft.commands import lookup
@@ -21,9 +21,6 @@ from gd2raft.rest.routes import TIMEOUT, WAIT, Endpoint, fields_of
 from gd2raft.rest.v1 import accounts, devices, jobs, options, tokens, transactions
 
 COMMAND_ERRORS = (400, 403, 404, 409, 412, 422, 500, 503, 504)
-
-
-T = TypeVar("T")
 
 
 class Gone(CommandError):
@@ -198,7 +195,7 @@ def reply_to(call: Call, command: Command[Any], reply: ReplyKind, done: Done) ->
 # Reply builders. Each returns (body, name for the Location header, revision for the ETag).
 
 
-def _still(found: T | None, what: str, done: Done) -> T:
+def _still[T](found: T | None, what: str, done: Done) -> T:
     if found is None:
         raise Gone(
             f"the command succeeded at revision {done.revision}, but {what} no longer exists; "

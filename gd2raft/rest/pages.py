@@ -9,7 +9,7 @@ import hashlib
 import itertools
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar, get_origin
+from typing import get_origin
 
 from msgspec.structs import replace
 
@@ -18,11 +18,10 @@ from gd2raft.rest.call import Call, link_next
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import CURSOR, LIMIT, Endpoint
 
-T = TypeVar("T")
 KEYS_AT_ONCE = 64
 
 
-def paged(
+def paged[T](
     call: Call, items: Iterable[T], name: Callable[[T], str]
 ) -> tuple[list[T], dict[str, str]]:
     """Return the requested page and the headers that point to the next one.
@@ -38,7 +37,7 @@ def paged(
     return page[:limit], link_next(call, name(page[limit - 1])) if len(page) > limit else {}
 
 
-def from_cursor(
+def from_cursor[T](
     call: Call, view: model.View, prefix: str, record: Callable[[str], T | None]
 ) -> Iterator[T]:
     """Yield the records under a store prefix, starting after the cursor.
@@ -55,7 +54,7 @@ def wants_page(call: Call) -> bool:
     return "limit" in call.query or "cursor" in call.query
 
 
-def paged_in_groups(
+def paged_in_groups[T](
     call: Call, items: list[T], place: Callable[[T], tuple[int, str]]
 ) -> tuple[list[T], dict[str, str]]:
     """Paginate like `paged` when the items' names, such as paths, do not fit in a header.

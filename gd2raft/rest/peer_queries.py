@@ -1,15 +1,13 @@
 """Helpers that group the replies to a query (see gd2raft/queries) by brick."""
 
 from collections.abc import Iterable, Mapping
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.queries.kind import QUERY_S, Answered, Replies
 from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
-
-T = TypeVar("T", bound=Mapping[str, object])
 
 
 async def query_peers(
@@ -23,7 +21,7 @@ async def query_peers(
     return await call.api.ask(volume, name, arguments, peers=volume.peer_ids(), timeout_s=timeout_s)
 
 
-def of_brick(replies: Replies[dict[str, T]], brick: model.Brick) -> T:
+def of_brick[T: Mapping[str, object]](replies: Replies[dict[str, T]], brick: model.Brick) -> T:
     """Return the result for one brick, or {"error": ...} if there is none."""
     if (reply := replies.values.get(brick.peer_id)) is None:
         error = replies.errors.get(brick.peer_id, "the brick's peer was not queried")
@@ -34,7 +32,7 @@ def of_brick(replies: Replies[dict[str, T]], brick: model.Brick) -> T:
     return cast(T, {"error": error})
 
 
-def by_brick(
+def by_brick[T: Mapping[str, object]](
     call: Call, volume: model.Volume, replies: Replies[dict[str, T]], bricks: Iterable[model.Brick]
 ) -> list[tuple[schemas.BrickInfo, T]]:
     """Pair the REST representation of each brick with its query result."""

@@ -7,7 +7,7 @@ import functools
 import re
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from types import MethodType
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import unquote_to_bytes
 
 import msgspec
@@ -20,7 +20,6 @@ from gd2raft.rest.call import REVISION_MAX, Call
 from gd2raft.rest.reply import NotAllowed, Reply
 
 Handler = Callable[[Call], Awaitable[Reply]]
-H = TypeVar("H", bound=Callable[..., Awaitable[Reply]])
 
 _BAD_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
@@ -184,15 +183,21 @@ class Routes(list[Endpoint]):
         super().__init__()
         self._defaults = defaults
 
-    def read(self, route: str, name: str, reply: Any = None, **more: Any) -> Callable[[H], H]:
+    def read[H: Callable[..., Awaitable[Reply]]](
+        self, route: str, name: str, reply: Any = None, **more: Any
+    ) -> Callable[[H], H]:
         """Declare a route that changes nothing in the state, on disks or in processes."""
         return self.add(route, name, reply, changes=False, **more)
 
-    def change(self, route: str, name: str, reply: Any = None, **more: Any) -> Callable[[H], H]:
+    def change[H: Callable[..., Awaitable[Reply]]](
+        self, route: str, name: str, reply: Any = None, **more: Any
+    ) -> Callable[[H], H]:
         """Declare a route that writes, starts or resets something. Viewers cannot call it."""
         return self.add(route, name, reply, changes=True, **more)
 
-    def add(self, route: str, name: str, reply: Any = None, **more: Any) -> Callable[[H], H]:
+    def add[H: Callable[..., Awaitable[Reply]]](
+        self, route: str, name: str, reply: Any = None, **more: Any
+    ) -> Callable[[H], H]:
         """Add a route without declaring whether it changes anything, as older extensions do."""
         method, path = route.split()
 

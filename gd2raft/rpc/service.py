@@ -13,15 +13,12 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache, cached_property
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec import inspect
 
 from gd2raft.rpc import cbor
-
-Req = TypeVar("Req", bound=msgspec.Struct)
-Rep = TypeVar("Rep", bound=msgspec.Struct)
 
 NUMBER_MAX = 0xFFFF
 _NAME = re.compile(r"[a-z][a-z0-9-]*(\.[a-z][a-z0-9-]*)+")
@@ -35,7 +32,7 @@ class Empty(msgspec.Struct, frozen=True, array_like=True):
 
 
 @dataclass(frozen=True)
-class Method(Generic[Req, Rep]):
+class Method[Req: msgspec.Struct, Rep: msgspec.Struct]:
     """The declaration of one method.
 
     `join` allows it on a join-mode connection, whose other end is not a member of the pool yet.
@@ -84,12 +81,14 @@ class Method(Generic[Req, Rep]):
         return _decode(body, self.reply)
 
 
-def notification(number: int, name: str, message: type[Req]) -> Method[Req, Empty]:
+def notification[Req: msgspec.Struct](
+    number: int, name: str, message: type[Req]
+) -> Method[Req, Empty]:
     """Declare a one-way method. It has no reply, and is dropped if the receiver is too slow."""
     return Method(number, name, message, Empty, one_way=True)
 
 
-def _decode(body: Any, message: type[Req]) -> Req:
+def _decode[Req: msgspec.Struct](body: Any, message: type[Req]) -> Req:
     if _holds_any(message):
         cbor.check_plain(body)
     return msgspec.convert(body, message, builtin_types=cbor.SUPPORTED)
@@ -107,7 +106,9 @@ class ServiceTable:
         self._by_number: dict[int, Method[Any, Any]] = {}
         self._by_name: dict[str, Method[Any, Any]] = {}
 
-    def register(self, method: Method[Req, Rep]) -> Method[Req, Rep]:
+    def register[Req: msgspec.Struct, Rep: msgspec.Struct](
+        self, method: Method[Req, Rep]
+    ) -> Method[Req, Rep]:
         for other in (self._by_number.get(method.number), self._by_name.get(method.name)):
             if other is not None and other != method:
                 raise ValueError(

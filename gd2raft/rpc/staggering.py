@@ -5,15 +5,13 @@ A TLS handshake costs the event loop several milliseconds, so fifty at once woul
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from typing import TypeVar
-
-T = TypeVar("T")
-Target = TypeVar("Target")
 
 INTERVAL_S = 0.005
 
 
-async def call_each(call: Callable[[Target], Awaitable[T]], targets: Iterable[Target]) -> list[T]:
+async def call_each[Target, T](
+    call: Callable[[Target], Awaitable[T]], targets: Iterable[Target]
+) -> list[T]:
     """Return the results in the order of the targets. No call waits for another one's reply."""
 
     async def call_later(position: int, target: Target) -> T:

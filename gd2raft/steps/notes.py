@@ -11,7 +11,6 @@ import hashlib
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -19,8 +18,6 @@ from gd2raft.durable_files import create_durably
 from gd2raft.steps.step import StepContext, StepFailed
 
 DIRECTORY = "undo"
-
-N = TypeVar("N", bound=msgspec.Struct)
 
 
 def write(context: StepContext, what: str, note: msgspec.Struct) -> None:
@@ -41,7 +38,7 @@ def write(context: StepContext, what: str, note: msgspec.Struct) -> None:
         ) from error
 
 
-def read(context: StepContext, what: str, type_: type[N]) -> N | None:
+def read[N: msgspec.Struct](context: StepContext, what: str, type_: type[N]) -> N | None:
     """Return the step's note, or None if it is missing or incomplete and so nothing was changed."""
     try:
         data = path_of(context, what).read_bytes()

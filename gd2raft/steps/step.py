@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 import msgspec
 
@@ -185,11 +185,10 @@ class StepContext(Protocol):
     async def dismiss(self, address: str, peer_id: str) -> None: ...
 
 
-A = TypeVar("A", bound=Arguments)
 Code = Callable[[StepContext, Any], Awaitable[Facts]]
 
 
-class StepCode(msgspec.Struct, Generic[A], frozen=True):
+class StepCode[A: Arguments](msgspec.Struct, frozen=True):
     """A step kind and its code. Only steps that run after the commit may omit `undo`."""
 
     kind: StepKind[A]

@@ -10,15 +10,11 @@ import contextvars
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
-from typing import ParamSpec, TypeVar
 
 from gd2raft.process.threads import THREADS
 
-P = ParamSpec("P")
-R = TypeVar("R")
 
-
-async def in_thread(function: Callable[P, R], *arguments: P.args, **named: P.kwargs) -> R:
+async def in_thread[**P, R](function: Callable[P, R], *arguments: P.args, **named: P.kwargs) -> R:
     """Run a function like asyncio.to_thread, but delay cancellation until the thread ends."""
     call = partial(contextvars.copy_context().run, function, *arguments, **named)
     # Do not use a task, because a SystemExit raised in a task would stop the daemon.

@@ -39,7 +39,7 @@ def owners(config: Config) -> list[PeerOwner]:
     ids = [peer["uuid"] for peer in known.peers.values()]
     names = [peer["hostname1"] for peer in known.peers.values()]
     with ThreadPoolExecutor(stock.AT_ONCE) as threads:
-        others = map(PeerOwner, ids, names, threads.map(stock.owner, ids, names))
+        others = map(PeerOwner, ids, names, threads.map(stock.owner, ids, names), strict=True)
     here = PeerOwner(known.own["UUID"], socket.gethostname(), own)
     return [here, *sorted(others, key=lambda peer: peer.name)]
 

@@ -67,7 +67,10 @@ def test_each_stripe_needs_enough_intact_fragments(offsets: tuple[int, ...], eno
     truth = truth_of("disperse42")
     fragments = [each.names["/f"] for each in truth.sound.values()]
     assert (
-        Stock(truth, damaged(truth, *map(flipped, fragments, offsets))).has(FILE.content) == enough
+        Stock(truth, damaged(truth, *map(flipped, fragments, offsets, strict=False))).has(
+            FILE.content
+        )
+        == enough
     )
 
 

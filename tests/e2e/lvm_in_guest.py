@@ -9,7 +9,7 @@ import os
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 from kit.disks import ThinVolumes
@@ -24,7 +24,6 @@ from gd2raft.devices.snapshots import thin_kernel
 MIB, GIB = 1 << 20, 1 << 30
 WAIT_S = 90.0
 IMAGES = Path("/dev/shm")
-T = TypeVar("T")
 LONG = bool(os.environ.get("GD2_LONG"))
 long_only = pytest.mark.skipif(not LONG, reason="slow: GD2_LONG=1")  # `searches` imports slowly.
 
@@ -37,7 +36,7 @@ def sh(script: str) -> str:
     return done.stdout.strip()
 
 
-def eventually(condition: Callable[[], T], what: str) -> T:
+def eventually[T](condition: Callable[[], T], what: str) -> T:
     """Poll rarely, because the daemon and LVM share one slow CPU with the test."""
     return until(condition, what, WAIT_S, every=0.5)
 

@@ -40,8 +40,8 @@ def test_one_volume_changes_while_the_others_in_its_process_are_written(pool: Po
     changed = pool[0].gd2("volume", "tls", "secret", "on", timeout_s=400)
     assert changed.code == 0, changed.err
     assert ports(pool, "plain") == shared
-    assert all(map(talks_tls, pool.peers, ports(pool, "secret")))
-    assert not any(map(talks_tls, pool.peers, shared))
+    assert all(map(talks_tls, pool.peers, ports(pool, "secret"), strict=False))
+    assert not any(map(talks_tls, pool.peers, shared, strict=False))
 
     peer = pool[2]
     entered = pool[0].gd2("peer", "maintenance", peer.address, "enter", "--wait", timeout_s=300)

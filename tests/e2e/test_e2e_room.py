@@ -90,7 +90,7 @@ def test_an_arbiter_s_disk_takes_no_full_copy_and_its_removal_ends_the_failover(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3, "namespaces").start().form()
-    first, second, arbiter = map(disk, pool.peers, "abc", (100, 100, 30))
+    first, second, arbiter = map(disk, pool.peers, "abc", (100, 100, 30), strict=False)
     fill(pool, f"replica 3 arbiter 1 group virt {first} {second} {arbiter}", 60)
     for more in (" --dry-run", ""):
         said = done(pool, f"remove-brick v replica 2 {arbiter} force{more}")
@@ -132,7 +132,7 @@ def test_a_removal_is_refused_if_the_other_bricks_lack_room(single: Pool) -> Non
 
 @pytest.mark.long
 def test_a_forced_removal_names_the_lack_of_space_and_ends_after_an_add_brick(single: Pool) -> None:
-    first, second, third = map(disk, [single[0]] * 3, "abc", (100, 100, 300))
+    first, second, third = map(disk, [single[0]] * 3, "abc", (100, 100, 300), strict=False)
     fill(single, f"{first} {second}", 130)
     assert "cluster.min-free-disk" in refused(single, f"remove-brick v {second} start")
     forced = single[0].gd2("volume", "remove-brick", "v", second, "start", "force", "--wait")

@@ -54,7 +54,9 @@ class BrickProcess:
         file = heal_index.file_of(self.path, gfid)
         for name, delta in deltas.items():
             counts = struct.unpack(">iii", attribute(file, name) or bytes(12))
-            os.setxattr(file, name, struct.pack(">iii", *map(int.__add__, counts, delta)))
+            os.setxattr(
+                file, name, struct.pack(">iii", *map(int.__add__, counts, delta, strict=False))
+            )
 
 
 class Volume:

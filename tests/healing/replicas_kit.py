@@ -45,7 +45,7 @@ QUERIES = (
 
 def add_counts(file: Path | str, name: str, deltas: Counts) -> None:
     counts = struct.unpack(">iii", attribute(str(file), name) or bytes(12))
-    total = struct.pack(">iii", *map(int.__add__, counts, deltas))
+    total = struct.pack(">iii", *map(int.__add__, counts, deltas, strict=False))
     os.setxattr(file, name, total, follow_symlinks=False)
 
 

@@ -19,7 +19,7 @@ import uuid
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 import structlog
@@ -45,7 +45,6 @@ from gd2raft.store.raft.commit_index_file import HINT
 from gd2raft.store.raft.storage import WAL
 from gd2raft.tasks import Tasks, cancel_tasks, loop_time
 
-T = TypeVar("T")
 Files = dict[Path, bytes]
 
 CHANGES = "change/"
@@ -77,7 +76,7 @@ class Peer:
         """Why the daemon has stopped itself."""
         self._tasks = Tasks()
 
-    def do(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def do[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run work on this machine, so that its connections come from here."""
         context = contextvars.copy_context()
         context.run(HOST.set, self.host)
@@ -315,7 +314,7 @@ def _refuse_real_network(_socket: socket.socket, address: object) -> None:
     raise AssertionError(f"a daemon bypasses the virtual network for {address}")
 
 
-def _submit_inline(result: Future[T], work: Callable[[], T]) -> None:
+def _submit_inline[T](result: Future[T], work: Callable[[], T]) -> None:
     asyncio.get_running_loop().call_soon(threads._call, result, work)
 
 

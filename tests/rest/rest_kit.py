@@ -14,7 +14,7 @@ import time
 import uuid
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import SimpleNamespace
-from typing import Any, TypeVar
+from typing import Any
 
 import jwt
 import msgspec
@@ -53,7 +53,6 @@ SECRET = b"5ecre7" * 11
 PEER = "11111111-1111-4111-8111-111111111111"
 OTHER = "22222222-2222-4222-8222-222222222222"
 DEADLINE_S = 30.0
-T = TypeVar("T")
 
 
 class Done(msgspec.Struct, frozen=True):
@@ -407,7 +406,7 @@ class Rest:
             sock.setblocking(False)
             await self.server.adopt(sock)
 
-    def do(self, function: Callable[[], T]) -> T:
+    def do[T](self, function: Callable[[], T]) -> T:
         """Call a function in the server's thread."""
 
         async def call() -> T:

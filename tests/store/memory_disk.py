@@ -10,11 +10,8 @@ import asyncio
 import copy
 import random
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
 
 from gd2raft.store.raft.disk import Appended, AppendFile, DiskFull
-
-T = TypeVar("T")
 
 AT_ONCE = 0.25
 """The share of appends that finish before append() returns, as on a fast real disk."""
@@ -131,7 +128,7 @@ class MemoryDisk:
         self.files.pop(name, None)
         await self.wait()
 
-    async def compute(self, work: Callable[[], T]) -> T:
+    async def compute[T](self, work: Callable[[], T]) -> T:
         await self.wait()
         return work()
 

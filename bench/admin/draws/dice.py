@@ -3,7 +3,7 @@
 import itertools
 import random
 from collections.abc import Callable, Iterable
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from bench.admin import placeholders
 from bench.admin.events import SERVERS, Event, server_name
@@ -15,8 +15,6 @@ from gd2raft.core import model
 SAME_VOLUME = 0.6
 """Features meet only on one volume, so the next command often concerns the last one's."""
 VOLUMES_MAX, VOLUME_NAMES = 4, 7
-
-T = TypeVar("T")
 
 
 class Unfit(Exception):
@@ -36,12 +34,12 @@ class Dice:
     def maybe(self, words: str, probability: float = 0.5) -> str:
         return words if self.chance(probability) else ""
 
-    def choose(self, things: Iterable[T]) -> T:
+    def choose[T](self, things: Iterable[T]) -> T:
         if not (listed := list(things)):
             raise Unfit
         return self.random.choice(listed)
 
-    def one_of(self, *things: T) -> T:
+    def one_of[T](self, *things: T) -> T:
         return self.choose(things)
 
     def number(self) -> int:

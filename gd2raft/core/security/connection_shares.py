@@ -5,15 +5,12 @@ the limit, the caller that holds the most gives one up. A greedy caller thus dis
 """
 
 from collections.abc import Hashable
-from typing import Generic, TypeVar
-
-T = TypeVar("T", bound=Hashable)
 
 REPORTED_S = 300.0
 """How long health mentions a connection that was turned away."""
 
 
-class ConnectionShares(Generic[T]):
+class ConnectionShares[T: Hashable]:
     """The connections of each caller, oldest first. A caller is usually named by its address."""
 
     def __init__(self) -> None:
@@ -73,7 +70,7 @@ class TurnedAway:
         self._greediest = ""
         self._held = 0
 
-    def note(self, shares: ConnectionShares[T], now: float) -> None:
+    def note[T: Hashable](self, shares: ConnectionShares[T], now: float) -> None:
         if len(shares):
             self._greediest = shares.greediest()
             self._held = shares.held_by(self._greediest)

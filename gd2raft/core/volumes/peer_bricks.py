@@ -2,11 +2,10 @@
 
 import bisect
 from collections.abc import Callable, Mapping
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from gd2raft.core.records import BrickClaim
 
-T = TypeVar("T")
 Groups = Mapping[str, tuple[str, ...]]
 
 
@@ -55,7 +54,7 @@ class BrickIndex(NamedTuple):
         )
 
 
-def _copy(mapping: Mapping[str, T]) -> dict[str, T]:
+def _copy[T](mapping: Mapping[str, T]) -> dict[str, T]:
     """After any deletion, `dict()` inserts each key again, whereas `copy` clones the table."""
     return mapping.copy() if isinstance(mapping, dict) else dict(mapping)
 

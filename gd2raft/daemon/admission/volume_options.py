@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-from typing import TypeVar
 
 import msgspec
 
@@ -21,7 +20,6 @@ from gd2raft.gluster.evidence import xlators
 from gd2volgen.tables import option_table
 
 QUERY_S = 10.0
-R = TypeVar("R", VolumeCreate, VolumeSet)
 
 
 def has_option(request: VolumeCreate | VolumeSet | VolumeReset, option: str) -> bool:
@@ -40,7 +38,9 @@ def option_names(context: FeatureContext, request: VolumeSet) -> list[str]:
 def group_expansion(hooksdir: str) -> tuple[Admission, ...]:
     """Return the entries that replace a group with its options, if it is a file on this peer."""
 
-    async def expand(request: R, volume: model.Volume | None) -> R | None:
+    async def expand[R: (VolumeCreate, VolumeSet)](
+        request: R, volume: model.Volume | None
+    ) -> R | None:
         if not request.group:
             return None
         found = await asyncio.to_thread(option_groups.read, hooksdir, request.group)

@@ -12,7 +12,6 @@ import struct
 import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -25,8 +24,6 @@ from gd2raft.durable_files import sync_file_system
 from gd2raft.mount_table import Mount
 from gd2raft.process import mount_commands
 from gd2raft.process.disk_calls import DISKS
-
-T = TypeVar("T")
 
 STORE = ".gd2-copies"
 SUBVOLUME_INODE = 256
@@ -120,7 +117,7 @@ class Btrfs:
         return [self.beside(near, name) for name in names]
 
 
-async def _at_top(location: Location, work: Callable[[Path], T]) -> T:
+async def _at_top[T](location: Location, work: Callable[[Path], T]) -> T:
     """Call `work` in a thread with the top level of the location's file system."""
     device = await _device_of(location.disk)
 

@@ -6,7 +6,7 @@ import fcntl
 import os
 import threading
 from collections.abc import Callable, Iterator
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from gd2raft.devices import command_lines
 from gd2raft.devices.run_command import ProvisionFailed, run
@@ -14,8 +14,6 @@ from gd2raft.devices.snapshots import inode_attributes
 from gd2raft.devices.snapshots.inode_attributes import Attributes, opened
 from gd2raft.devices.snapshots.loop import FICLONE
 from gd2raft.process.disk_calls import DISKS
-
-T = TypeVar("T")
 
 TREE_S = 6 * 3600.0
 BLOCK_BYTES = 512
@@ -109,7 +107,7 @@ def _give(path: str, attributes: Attributes) -> None:
                 raise
 
 
-async def _over_tree(
+async def _over_tree[T](
     root: str, work: Callable[[Iterator[os.DirEntry[str]]], T], timeout_s: float
 ) -> T:
     """Run `work` on the entries of a tree in a thread, which ends before this function does."""

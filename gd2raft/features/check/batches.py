@@ -2,15 +2,11 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Generic, TypeVar
 
 from gd2raft.tasks import cancel_tasks
 
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
-
-class Batches(Generic[Item, Result]):
+class Batches[Item, Result]:
     """Passes all items that are waiting to one call of `handle`. Calls never overlap.
 
     `handle` returns the results of the first items, and receives the others again. If it raises,

@@ -8,7 +8,6 @@ import posixpath
 import time
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -26,7 +25,6 @@ from gd2raft.features.check.scan import requests
 from gd2raft.features.check.scan.merge import all_of
 from gd2raft.features.check.scan.requests import Busy, Impossible, Resolved
 
-T = TypeVar("T")
 SETTLE_S = (1.0, 2.0)
 """Operations of the distribute and shard layers take several steps that no one lock covers. So a
 case counts only if it is still the same after each of these pauses.
@@ -50,7 +48,7 @@ class Examiner:
     def probe(self, place: str, options: Options) -> Probe:
         return partial(self.patiently, place, partial(self.examine, place, options))
 
-    async def patiently(self, place: str, attempt: Callable[[], Awaitable[T]]) -> T | None:
+    async def patiently[T](self, place: str, attempt: Callable[[], Awaitable[T]]) -> T | None:
         try:
             for pause_s in BUSY_PAUSES_S:
                 with contextlib.suppress(Busy):

@@ -7,7 +7,6 @@ are compared in a quick check too, so that its plan is complete.
 
 import contextlib
 from collections.abc import AsyncIterator, Callable, Iterable
-from typing import TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -30,7 +29,6 @@ from gd2raft.features.check.scan import requests
 from gd2raft.features.check.scan.merge import all_of
 from gd2raft.features.check.scan.requests import CHANGED, Busy
 
-T = TypeVar("T")
 RANGES_AT_ONCE = 64
 LIMITED_RANGES_AT_ONCE = 4
 SHARDS_AT_ONCE = 256
@@ -269,7 +267,7 @@ class FileExam:
         self.offsets.setdefault(file.identity, set()).add(offset)
         self._judge()
 
-    async def _ask(
+    async def _ask[T](
         self,
         file: File,
         copies: Iterable[int],

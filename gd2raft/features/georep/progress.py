@@ -12,7 +12,6 @@ import shutil
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TypeVar
 from urllib.parse import quote_plus
 
 import msgspec
@@ -22,8 +21,6 @@ from gd2raft.features.georep import index_expiry
 from gd2raft.features.georep.programs.changelog_files import CHANGELOGS, Index, index_paths
 
 PATHS_MAX = 3
-
-T = TypeVar("T")
 
 
 class WorkerStatus(msgspec.Struct):
@@ -44,7 +41,7 @@ class Journal(msgspec.Struct, frozen=True):
     latest: int = 0
 
 
-def read_file(directory: Path, kind: str, brick: str, suffix: str, type_: type[T]) -> T:
+def read_file[T](directory: Path, kind: str, brick: str, suffix: str, type_: type[T]) -> T:
     try:
         text = (directory / f"{kind}_{quote_plus(brick)}{suffix}").read_bytes()
         return msgspec.json.decode(text, type=type_)

@@ -4,7 +4,7 @@ They run GlusterFS's own helpers, as `gsec_create` and `push-pem` do, so the ses
 """
 
 import asyncio
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -29,8 +29,6 @@ STORE_FILE = QueryKind("helper-store-file", Answer, Answer)
 """The queries behind `gluster system:: execute` and `copy file`."""
 HELPER_S = 60.0
 ROUTES = Routes(errors=(400, 404, 500), role="admin", scope="pool")
-
-R = TypeVar("R")
 
 
 class GeorepSshKey(msgspec.Struct, frozen=True):
@@ -60,7 +58,7 @@ def _volume(call: Call) -> model.Volume:
     return lookup.volume(View(call.view().reader), call.fields["volume"])
 
 
-async def _on_peers(call: Call, query: Sendable[Any, R], **arguments: object) -> list[R]:
+async def _on_peers[R](call: Call, query: Sendable[Any, R], **arguments: object) -> list[R]:
     replies = await query.send(call, _volume(call), arguments, timeout_s=HELPER_S)
     for peer, error in replies.errors.items():
         what = f"peer {call.view().host(peer)}: {error}"

@@ -4,7 +4,7 @@ import asyncio
 import bisect
 import contextlib
 from collections.abc import Callable, Iterable
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import msgspec
 
@@ -21,7 +21,6 @@ from gd2raft.gluster.diagnostics.query import PeerQuery, Query, QueryFailed
 from gd2raft.observe import journal
 from gd2raft.store.interface import StoreError
 
-T = TypeVar("T")
 DISK_S = 10.0
 READ_S = 100.0
 PAGE_BYTES = 1 << 20
@@ -86,7 +85,7 @@ def _brick(context: FeatureContext, volume: model.Volume, wanted: str) -> model.
     raise QueryFailed("the brick no longer belongs to the volume")
 
 
-def _page(values: Iterable[T]) -> tuple[list[T], bool]:
+def _page[T](values: Iterable[T]) -> tuple[list[T], bool]:
     """Return the first values that fit into a reply, and whether there may be more."""
     page = []
     size = 0
@@ -112,7 +111,7 @@ async def _list(context: FeatureContext, volume: model.Volume, wanted: Listing) 
     return Pieces(*_page(each.piece for each in found[start:]))
 
 
-async def _on_file(
+async def _on_file[T](
     context: FeatureContext, volume: model.Volume, at: Walking | Reading, job: Callable[[Shelf], T]
 ) -> T:
     try:

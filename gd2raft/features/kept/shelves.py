@@ -8,7 +8,7 @@ import contextlib
 import os
 import uuid
 from collections.abc import Callable, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
@@ -18,7 +18,6 @@ from gd2raft.features.kept.brick_index import Found
 from gd2raft.process.disk_calls import Budget
 from gd2raft.steps.brick_paths import VOLUME_ID
 
-T = TypeVar("T")
 CACHE_S = 60.0
 IN_TURN = Budget("kept copies", 1)
 BUSY = "its disk is busy or does not respond"
@@ -51,7 +50,7 @@ class Shelves:
         self._context = context
         self._scans: dict[Shelf, Scan] = {}
 
-    async def work(
+    async def work[T](
         self, volume: model.Volume, brick: model.Brick, job: Callable[[Shelf], T], timeout_s: float
     ) -> T:
         """Run `job` in a thread once the brick's earlier jobs have ended. Raises Unreadable.
@@ -115,7 +114,7 @@ class Shelves:
         return removed
 
 
-def _checked(volume: model.Volume, brick: model.Brick, job: Callable[[Shelf], T]) -> T:
+def _checked[T](volume: model.Volume, brick: model.Brick, job: Callable[[Shelf], T]) -> T:
     marked = os.path.isdir(brick.path) and VOLUME_ID in os.listxattr(brick.path)
     if not marked or os.getxattr(brick.path, VOLUME_ID) != uuid.UUID(volume.id).bytes:
         raise Unreadable("its disk is not mounted")

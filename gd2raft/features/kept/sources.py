@@ -1,14 +1,13 @@
 """Reads kept files from any brick of a volume, through the daemon. This module blocks."""
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from gd2raft.core import model
 from gd2raft.features.kept import fragments, items
 from gd2raft.features.kept.items import Node, Piece
 from gd2raft.features.kept.queries import Chunk, Nodes, Reading, Walking
 
-R = TypeVar("R")
 Reader = Callable[[int, int], bytes | int]
 """Takes an offset and a size. Returns at most that much data, or the length of a hole."""
 
@@ -37,7 +36,7 @@ class Chosen(NamedTuple):
 class Daemon(Protocol):
     """The connection to the daemon. Both methods raise Interrupted if the restore must stop."""
 
-    def ask(self, query: Walking | Reading, reply: type[R]) -> R: ...
+    def ask[R](self, query: Walking | Reading, reply: type[R]) -> R: ...
 
     def check_wanted(self) -> None: ...
 

@@ -10,7 +10,6 @@ import select
 import sys
 import time
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -21,7 +20,6 @@ from gd2raft.features.kept.restoration import Restoration
 from gd2raft.features.kept.sources import Interrupted, NotRestorable, Sources
 from gd2raft.features.kept.versions import Versions
 
-R = TypeVar("R")
 REPORT_S = 1.0
 
 
@@ -76,7 +74,7 @@ class Worker:
         sys.stdout.buffer.flush()
         self._reported_at = time.monotonic()
 
-    def ask(self, query: Walking | Reading, reply: type[R]) -> R:
+    def ask[R](self, query: Walking | Reading, reply: type[R]) -> R:
         self._send(Message(walk=query) if isinstance(query, Walking) else Message(read=query))
         if not (line := sys.stdin.buffer.readline()).endswith(b"\n"):
             raise Interrupted("the restore was stopped")

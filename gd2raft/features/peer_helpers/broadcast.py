@@ -3,10 +3,9 @@
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import PeerQuery, QueryFailed
 from gd2raft.gluster_cli.call import GlusterCall, Refusal
-from gd2raft.queries.kind import A, R
 
 
-async def on_online_peers(
+async def on_online_peers[A, R](
     call: GlusterCall, query: PeerQuery[A, R], arguments: A, timeout_s: float
 ) -> list[R]:
     """Return the replies, this peer's first. Raises Refusal if a peer fails.

@@ -8,7 +8,6 @@ the used space of a file system, which can hold other bricks, or the files that 
 import contextlib
 import os
 from collections.abc import Callable
-from typing import TypeVar
 
 import msgspec
 
@@ -22,8 +21,6 @@ from gd2raft.process.disk_calls import Budget
 FILES_MAX = 1000
 DISK_S = 30.0
 READS = Budget("progress of refills", 2)
-
-T = TypeVar("T")
 
 
 class File(msgspec.Struct, frozen=True, array_like=True):
@@ -88,7 +85,7 @@ def _used(status: os.stat_result) -> int:
     return min(status.st_size, status.st_blocks * 512)
 
 
-async def _read(context: FeatureContext, brick: str, read: Callable[[], T]) -> T:
+async def _read[T](context: FeatureContext, brick: str, read: Callable[[], T]) -> T:
     try:
         return await context.disks.run(brick, read, timeout_s=DISK_S, budget=READS)
     except OSError as error:

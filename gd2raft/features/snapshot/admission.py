@@ -1,7 +1,6 @@
 """Examines the bricks before a snapshot is taken, and warns about commands that affect snapshots."""
 
 import time
-from typing import TypeVar
 
 import msgspec
 
@@ -26,8 +25,6 @@ from gd2raft.features.snapshot.commands.restore import SnapshotRestore
 from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.survey import Surveyor
-
-R = TypeVar("R", SnapshotActivate, SnapshotRestore)
 
 QUERY_S = 12.0
 
@@ -128,7 +125,9 @@ def restore_effects(view: model.View, snapshot: records.Snapshot) -> list[str]:
     return effects
 
 
-async def _with_lost(context: FeatureContext, request: R) -> R | None:
+async def _with_lost[R: (SnapshotActivate, SnapshotRestore)](
+    context: FeatureContext, request: R
+) -> R | None:
     try:
         snapshot = records.lookup(context.view(), request.snapshot)
     except NotFound:

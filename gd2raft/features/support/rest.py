@@ -4,7 +4,6 @@ from gd2raft.commands import lookup
 from gd2raft.core.plan import Failed, NotFound
 from gd2raft.features.support import queries
 from gd2raft.gluster.diagnostics.query import PeerQuery
-from gd2raft.queries.kind import A, R
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
@@ -34,7 +33,7 @@ async def log(call: Call) -> Reply:
     )
 
 
-async def _ask(call: Call, query: PeerQuery[A, R], arguments: A) -> R:
+async def _ask[A, R](call: Call, query: PeerQuery[A, R], arguments: A) -> R:
     peer = lookup.peer(call.view(), call.fields["peer"])
     replies = await query.send(call, None, arguments, peers=[peer.id])
     if error := replies.errors.get(peer.id):

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
@@ -12,10 +11,8 @@ from gd2raft.process.mount import MountFailed
 
 MOUNT_S = 12.0
 
-T = TypeVar("T")
 
-
-async def through_mount(
+async def through_mount[T](
     context: FeatureContext,
     volume: model.Volume,
     client_pid: int,

@@ -7,7 +7,7 @@ function declare the types of its arguments and its reply.
 import functools
 import typing
 from collections.abc import Awaitable, Callable
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 import msgspec
 
@@ -15,8 +15,6 @@ from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.queries.kind import QueryKind, Sendable
 
-A = TypeVar("A")
-R = TypeVar("R")
 Answer = dict[str, Any]
 """A JSON object, for a query that declares no type."""
 
@@ -29,7 +27,7 @@ class QueryFailed(Exception):
         self.hint = hint
 
 
-class Query(msgspec.Struct, Sendable[A, R], frozen=True):
+class Query[A, R](msgspec.Struct, Sendable[A, R], frozen=True):
     """Peers of different versions exchange queries, so only ever add fields, with defaults."""
 
     name: str
@@ -58,7 +56,7 @@ class Query(msgspec.Struct, Sendable[A, R], frozen=True):
         return self.name, _reply_of(self.answer)
 
 
-class PeerQuery(msgspec.Struct, Sendable[A, R], frozen=True):
+class PeerQuery[A, R](msgspec.Struct, Sendable[A, R], frozen=True):
     """A query that concerns no volume. Only members may send it."""
 
     name: str
@@ -72,7 +70,7 @@ class PeerQuery(msgspec.Struct, Sendable[A, R], frozen=True):
         return self.name, _reply_of(self.answer)
 
 
-class DiskQuery(msgspec.Struct, Sendable[A, R], frozen=True):
+class DiskQuery[A, R](msgspec.Struct, Sendable[A, R], frozen=True):
     """A query about a directory that need not be a brick yet. Only members may send it."""
 
     name: str

@@ -4,7 +4,6 @@ import asyncio
 import os
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -28,8 +27,6 @@ capacity and these bytes. Others may compress files or keep snapshots."""
 OWN_INODES = 32
 """An allowance for the inodes that the file system itself uses."""
 
-T = TypeVar("T")
-
 
 class BrickDiskQuery(msgspec.Struct, frozen=True):
     """`existing` means that a directory which is not a brick has lost its disk."""
@@ -39,7 +36,7 @@ class BrickDiskQuery(msgspec.Struct, frozen=True):
     dispersed: bool = False
 
 
-async def of_bricks(
+async def of_bricks[T](
     context: Sender,
     query: DiskQuery[BrickDiskQuery, T],
     bricks: Iterable[model.Brick],
@@ -127,7 +124,7 @@ def _lengths(brick: str) -> Bounds:
     return Bounds(total, round(total * found.scale))
 
 
-async def _read(wanted: BrickDiskQuery, read: Callable[[], T], walk_s: float = 0.0) -> T:
+async def _read[T](wanted: BrickDiskQuery, read: Callable[[], T], walk_s: float = 0.0) -> T:
     def if_mounted() -> T:
         if wanted.existing:
             os.stat(f"{wanted.path}/.glusterfs")

@@ -18,7 +18,6 @@ import itertools
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -30,7 +29,6 @@ from gd2raft.gluster.fragments.survivors import Survivors
 from gd2raft.gluster.fragments.verdicts import State, Verdict
 from gd2raft.tasks import loop_time
 
-T = TypeVar("T")
 SEARCH_S = 5.0
 CRASH_SEARCH_S = 600.0
 COMPARE_S = 300.0
@@ -225,7 +223,7 @@ class Examination:
         return others | {own: found}
 
 
-def _batches(items: Iterable[T], size: int) -> Iterator[list[T]]:
+def _batches[T](items: Iterable[T], size: int) -> Iterator[list[T]]:
     rest = iter(items)
     while batch := list(itertools.islice(rest, size)):
         yield batch

@@ -6,14 +6,12 @@ accepted as an integer, because JSON Schema, which describes the API, treats it 
 """
 
 import json
-from typing import Annotated, Any, ClassVar, TypeVar
+from typing import Annotated, Any, ClassVar
 
 import msgspec
 
 from gd2raft.core.storage import heketi
 from gd2raft.rest.heketi.replies import Unparsable
-
-Q = TypeVar("Q")
 
 
 def documented(**schema: Any) -> msgspec.Meta:
@@ -52,7 +50,7 @@ class ModeRequest(Body, frozen=True, kw_only=True):
     state: Annotated[str, documented(enum=[mode.value for mode in heketi.Mode])] = ""
 
 
-def parse(type_: type[Q], data: bytes) -> Q:
+def parse[Q](type_: type[Q], data: bytes) -> Q:
     """Decode a body. Raise Unparsable if it is not a JSON object or a field has the wrong type."""
     try:
         msgspec.json.decode(data)  # msgspec is strict and limits the nesting depth.

@@ -4,7 +4,6 @@ They read this peer's copy of the state.
 """
 
 from collections.abc import Callable
-from typing import TypeVar
 
 import msgspec
 
@@ -18,7 +17,6 @@ from gd2raft.rest.heketi.replies import TEXT_TYPE, id_not_found, json_reply
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 
-T = TypeVar("T")
 ROUTES = Routes()
 
 
@@ -149,7 +147,7 @@ def volume_by_id(view: model.View, text: str) -> model.Volume | None:
     )
 
 
-async def found_in(call: Call, find: Callable[[model.View], T | None]) -> T:
+async def found_in[T](call: Call, find: Callable[[model.View], T | None]) -> T:
     """Return what `find` finds in the state, or raise NotFound.
 
     After a miss, this peer catches up and looks again, because another peer may have just given the

@@ -8,7 +8,6 @@ commands that have already run.
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from gd2raft.core import model
 from gd2raft.core.plan import OutcomeUnknown, Request, Unavailable
@@ -24,7 +23,6 @@ CATCH_UP_S = 5.0
 RETRY_FOR_S = 120.0
 RETRY_EVERY_S = 1.0
 
-T = TypeVar("T")
 Operate = Callable[["Work"], Awaitable[str]]
 """Runs an operation and returns the path of what it created, or "". Raises CommandError."""
 
@@ -69,7 +67,7 @@ class Work:
         return await _retried(attempt)
 
 
-async def _retried(attempt: Callable[[], Awaitable[T]]) -> T:
+async def _retried[T](attempt: Callable[[], Awaitable[T]]) -> T:
     """Repeat an attempt while the pool has no leader or quorum."""
     until = loop_time() + RETRY_FOR_S
     while True:

@@ -16,7 +16,7 @@ from gd2raft.core.volumes import heal_blockers, new_copies
 from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS, HealBlocker
 from gd2raft.queries import built_in
 from gd2raft.queries.built_in import PendingOnBrick
-from gd2raft.queries.kind import A, QueryKind, R
+from gd2raft.queries.kind import QueryKind
 from gd2raft.rest import long_requests, schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
@@ -122,7 +122,9 @@ class HealBegun(schemas.Shape, frozen=True, kw_only=True):
     problems: dict[str, str] = {}
 
 
-async def glfsheal(call: Call, volume: model.Volume, kind: QueryKind[A, R], arguments: A) -> R:
+async def glfsheal[A, R](
+    call: Call, volume: model.Volume, kind: QueryKind[A, R], arguments: A
+) -> R:
     """Run a query that this peer answers with GlusterFS's glfsheal tool. Raises Failed."""
     replies = await kind.send(call, volume, arguments, peers=[call.api.peer_id], timeout_s=TOOL_S)
     return replies.only(volume, "heal-tool")

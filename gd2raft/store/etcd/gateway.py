@@ -14,7 +14,7 @@ import contextlib
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 from types import SimpleNamespace
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 
 import aiohttp
@@ -24,8 +24,6 @@ from aiohttp.http import HttpProcessingError
 from gd2raft.store.etcd.errors import EtcdError, Lost, NotSent, of_answer
 from gd2raft.store.etcd.messages import ErrorAnswer, WatchLine, WatchPart, decode
 from gd2raft.tasks import loop_time
-
-T = TypeVar("T")
 
 DIAL_TIMEOUT_S = 2.0
 CALLS_MAX = 64
@@ -94,7 +92,9 @@ class Gateway:
     def __str__(self) -> str:
         return ", ".join(f"{e.host}:{e.port}" for e in self._endpoints)
 
-    async def call(self, path: str, body: dict[str, Any], kind: type[T], *, timeout_s: float) -> T:
+    async def call[T](
+        self, path: str, body: dict[str, Any], kind: type[T], *, timeout_s: float
+    ) -> T:
         """Make one call and return its decoded answer.
 
         Other endpoints are tried only while the request is known not to have been processed.

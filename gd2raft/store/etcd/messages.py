@@ -4,11 +4,9 @@ Bytes are encoded as base64, and 64-bit numbers as strings. Only the fields that
 declared. Absent fields have protobuf's defaults.
 """
 
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
-
-T = TypeVar("T")
 
 
 class Header(msgspec.Struct, frozen=True):
@@ -101,7 +99,7 @@ class WatchLine(msgspec.Struct, frozen=True):
     error: StreamError | None = None
 
 
-def decode(data: bytes, kind: type[T]) -> T:
+def decode[T](data: bytes, kind: type[T]) -> T:
     """Decode an answer. Raises msgspec.MsgspecError.
 
     >>> decode(b'{"kv": {"key": "YQ==", "mod_revision": "7"}}', EtcdEvent).kv.mod_revision

@@ -10,7 +10,7 @@ This module does not depend on the log. See Raft 8 and thesis 6.3.
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import msgspec
 
@@ -18,8 +18,6 @@ from gd2raft.core.kv import Commit, Operation, Result, check_limits
 from gd2raft.store.interface import NoLeader, NoQuorum, OutcomeUnknown, StoreError
 from gd2raft.store.raft import batch
 from gd2raft.store.raft.proposer import Lost, NotProposed
-
-T = TypeVar("T")
 
 RETRY_S = 0.05
 LEADER_CHECK_S = 0.1
@@ -267,6 +265,6 @@ class Client:
         raise NotProposed(reply.message or reply.status)
 
 
-async def _until(router: Router, deadline: float, what: Awaitable[T]) -> T:
+async def _until[T](router: Router, deadline: float, what: Awaitable[T]) -> T:
     async with asyncio.timeout(max(0.0, deadline - router.now())):
         return await what

@@ -18,14 +18,13 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from gd2raft.durable_files import sync_directory
 from gd2raft.store.raft.commit_index_file import HINT, CommitHint
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.writer import BRIEF_S, Writer
 
-T = TypeVar("T")
 FULL = (errno.ENOSPC, errno.EDQUOT)
 NO_WRITES = (*FULL, errno.EROFS)
 """A read-only disk is treated like a full one. Writes wait, while reads and mounts keep working."""
@@ -93,7 +92,7 @@ class Disk(Protocol):
         """Durably remove the file if it exists."""
         ...
 
-    async def compute(self, work: Callable[[], T]) -> T:
+    async def compute[T](self, work: Callable[[], T]) -> T:
         """Run long `work` outside the event loop. It must not touch the loop's objects."""
         ...
 
@@ -192,7 +191,7 @@ class RealDisk:
         (self._directory / name).unlink(missing_ok=True)
         sync_directory(self._directory)
 
-    async def compute(self, work: Callable[[], T]) -> T:
+    async def compute[T](self, work: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._slow_thread, work)
 
     async def drain(self) -> None:

@@ -139,7 +139,9 @@ def decode(path: str, data: bytes) -> tuple[Meta, Frozen]:
             keys, values, created, modified = (
                 chunk if meta.format == FORMAT else zip(*chunk, strict=True)
             )
-            items.update(zip(keys, map(Versioned, values, created, modified), strict=True))
+            items.update(
+                zip(keys, map(Versioned, values, created, modified, strict=True), strict=True)
+            )
             if len(items) == before:
                 raise ValueError("a chunk has no items")
         sessions: list[_Session] = []

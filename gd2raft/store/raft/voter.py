@@ -12,7 +12,6 @@ import logging
 import math
 from collections import deque
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from gd2raft.store.raft import messages
 from gd2raft.store.raft.clock import Clock
@@ -31,8 +30,6 @@ from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.store.raft.stalls import Stalls
 from gd2raft.store.raft.storage import FULL_RETRY_S, Storage
 from gd2raft.tasks import Tasks
-
-T = TypeVar("T")
 
 EARLY_S = 1e-4
 """Tolerance for a timer that fires early because of rounding. Rearming it would spin the loop."""
@@ -268,7 +265,7 @@ class Voter:
             return
         self.do(lambda core, now: core.snapshot_ready(peer, index, term, data, now))
 
-    async def _when_space(self, work: Callable[[], Awaitable[T]]) -> T:
+    async def _when_space[T](self, work: Callable[[], Awaitable[T]]) -> T:
         """Retry `work` while the disk is full, because no peer requests the snapshot again."""
         while True:
             try:

@@ -3,9 +3,6 @@
 import http.client
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 DEADLINE_S = 40.0
 """Generous: machines of CI are slow and shared. No test measures time with it."""
@@ -16,7 +13,7 @@ NOT_YET = (OSError, http.client.HTTPException, LookupError, ValueError, Assertio
 """The exceptions that a condition may raise while it is not true yet."""
 
 
-def until(
+def until[T](
     condition: Callable[[], T], what: str, seconds: float = DEADLINE_S, *, every: float = POLL_S
 ) -> T:
     """Return the first true value of `condition`.

@@ -2,13 +2,10 @@
 
 import asyncio
 from collections.abc import Awaitable
-from typing import TypeVar
 
 from gd2raft.sunrpc import brick_locks
 from gd2raft.sunrpc.brick_access import Login
 from gd2raft.sunrpc.brick_locks import BrickLocks
-
-T = TypeVar("T")
 
 
 class Connection:
@@ -23,7 +20,7 @@ class Connection:
             self._loop.close()
             raise
 
-    def wait(self, call: Awaitable[T]) -> T:
+    def wait[T](self, call: Awaitable[T]) -> T:
         try:
             return self._loop.run_until_complete(asyncio.wait_for(call, self._timeout_s))
         except TimeoutError:

@@ -3,18 +3,17 @@
 import asyncio
 import bisect
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import Entry, position
 from gd2raft.features.check.scan.requests import ListPage, Page
 
-B = TypeVar("B")
-T = TypeVar("T")
 
-
-class Window(NamedTuple, Generic[B]):
+class Window[B](
+    NamedTuple,
+):
     """All entries of each brick in a range of paths. `end` is its last path, or "" for the last."""
 
     entries: dict[B, list[Entry]]
@@ -22,7 +21,7 @@ class Window(NamedTuple, Generic[B]):
     fraction: float
 
 
-async def windows(
+async def windows[B](
     read: Callable[[B, ListPage], Awaitable[Page]], bricks: Sequence[B], start: ListPage
 ) -> AsyncIterator[Window[B]]:
     pages = dict.fromkeys(bricks, Page(more=True))
@@ -51,7 +50,7 @@ async def windows(
             return
 
 
-async def all_of(work: Iterable[Awaitable[T]]) -> list[T]:
+async def all_of[T](work: Iterable[Awaitable[T]]) -> list[T]:
     """Await everything in parallel. A failure is raised only after the rest has finished."""
     values = []
     for result in await asyncio.gather(*work, return_exceptions=True):
