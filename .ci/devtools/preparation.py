@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import fcntl
-import re
 import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 
 from devtools.base import (
-    PYTHON,
     TOOLS,
     VENV,
     Stop,
@@ -32,32 +29,7 @@ from devtools.python_packages import (
     ensure_zcbor,
 )
 
-CROWD_PYTHON = "3.13"
 SETUP_WAIT_S = 900.0  # for another ./dev that is setting up the same checkout
-
-
-def python_for_crowd(extra: str) -> Path:
-    """Return the interpreter for benchmarks that fork up to a thousand daemons.
-
-    From Python 3.12 on, forked daemons can keep sharing their parent's memory, which halves their
-    memory use. If .venv is older, use a second environment with a newer Python if possible.
-    """
-    version = re.findall(r"(?m)^version\S* *= *(\S+)", (VENV / "pyvenv.cfg").read_text())[0]
-    if tuple(map(int, version.split(".")[:2])) >= (3, 12):  # bench/crowd/immortal.py
-        return PYTHON
-    try:
-        return venv_of(CROWD_PYTHON, extra)
-    except Stop as error:
-        say(f"{error}. Continuing with Python {version}, so each daemon needs twice the memory.")
-        return PYTHON
-
-
-def venv_of(version: str, extra: str) -> Path:
-    """Set up an environment like .venv for `version`, and return its interpreter. Raises Stop."""
-    venv = TOOLS / f"venv{version}"
-    with one_at_a_time():
-        ensure_python_packages(venv, extra, version)
-    return venv / "bin" / "python"
 
 
 @contextmanager
@@ -90,7 +62,9 @@ def one_at_a_time() -> Iterator[None]:
 
 def check_python() -> None:
     if sys.hexversion < 0x030B0000:
-        raise Stop(f"Python 3.11 or later is needed; {sys.executable} is {sys.version.split()[0]}")
+        raise Stop(
+            f"./dev needs Python 3.11 or later to start, and {sys.executable} is {sys.version.split()[0]}"
+        )
 
 
 def set_up(needs: Needs, *, required: bool = False) -> None:
