@@ -6,7 +6,21 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
+lazy import structlog
+
 from gd2raft.config import Config, ConfigError, load
+lazy from gd2raft.daemon import container, event_loop
+lazy from gd2raft.daemon.daemon import Daemon
+lazy from gd2raft.daemon.logs import DRAIN_S, set_up
+lazy from gd2raft.daemon.start import CantStart
+lazy from gd2raft.gluster.glusterd_files.removal import main as remove_glusterd_files
+lazy from gd2raft.process.stop_all import main as stop_processes
+lazy from gd2raft.recovery.cli import main as offline
+lazy from gd2raft.takeover import in_place
+lazy from gd2raft.takeover.cli import main as takeover
+lazy from gd2raft.takeover.first_start import refusal
+lazy from gd2raft.takeover.in_place import upgrade_guard
+lazy from gd2raft.takeover.removal import main as prepare_removal
 
 SWITCH_S = 0.0001
 """Python's thread switch interval, which is 5 ms by default.
@@ -25,28 +39,16 @@ def main(arguments: list[str] | None = None) -> int:
     """
     arguments = sys.argv[1:] if arguments is None else arguments
     if arguments[:1] == ["offline"]:
-        from gd2raft.recovery.cli import main as offline
-
         return offline(arguments[1:])
     if arguments[:1] == ["takeover"]:
-        from gd2raft.takeover.cli import main as takeover
-
         return takeover(arguments[1:])
     if arguments[:1] == ["stop-processes"]:
-        from gd2raft.process.stop_all import main as stop_processes
-
         return stop_processes(arguments[1:])
     if arguments[:1] == ["remove-glusterd-files"]:
-        from gd2raft.gluster.glusterd_files.removal import main as remove_glusterd_files
-
         return remove_glusterd_files(arguments[1:])
     if arguments[:1] == ["prepare-removal"]:
-        from gd2raft.takeover.removal import main as prepare_removal
-
         return prepare_removal(arguments[1:])
     if arguments[:1] == ["upgrade-guard"]:
-        from gd2raft.takeover.in_place import upgrade_guard
-
         return upgrade_guard(arguments[1:])
     in_container = arguments[:1] == ["container"]
     try:
@@ -55,8 +57,6 @@ def main(arguments: list[str] | None = None) -> int:
         print(f"gd2raft: {error}", file=sys.stderr)
         return 2
     if in_container:
-        from gd2raft.daemon import container
-
         return container.run(config.state, lambda on_ready: serve(config, warnings, on_ready))
     return serve(config, warnings)
 
@@ -71,16 +71,7 @@ def serve(
     # Disable garbage collection until the daemon is up. Nearly everything created before then is
     # permanent, and scanning it would take a tenth of the startup time.
     gc.disable()
-    import gd2raft.daemon.lean_imports  # noqa: F401, I001  (before the others: it keeps their imports small)
-
-    import structlog
-
-    from gd2raft.daemon import event_loop
-    from gd2raft.daemon.daemon import Daemon
-    from gd2raft.daemon.logs import DRAIN_S, set_up
-    from gd2raft.daemon.start import CantStart
-    from gd2raft.takeover import in_place
-    from gd2raft.takeover.first_start import refusal
+    import gd2raft.daemon.lean_imports  # noqa: F401  (before the others: it keeps their imports small)
 
     if why := refusal(config):
         print(f"gd2raft: {why}", file=sys.stderr)

@@ -27,13 +27,14 @@ async def solve(platform: str, specs: list[str]) -> list[rattler.RepoDataRecord]
         )
         for name, version in OLDEST_SYSTEM.items()
     ]
-    return await rattler.solve(
+    records: list[rattler.RepoDataRecord] = await rattler.solve(
         ["conda-forge"],
         specs,
         gateway=rattler.Gateway(cache_dir=CACHE / "index"),
         platforms=[rattler.Subdir(platform), "noarch"],
         virtual_packages=system,
     )
+    return records
 
 
 async def lock() -> None:

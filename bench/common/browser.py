@@ -4,14 +4,13 @@ import contextlib
 import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from selenium.webdriver.chrome.webdriver import WebDriver
+lazy from selenium.webdriver.remote.webelement import WebElement
 
 from bench.rig.ours import CLIENT_PORT
 from bench.rig.sides import wait_for
-
-if TYPE_CHECKING:
-    from selenium.webdriver.chrome.webdriver import WebDriver
-    from selenium.webdriver.remote.webelement import WebElement
 
 DRIVER = Path("/usr/bin/chromedriver")
 FLAGS = (

@@ -22,15 +22,13 @@ import signal
 import sys
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from bench.crowd import holes, immortal, warm
 from bench.crowd.board import Board
 from bench.crowd.own_machine import OwnMachines
-
-if TYPE_CHECKING:
-    from gd2raft.daemon.parts import Parts
-    from gd2raft.store.interface import Store
+lazy from gd2raft.daemon.parts import Parts
+lazy from gd2raft.store.interface import Store
 
 PR_SET_PDEATHSIG = 1
 CLOSE_UNUSED = signal.SIGRTMIN

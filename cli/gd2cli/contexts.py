@@ -10,6 +10,8 @@ import os
 import re
 from pathlib import Path
 from typing import NamedTuple
+lazy import shutil
+lazy import tempfile
 
 from gd2cli.problems import NOT_FOUND, Problem
 from gd2cli.words import WordError
@@ -99,8 +101,6 @@ def use(name: str) -> None:
 
 
 def remove(name: str) -> None:
-    import shutil
-
     if name not in names():
         load(name)  # This raises the error for a missing context.
     if current() == name:
@@ -113,8 +113,6 @@ def remove(name: str) -> None:
 
 def _replace(path: Path, content: bytes) -> None:
     """Replace a private file in one step, or delete it if `content` is empty."""
-    import tempfile
-
     try:
         if not content:
             path.unlink(missing_ok=True)

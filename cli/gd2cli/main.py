@@ -6,7 +6,8 @@ imports only click and a few small modules until the command is known.
 
 import os
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy from importlib.metadata import version
 
 import click
 
@@ -15,9 +16,9 @@ from gd2cli.output.terminal import fitting
 from gd2cli.problems import BROKEN_PIPE, FAILED, INTERRUPTED, USAGE, Problem
 from gd2cli.tree import LazyGroup
 from gd2cli.words import WordError
-
-if TYPE_CHECKING:
-    from gd2cli.settings import Settings
+lazy from gd2cli import contexts, settings
+lazy from gd2cli.settings import Settings
+lazy from gd2cli.transport.wire import BadEndpoint, Tls
 
 TIMEOUT_S_MAX = 3600.0
 
@@ -100,8 +101,6 @@ OPTIONS: list[click.Parameter] = [
 
 
 def show_version(context: click.Context) -> None:
-    from importlib.metadata import version
-
     click.echo(f"gd2 {version('gd2raft')}")
     context.exit()
 
@@ -112,8 +111,6 @@ def with_context(given: dict[str, Any], local: bool) -> dict[str, Any]:
     The current context does not apply if endpoints are given, so that its credentials are never
     sent to another pool by accident.
     """
-    from gd2cli import contexts
-
     implied = contexts.LOCAL if local or given["endpoints"] else contexts.current()
     if (name := given["context"] or implied) == contexts.LOCAL:
         return given | {"context": ""}
@@ -129,9 +126,6 @@ def with_context(given: dict[str, Any], local: bool) -> dict[str, Any]:
 
 def settings_of(given: dict[str, Any]) -> Settings:
     """Build the settings from the global options. Raises Problem or click.UsageError."""
-    from gd2cli import settings
-    from gd2cli.transport.wire import BadEndpoint, Tls
-
     if given["secret"] is not None and given["secret_file"] is not None:
         raise click.UsageError("give --secret or --secret-file, not both")
     if given["timeout"] != given["timeout"]:

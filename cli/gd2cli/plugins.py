@@ -10,18 +10,15 @@ import sys
 from collections.abc import Callable
 from inspect import iscoroutinefunction
 from traceback import walk_tb
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy from importlib.metadata import EntryPoint, entry_points
 
 import click
 
 from gd2cli.problems import BadShape, Problem, Unwritable
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, WordError
-
-if TYPE_CHECKING:
-    from importlib.metadata import EntryPoint
-
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 GROUP = "gd2cli.commands"
 
@@ -51,8 +48,6 @@ def found() -> dict[str, dict[str, EntryPoint]]:
     """Return the entry points by branch and word, skipping names that are not BRANCH.WORD."""
     if not mentioned():
         return {}
-    from importlib.metadata import entry_points
-
     branches: dict[str, dict[str, EntryPoint]] = {}
     for entry in sorted(entry_points(group=GROUP), key=lambda e: e.name):
         branch, dot, word = entry.name.partition(".")

@@ -5,6 +5,7 @@ Scripts rely on the exit codes. The text states what failed, where, why, and wha
 
 from collections.abc import Mapping, Sequence
 from typing import Any
+lazy import json
 
 from gd2cli import older_daemons
 from gd2cli.output.wrapping import clean as clean
@@ -174,8 +175,6 @@ def _details(items: Sequence[Mapping[str, Any]]) -> list[tuple[str, str]]:
 
 def _others(fields: Mapping[str, Any]) -> list[str]:
     """Return the failed steps other than the first. The field `all` is a JSON list of texts."""
-    import json  # Imported late, because help does not need it.
-
     try:
         texts = json.loads(fields.get("all", ""))
     except TypeError, ValueError:

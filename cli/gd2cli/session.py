@@ -9,6 +9,9 @@ import stat
 import sys
 from collections.abc import Callable, Mapping
 from typing import Any
+lazy import json
+
+lazy import yaml
 
 from gd2cli import older_daemons
 from gd2cli.output.progress import progress
@@ -162,8 +165,6 @@ class Session:
     def show_data(self, data: Any, render: Callable[[Any], str]) -> None:
         """Print data that was assembled from several responses, in the selected format."""
         if self.settings.output == "json":
-            import json
-
             emit(json.dumps(data, ensure_ascii=False))
         elif self.settings.output == "yaml":
             emit("" if data is None else to_yaml(data))
@@ -239,8 +240,6 @@ def emit(text: str) -> None:
 
 
 def to_yaml(data: Any) -> str:
-    import yaml
-
     return yaml.safe_dump(data, allow_unicode=True, sort_keys=False, default_flow_style=False)
 
 

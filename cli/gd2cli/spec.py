@@ -4,12 +4,13 @@ Each command module lists its Specs in a table named COMMANDS.
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from gd2cli.words import Grammar, Parsed
+lazy from gd2cli.session import Session
 
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+# A NamedTuple evaluates its annotations, which would import the session for `--help` too.
+type Run = Callable[[Session, Parsed], None]
 
 
 class Spec(NamedTuple):
@@ -22,6 +23,6 @@ class Spec(NamedTuple):
 
     grammar: Grammar
     help: str
-    run: Callable[[Session, Parsed], None]
+    run: Run
     examples: tuple[str, ...] = ()
     local: bool = False

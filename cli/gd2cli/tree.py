@@ -5,18 +5,19 @@ A command's module is imported only to run it or show its help, which keeps `gd2
 
 from collections.abc import Mapping
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import click
+lazy from click.shell_completion import CompletionItem
 
 from gd2cli.problems import BROKEN_PIPE, Problem
 from gd2cli.words import Parsed, WordError, encodable, parse, spelling, suggestion
-
-if TYPE_CHECKING:
-    from click.shell_completion import CompletionItem
-
-    from gd2cli.settings import Settings
-    from gd2cli.spec import Spec
+lazy from gd2cli import plugins
+lazy from gd2cli.completion import candidates, expects_file
+lazy from gd2cli.dry_run import previewing
+lazy from gd2cli.session import Session
+lazy from gd2cli.settings import Settings
+lazy from gd2cli.spec import Spec
 
 EPILOG = (
     "Global options (see gd2 --help) are also accepted. Arguments after `--` are never treated "
@@ -402,10 +403,6 @@ class WordsCommand(click.Command):
         return []
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
-        from click.shell_completion import CompletionItem
-
-        from gd2cli.completion import candidates, expects_file
-
         if expects_file(self.spec.grammar, ctx.args):
             return [CompletionItem(incomplete, type="file")]
         found = candidates(self.spec.grammar, ctx.args, incomplete, lambda: self.settings(ctx))
@@ -443,15 +440,11 @@ class WordsCommand(click.Command):
             raise click.exceptions.Exit(BROKEN_PIPE) from None
 
     def run(self, ctx: click.Context, words: Parsed) -> None:
-        from gd2cli.session import Session
-
         try:
             with Session(self.settings(ctx), self.what) as session:
                 if not session.settings.dry_run:
                     self.spec.run(session, words)
                     return
-                from gd2cli.dry_run import previewing
-
                 with previewing(session):
                     self.spec.run(session, words)
         except Problem as problem:
@@ -479,8 +472,6 @@ class LazyGroup(click.Group):
 
     def others(self) -> dict[str, str]:
         """Return the short help of each extension command, by name."""
-        from gd2cli import plugins
-
         if self.branch is None:
             return {name: FOREIGN.short for name in plugins.found() if name not in self.own}
         theirs = plugins.found().get(self.name or "", {})
@@ -495,8 +486,6 @@ class LazyGroup(click.Group):
             return LazyGroup(name, found, help=found.short, epilog=EPILOG)
         what = f"{self.name} {name}" if self.branch else name
         if found is None:
-            from gd2cli import plugins
-
             return WordsCommand(name, what, plugins.load(plugins.found()[self.name or ""][name]))
         module, _, key = found.place.partition(":")
         return WordsCommand(name, what, import_module(f"gd2cli.commands.{module}").COMMANDS[key])

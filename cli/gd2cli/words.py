@@ -11,6 +11,7 @@ the server accepts beyond keywords and numbers.
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import NamedTuple
+lazy from difflib import get_close_matches
 
 COUNT_DIGITS_MAX = 6
 ALL = -1
@@ -270,8 +271,6 @@ def suggestion(text: str, known: Sequence[str]) -> str:
     """Return a hint with the closest known word, or with all of them, or "" if there are none."""
     if not known:
         return ""
-    from difflib import get_close_matches
-
     close = get_close_matches(text, known, n=1)
     return f"did you mean {close[0]!r}?" if close else "possible here: " + ", ".join(sorted(known))
 

@@ -11,6 +11,8 @@ import sys
 import time
 from typing import Literal, NamedTuple
 
+lazy from gd2raft.certificates import authority as ca
+
 EARLIER_S = 24 * 3600.0
 """Certificates are backdated by this long to allow for clock differences."""
 
@@ -50,8 +52,6 @@ class Issued(NamedTuple):
 
 def fill(order: Order) -> Issued:
     """Issue the ordered certificate. Raise ValueError if the order's key is unusable."""
-    from gd2raft.certificates import authority as ca
-
     authority = ca.Authority(
         order.pool_id,
         order.purpose,

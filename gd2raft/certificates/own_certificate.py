@@ -6,6 +6,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 import structlog
+lazy from cryptography import x509
 
 EXPIRES_SOON = timedelta(weeks=3)
 
@@ -27,8 +28,6 @@ def _refuse_passphrase() -> str:
 
 def problem(certificate_file: str, key_file: str, now: datetime) -> str:
     """Return why the files need the administrator's attention, or "" if they do not."""
-    from cryptography import x509  # Imported late, because most daemons never need it.
-
     try:
         Path(key_file).stat()  # OpenSSL's error does not name the missing file.
         certificate = x509.load_pem_x509_certificate(Path(certificate_file).read_bytes())

@@ -1,6 +1,7 @@
 """Formats counts and long lists for messages."""
 
 from collections.abc import Iterable, Sequence
+lazy import difflib
 
 
 def counted(number: int, noun: str) -> str:
@@ -44,8 +45,6 @@ def closest(text: str, known: Iterable[str], most: int = 1, cutoff: float = 0.6)
     >>> closest("replcia", ["replica", "arbiter"])
     ['replica']
     """
-    import difflib  # Imported late, because most daemons never need it.
-
     return difflib.get_close_matches(text, list(known), most, cutoff)
 
 

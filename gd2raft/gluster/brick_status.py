@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
+lazy import psutil
 
 from gd2raft.core import model
 from gd2raft.core.volumes import free_space
@@ -59,8 +60,6 @@ def space_of(path: str) -> BrickFacts:
 
 def disk_of(path: str) -> BrickFacts:
     """Return the size and file system of a path, or empty facts if it is not accessible."""
-    import psutil  # Imported late to speed up the daemon's start.
-
     try:
         known = space_of(path)
     except OSError:

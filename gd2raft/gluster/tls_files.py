@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 
+lazy from cryptography import x509
+
 from gd2raft.core import model
 from gd2raft.core.security import volume_authority
 from gd2raft.core.volumes.option_values import truth
@@ -141,8 +143,6 @@ def _reason(error: Exception) -> str:
 
 def _ends(path: str) -> datetime:
     """Return the certificate's expiry time. Raises OSError or ValueError."""
-    from cryptography import x509  # Imported late, because only volumes with TLS need it.
-
     return x509.load_pem_x509_certificate(Path(path).read_bytes()).not_valid_after_utc
 
 

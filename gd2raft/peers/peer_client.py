@@ -30,7 +30,7 @@ from gd2raft.rpc.errors import (
 )
 from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.rpc.server import RpcServer
-from gd2raft.rpc.service import Method, Rep, Req
+from gd2raft.rpc.service import Method
 from gd2raft.store.interface import StoreError
 from gd2raft.timeouts import scaled
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader, StepCall
@@ -320,7 +320,7 @@ class PeerClient:
             return False
         return True
 
-    async def _try(
+    async def _try[Req: msgspec.Struct, Rep: msgspec.Struct](
         self, peer_id: str, method: Method[Req, Rep], request: Req, timeout_s: float
     ) -> Rep | None:
         """Call a method on the peer, and return None if the call fails."""
@@ -329,7 +329,7 @@ class PeerClient:
         except RpcError:
             return None
 
-    async def _call(
+    async def _call[Req: msgspec.Struct, Rep: msgspec.Struct](
         self,
         peer_id: str,
         method: Method[Req, Rep],

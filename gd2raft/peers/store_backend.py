@@ -9,7 +9,8 @@ import contextlib
 import shlex
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
+lazy import ssl
 
 import structlog
 
@@ -18,11 +19,9 @@ from gd2raft.core import model
 from gd2raft.peers.identity import Identity
 from gd2raft.rpc import methods
 from gd2raft.store.interface import Store, StoreError
-
-if TYPE_CHECKING:
-    import ssl
-
-    from gd2raft.store.etcd.store import EtcdStore, Settings
+lazy from gd2raft.store.etcd.gateway import BadEndpoint
+lazy from gd2raft.store.etcd.store import EtcdStore, Links, Settings, endpoints, holds
+lazy from gd2raft.store.raft.disk import RealDisk
 
 
 class PoolStore(Store, Protocol):
@@ -79,9 +78,6 @@ async def open_etcd(
 
     Raises StoreError.
     """
-    from gd2raft.store.etcd.store import EtcdStore, Links
-    from gd2raft.store.raft.disk import RealDisk
-
     key, mark = model.peer_key(identity.peer_id), directory / MARK
     links = Links(
         may_lead=lambda store: store.get(key) is not None, on_change=on_change, on_fatal=on_fatal
@@ -102,9 +98,6 @@ async def open_etcd(
 
 def settings(config: Config) -> Settings:
     """Return the etcd settings from the configuration. Raises StoreError."""
-    from gd2raft.store.etcd.gateway import BadEndpoint
-    from gd2raft.store.etcd.store import Settings, endpoints
-
     try:
         found = endpoints(
             [text.strip() for text in config.etcdendpoints.split(",") if text.strip()]
@@ -118,8 +111,6 @@ def tls(config: Config) -> ssl.SSLContext | None:
     """Return the TLS context for etcd, or None if no endpoint uses HTTPS. Raises StoreError."""
     if "https://" not in config.etcdendpoints:
         return None
-    import ssl
-
     try:
         context = ssl.create_default_context(cafile=config.etcdcafile or None)
         # Python 3.13 sets this flag, and then rejects a CA that a plain `openssl req -x509` made.
@@ -146,8 +137,6 @@ async def unfit(config: Config, invitation: methods.Invitation) -> str:
         )
     if config.store != "etcd":
         return ""
-    from gd2raft.store.etcd.store import holds
-
     try:
         there = await holds(invitation.pool_id, settings(config), tls(config))
     except StoreError as error:
@@ -162,8 +151,6 @@ async def unfit(config: Config, invitation: methods.Invitation) -> str:
 
 async def etcd_notices(store: PoolStore) -> list[methods.Notice]:
     """Return health notices about the etcd cluster behind this store."""
-    from gd2raft.store.etcd.store import EtcdStore
-
     if not isinstance(store, EtcdStore):
         return []
     if await store.is_full():
@@ -178,8 +165,6 @@ async def forget(store: PoolStore, directory: Path) -> None:
     """Delete a pool from etcd after its only peer has left. The store must be closed."""
     if not (directory / MARK).exists():
         return
-    from gd2raft.store.etcd.store import EtcdStore
-
     assert isinstance(store, EtcdStore)
     with contextlib.suppress(StoreError):
         await store.destroy()

@@ -26,6 +26,7 @@ import msgspec
 from jwt.utils import base64url_decode
 
 from gd2raft.core.plan import CommandError
+lazy from gd2raft.rest import user_keys
 
 ALGORITHMS = ("HS256", "HS384", "HS512")
 USERS = ("gd2", "glustercli")
@@ -224,8 +225,6 @@ def _read(token: str, secret: Key) -> dict[str, Any]:
 
 def _verify(token: str, key: PublicKey) -> None:
     """Verify an EdDSA signature, which PyJWT cannot do because it is loaded without cryptography."""
-    from gd2raft.rest import user_keys
-
     signed, _, signature = token.rpartition(".")
     if not user_keys.verifies(key.digits, base64url_decode(signature), signed.encode()):
         raise jwt.InvalidSignatureError

@@ -16,13 +16,14 @@ import math
 from collections.abc import Callable
 from typing import Any
 
+import msgspec
 import structlog
 
 from gd2raft.rpc import wire
 from gd2raft.rpc.dispatch import Endpoint, IncomingCalls
 from gd2raft.rpc.errors import BadReply, FrameError, Overloaded, RemoteError, RpcClosed, RpcTimeout
 from gd2raft.rpc.handshake import Agreed
-from gd2raft.rpc.service import Method, Rep, Req
+from gd2raft.rpc.service import Method
 from gd2raft.rpc.tcp_probes import TcpProbes
 
 log = structlog.get_logger("gd2raft.rpc")
@@ -108,7 +109,9 @@ class Connection(asyncio.BufferedProtocol):
         """Return the number of unanswered calls in both directions."""
         return len(self._waiting) + len(self._incoming)
 
-    async def call(self, method: Method[Req, Rep], request: Req, *, timeout_s: float) -> Rep:
+    async def call[Req: msgspec.Struct, Rep: msgspec.Struct](
+        self, method: Method[Req, Rep], request: Req, *, timeout_s: float
+    ) -> Rep:
         """Call a method and wait for its reply.
 
         Raises RpcTimeout or RpcClosed if the request may have run, and Overloaded or FrameTooLarge
@@ -146,7 +149,7 @@ class Connection(asyncio.BufferedProtocol):
                 # Retrieve any exception, so that asyncio does not log it as unhandled.
                 answer.exception()
 
-    def notify(self, method: Method[Req, Any], message: Req) -> bool:
+    def notify[Req: msgspec.Struct](self, method: Method[Req, Any], message: Req) -> bool:
         """Send a one-way message.
 
         Return False if it was dropped because the other end is too slow or the connection is
@@ -290,7 +293,7 @@ class Connection(asyncio.BufferedProtocol):
 
     # Internals
 
-    async def _ask(
+    async def _ask[Req: msgspec.Struct, Rep: msgspec.Struct](
         self,
         call_id: int,
         method: Method[Req, Rep],

@@ -16,6 +16,8 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
+import msgspec
+
 from gd2raft.rpc import opening, sockets
 from gd2raft.rpc.connection import Connection, OnClose
 from gd2raft.rpc.dispatch import Endpoint, Explain, Handlers, Standing
@@ -23,7 +25,7 @@ from gd2raft.rpc.errors import DialFailed, HelloRefused, RpcClosed, RpcError, Rp
 from gd2raft.rpc.hello import H_TLS, H_WRONG_PEER, HelloPolicy, JoinDial
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.link import DialerTls
-from gd2raft.rpc.service import Method, Rep, Req
+from gd2raft.rpc.service import Method
 from gd2raft.rpc.traffic import Traffic
 from gd2raft.rpc.ways import Ways
 from gd2raft.tasks import cancel_tasks, loop_time
@@ -123,7 +125,7 @@ class ConnectionPool:
         self._touch(address)
         return connection
 
-    async def call(
+    async def call[Req: msgspec.Struct, Rep: msgspec.Struct](
         self,
         address: str,
         method: Method[Req, Rep],

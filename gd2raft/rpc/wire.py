@@ -30,7 +30,7 @@ from gd2raft.rpc.errors import FrameError, FrameTooLarge
 from gd2raft.rpc.fields import Millis, Text
 from gd2raft.rpc.hello import HelloInfo
 from gd2raft.rpc.limits import RpcLimits
-from gd2raft.rpc.service import Method, Req
+from gd2raft.rpc.service import Method
 
 LENGTH = struct.Struct(">I")
 _DEFAULT = RpcLimits()
@@ -164,7 +164,7 @@ class Notice(Struct, frozen=True, gc=False):
     frame: bytes
 
 
-def encode_notify(
+def encode_notify[Req: msgspec.Struct](
     method: Method[Req, Any], message: Req, frame_bytes_max: int = _DEFAULT.frame_bytes_max
 ) -> Notice:
     """Encode a notification once, to be passed to notify_encoded on many connections."""

@@ -11,6 +11,8 @@ import struct
 from collections.abc import Callable
 from pathlib import Path
 
+lazy import psutil
+
 from gd2raft.core.addresses import canonical, ip_address
 from gd2raft.sunrpc.backend import ConnectionInfo
 
@@ -28,8 +30,6 @@ def is_local_address(host: str) -> bool:
 
 def interface_addresses() -> list[str]:
     """Return the addresses of all interfaces, sorted."""
-    import psutil  # Imported lazily to keep the daemon's startup fast.
-
     families = (socket.AF_INET, socket.AF_INET6)
     return sorted(
         canonical(entry.address)

@@ -19,7 +19,6 @@ ROOT = Path(__file__).resolve().parents[2]
 COMMANDS = (
     "demo",
     "test",
-    "python",
     "setup",
     "check",
     "bench",
@@ -167,9 +166,8 @@ def test_the_demo_gets_the_daemons_dependencies_and_the_build_tools_only(module)
         return {module.package_name(name)}.union(*map(needed, direct))
 
     wanted = needed("gd2raft") - {"gd2raft"} | set(module.BUILD_TOOLS)
-    # The lock serves Python 3.11 too. Later versions do without typing-extensions.
-    # It also records that apprise asks for tzdata on Windows.
-    assert set(module.locked_entries("")) == wanted | {"typing-extensions", "tzdata"}
+    # The lock also records that apprise asks for tzdata on Windows.
+    assert set(module.locked_entries("")) == wanted | {"tzdata"}
 
 
 def test_the_first_tier_gets_no_type_checker_plotter_or_browser(module):
@@ -182,7 +180,7 @@ def test_the_first_tier_gets_no_type_checker_plotter_or_browser(module):
 def installed(module, monkeypatch) -> list[str]:
     """Replace pip, and return the list of what it installs from now on. The demo is set up."""
     names: list[str] = []
-    site = module.VENV / "lib/python3.11/site-packages"
+    site = module.VENV / "lib/python3.15/site-packages"
 
     def pip(venv: Path, command: str, *words: object) -> None:
         if "-e" in words:
@@ -211,20 +209,6 @@ def test_a_later_command_installs_only_what_is_missing_and_says_so(module, insta
     module.ensure_python_packages(module.VENV, "test")
     assert set(installed) == set(module.locked_entries("test")) - set(module.locked_entries(""))
     assert f"into .venv: {' '.join(installed)}\n" in capsys.readouterr().err
-
-
-def test_a_package_is_installed_once_if_its_version_depends_on_python(module, installed):
-    pins = [
-        f"yarl=={version} ; python_full_version {limit} \\\n    --hash=sha256:0  # via aiohttp"
-        for version, limit in (("98", "< '3.12'"), ("99", ">= '3.12'"))
-    ]
-    others = [entry for name, entry in module.locked_entries("dev").items() if name != "yarl"]
-    module.LOCK_FILE.write_text("\n".join([*others, *pins]))
-    assert module.missing_entries(module.VENV, "") == {"yarl": "\n".join(pins)}
-    chosen = module.VENV / "lib/python3.11/site-packages/yarl-98.dist-info"
-    chosen.mkdir()
-    (chosen / "INSTALLER").touch()
-    assert module.missing_entries(module.VENV, "") == {}
 
 
 def test_only_changed_packages_are_installed_again(module, installed):
@@ -305,30 +289,39 @@ def test_the_administrators_own_service_policy_is_left_alone(module, monkeypatch
 
 
 def test_a_python_that_cannot_create_a_venv_gives_a_one_line_error(module, monkeypatch):
-    monkeypatch.setattr(module, "SYSTEM_PYTHON", module.ROOT / "not there")
     monkeypatch.setattr(module.importlib.util, "find_spec", lambda name: None)
     monkeypatch.setattr(module.os, "geteuid", lambda: 1000)
     with pytest.raises(module.Stop, match=r"as root, apt-get install python3\.\d+-venv$"):
-        module.make_venv(module.VENV)
+        module.ensure_venv_module()
 
 
-@pytest.mark.parametrize(
-    ("called", "code", "chosen"),
-    [
-        ("/somebodys/bin/python3", 0, "the system's"),
-        ("/somebodys/bin/python3", 1, "this one"),  # too old, or without ensurepip
-        ("python3.13", 0, "this one"),
-    ],
-)
-def test_the_systems_own_python_makes_the_venv_unless_another_is_named(
-    module: Parts, monkeypatch: pytest.MonkeyPatch, called: str, code: int, chosen: str
-) -> None:
-    system = module.ROOT / "python3"
-    system.write_text(f"#!/bin/sh\nexit {code}\n")
-    system.chmod(0o755)
-    monkeypatch.setattr(module, "SYSTEM_PYTHON", system)
-    monkeypatch.setattr(module.sys, "orig_argv", [called, "./dev", "setup"])
-    assert module.python_for_venv() == {"the system's": system, "this one": sys.executable}[chosen]
+@pytest.mark.parametrize("works", [True, False])
+def test_an_installed_python_is_used_if_it_works_and_otherwise_one_is_installed(
+    module, monkeypatch, works
+):
+    shim = module.ROOT / f"python{module.VERSION}"
+    shim.write_text(f'#!/bin/sh\nexec {sys.executable if works else "/bin/false"} "$@"\n')
+    shim.chmod(0o755)
+    monkeypatch.setenv("PATH", str(module.ROOT))
+    monkeypatch.setattr(module, "ensure_locked_python", lambda machine: Path("/locked"))
+    locked = Path("/locked/bin", shim.name)
+    assert module.find_python() == (Path(sys.executable).resolve() if works else locked)
+
+
+def test_a_venv_of_another_python_version_is_created_again(module, monkeypatch):
+    module.PYTHON.parent.mkdir()
+    module.PYTHON.write_text(f'#!/bin/sh\nexec {sys.executable} "$@"\n')
+    module.PYTHON.chmod(0o755)
+    assert module.venv_is_sound(module.VENV)
+    monkeypatch.setattr(module, "VERSION", "3.99")
+    assert not module.venv_is_sound(module.VENV)
+
+
+def test_the_locked_python_has_the_projects_version_and_a_hash_for_each_platform(module):
+    lines = [line.split() for line in module.PYTHON_LOCK.read_text().splitlines()]
+    assert all(re.fullmatch(r"[0-9a-f]{64}", line[4]) for line in lines)
+    pythons = {line[0]: line[2].rpartition(".")[0] for line in lines if line[1] == "python"}
+    assert pythons == dict.fromkeys(module.CONDA_PLATFORMS.values(), module.VERSION)
 
 
 def test_only_one_setup_runs_at_a_time(module):

@@ -18,6 +18,7 @@ TOP = {
     "dev",
     ".git-blame-ignore-revs",
     ".gitignore",
+    ".python-version",
     "README.md",
     "LICENSE",
     "CHANGELOG.md",

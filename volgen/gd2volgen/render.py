@@ -7,7 +7,8 @@ description always gives the same bytes.
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache
 from importlib import resources
-from typing import TYPE_CHECKING
+
+lazy import jinja2
 
 from gd2raft.core.volumes.options import is_on
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
@@ -15,15 +16,10 @@ from gd2volgen import graph
 from gd2volgen.description import BrickDescription, Description
 from gd2volgen.tables import option_table
 
-if TYPE_CHECKING:
-    import jinja2
-
 
 @cache
 def _template() -> jinja2.Template:
     """Compile the template, with undefined names as errors and without HTML escaping."""
-    import jinja2  # Imported late to shorten the daemon's start.
-
     source = (
         resources.files("gd2volgen").joinpath("templates/volfile.j2").read_text(encoding="utf-8")
     )

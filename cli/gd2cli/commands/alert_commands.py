@@ -1,15 +1,13 @@
 """gd2 alert: manage who is notified of the pool's problems."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.commands.webhook_commands import read_line
 from gd2cli.output.tables import Paint, counted, table
 from gd2cli.output.wrapping import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, one_of
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 
 def add(session: Session, words: Parsed) -> None:

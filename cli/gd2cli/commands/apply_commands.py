@@ -4,7 +4,7 @@ import json
 import shlex
 import time
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -14,12 +14,10 @@ from gd2cli.problems import CONFLICT, FAILED, Problem, clean
 from gd2cli.session import make_output_private, to_yaml
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
-
-if TYPE_CHECKING:
-    from gd2cli.commands.pool_file import PoolFile
-    from gd2cli.output.tables import Paint
-    from gd2cli.session import Session
-    from gd2cli.transport.client import Response
+lazy from gd2cli.commands.pool_file import PoolFile
+lazy from gd2cli.output.tables import Paint
+lazy from gd2cli.session import Session
+lazy from gd2cli.transport.client import Response
 
 Json = Mapping[str, Any]
 DESTRUCTIVE = "allow-destructive"
@@ -76,8 +74,6 @@ def apply(session: Session, words: Parsed) -> None:
 
 
 def _read(words: Parsed) -> PoolFile:
-    from gd2cli.commands.pool_file import PoolFile
-
     if not words.text("file"):
         raise WordError("no file was specified", "name it with -f FILE")
     return PoolFile(words.text("file"))

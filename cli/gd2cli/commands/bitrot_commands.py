@@ -1,16 +1,14 @@
 """gd2 volume bitrot: sign files and detect those that were corrupted on disk."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Paint
 from gd2cli.output.volume_text import begun_text
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, WordError, action, number
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 USAGE = (
     "VOLUME enable | disable | signing-time SECONDS | signer-threads COUNT | scrub-throttle "

@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Collection
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.commands.maintenance_commands import confirm_outage
 from gd2cli.commands.repair_commands import ACCEPT_LOSS
@@ -20,10 +20,8 @@ from gd2cli.problems import Problem
 from gd2cli.sizes import parse_size
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, flags
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
-    from gd2cli.transport.client import Response
+lazy from gd2cli.session import Session
+lazy from gd2cli.transport.client import Response
 
 STYLES = {
     "completed": "good",

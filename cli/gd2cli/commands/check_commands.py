@@ -4,7 +4,7 @@ import itertools
 import posixpath
 import sys
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.commands.waiting import WAIT, check_waitable, until_check_ends
 from gd2cli.output.check_text import Report, plan_text, report_text, require_consistent
@@ -14,10 +14,8 @@ from gd2cli.sizes import parse_size
 from gd2cli.spec import Spec
 from gd2cli.times import ago
 from gd2cli.words import Grammar, Parsed, Word, WordError, one_of, suggestion
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
-    from gd2cli.transport.client import Response
+lazy from gd2cli.session import Session
+lazy from gd2cli.transport.client import Response
 
 PERIODS = ("hourly", "daily", "weekly", "monthly")
 SHOWN_MAX, PLANS_MAX = 100, 4

@@ -1,6 +1,6 @@
 """gd2 cluster status, voters and openapi: inspect the state store and set its voters."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.commands.peer_commands import online_cell
 from gd2cli.commands.upgrade_commands import upgrade_lines
@@ -10,9 +10,7 @@ from gd2cli.problems import Problem, clean
 from gd2cli.session import emit
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, count
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 LOCK_OLD_S = 60.0
 AUTO = "auto"

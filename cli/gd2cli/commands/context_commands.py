@@ -4,7 +4,7 @@ import getpass
 import sys
 import tempfile
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli import contexts
 from gd2cli.contexts import LOCAL, Context
@@ -17,9 +17,7 @@ from gd2cli.transport import to_https
 from gd2cli.transport.client import Client
 from gd2cli.transport.wire import NoAnswer
 from gd2cli.words import Grammar, Parsed, WordError
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 POOL_SECRET = (
     "this context contains the pool's secret, which changes whenever a peer is detached; a user "

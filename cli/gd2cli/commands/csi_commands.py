@@ -2,14 +2,11 @@
 
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from gd2cli.problems import USAGE, Problem
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 KUBELET = "/var/lib/kubelet"
 KUBELET_HELP = f"The kubelet's root directory. The default is {KUBELET}."

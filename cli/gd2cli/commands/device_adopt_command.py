@@ -1,14 +1,10 @@
 """gd2 device adopt, for a device whose disk has moved."""
 
-from typing import TYPE_CHECKING
-
 from gd2cli.commands.device_commands import WHICH, place_of
 from gd2cli.commands.repair_commands import brick_of
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 
 def adopt(session: Session, words: Parsed) -> None:

@@ -1,6 +1,6 @@
 """gd2 device: manage the disks and directories on which bricks are placed automatically."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.device_text import device_table, device_text, tags_text
 from gd2cli.output.tables import size
@@ -8,9 +8,7 @@ from gd2cli.problems import NOT_FOUND, Problem
 from gd2cli.sizes import parse_size
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, one_of, parse_tags
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 STATES = ("online", "offline", "failed")
 PROVISIONERS = ("lvm", "loop")

@@ -1,14 +1,12 @@
 """gd2 volume diagnose: say what limits the speed of a volume, and what to do about it."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Cell, Paint, size, table
 from gd2cli.output.wrapping import wrapped
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 STYLES = {"normal": "good", "slow": "bad"}
 KINDS = {"smb-user": " (SMB user)", "service": " (service)"}

@@ -1,15 +1,13 @@
 """gd2 peer disks: list the disks under the bricks, with their last SMART readings."""
 
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Cell, Paint, table
 from gd2cli.spec import Spec
 from gd2cli.times import ago
 from gd2cli.words import Grammar, Parsed
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 STYLES = {"good": "good", "failing": "bad"}
 

@@ -5,7 +5,7 @@ The leader moves the bricks, so the wait can be interrupted and repeated at any 
 
 import shlex
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.commands.waiting import Poll
 from gd2cli.output import drain_text
@@ -14,10 +14,8 @@ from gd2cli.peer_selection import PeerSelection, select_peers
 from gd2cli.problems import Problem
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
-    from gd2cli.transport.client import Response
+lazy from gd2cli.session import Session
+lazy from gd2cli.transport.client import Response
 
 STATUS, CANCEL = "status", "cancel"
 EVERYONE = PeerSelection()

@@ -2,16 +2,15 @@
 
 import json
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Paint
 from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.times import parse_duration
 from gd2cli.words import Grammar, Parsed, Word
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
+lazy from gd2cli.transport.client import Response
 
 SHOWN = 100
 PAGE = 1000
@@ -20,10 +19,6 @@ STYLES = {"error": "bad", "warning": "warn"}
 
 
 def events(session: Session, words: Parsed) -> None:
-    from gd2cli.transport.client import (
-        Response,  # Imported late, because --help does not need HTTP.
-    )
-
     last = words.count("last") or 0
     query = {"limit": str(PAGE)}
     if words.name(0):

@@ -1,18 +1,13 @@
 """gd2 georep check and repair: compare a primary with its secondary, and remove the differences."""
 
-from typing import TYPE_CHECKING
-
 from gd2cli.commands import waiting
 from gd2cli.commands.georep_commands import GEOREP, ONLY, WHICH
 from gd2cli.output import check_text, georep_text
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
-    from gd2cli.transport.client import Response
-
+lazy from gd2cli.session import Session
+lazy from gd2cli.transport.client import Response
 
 USAGE = (
     "VOLUME [SECONDARY] [--deep] [--wait] | status [--wait] | stop | "

@@ -4,7 +4,7 @@ import sys
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.commands.waiting import Poll
 from gd2cli.output import georep_text
@@ -13,10 +13,8 @@ from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.times import parse_duration
 from gd2cli.words import Grammar, Parsed, Word
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
-    from gd2cli.transport.client import Response
+lazy from gd2cli.session import Session
+lazy from gd2cli.transport.client import Response
 
 GEOREP, ONLY = "geo-replication", "-"
 POLL_S, RETRY_WAIT_S, CHECK_WAIT_S, SWITCH_WAIT_S = 0.3, 30.0, 60.0, 600.0

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.commands.repair_commands import brick_of
 from gd2cli.commands.waiting import WAIT, check_waitable, until_answered, until_healed
@@ -11,9 +11,7 @@ from gd2cli.output.volume_text import begun_text, brick_name
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, WordError, check_word
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 USAGE = (
     "VOLUME [--wait | full | enable | disable | granular-entry-heal enable|disable | info "

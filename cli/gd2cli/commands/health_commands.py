@@ -4,7 +4,8 @@ The codes are stable, so scripts and runbooks may rely on them.
 """
 
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy from difflib import get_close_matches
 
 from gd2cli.commands.upgrade_commands import upgrade_lines
 from gd2cli.output.health_text import ENTRIES_MAX, entries_of, full_lines, more, tally
@@ -15,9 +16,7 @@ from gd2cli.problems import Problem
 from gd2cli.spec import Spec
 from gd2cli.times import parse_duration
 from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 CHANGES = ("mute", "unmute", "acknowledge")
 
@@ -56,8 +55,6 @@ def explain(session: Session, word: str) -> None:
     """Show what a code means and what to do about it, whether or not it is found at present."""
     known = {each["code"]: each for each in session.get("health", "codes").data}
     if word.upper() not in known:
-        from difflib import get_close_matches  # `--help` does not need it.
-
         close = get_close_matches(word.upper(), known, n=1)
         raise WordError(
             f"unexpected word {word!r}",

@@ -1,16 +1,14 @@
 """Commands that inspect a volume's processes: profile, top, statedump, barrier, status details."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Cell, Paint, size, table
 from gd2cli.output.volume_text import brick_name, tasks_text
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 TOPS = ("open", "read", "write", "opendir", "readdir", "read-perf", "write-perf")
 DUMPED = ("shd", "quotad")

@@ -3,7 +3,6 @@
 import posixpath
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from gd2cli.commands.waiting import Poll
 from gd2cli.output.kept_text import Json, list_text, progress_text, purge_warning, restored_text
@@ -12,9 +11,7 @@ from gd2cli.output.tables import counted, size
 from gd2cli.problems import NOT_FOUND, Problem
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, action
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 USAGE = (
     "VOLUME [list [PATH...]] | restore ID|PATH [--to PATH] [--source BRICK] | "

@@ -8,7 +8,7 @@ import shlex
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.health_text import more
 from gd2cli.output.progress import LINE_EVERY_S
@@ -18,10 +18,8 @@ from gd2cli.problems import NOT_FOUND, Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.times import ago, parse_duration
 from gd2cli.words import Grammar, Parsed, Word, WordError, action
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
-    from gd2cli.transport.client import Response
+lazy from gd2cli.session import Session
+lazy from gd2cli.transport.client import Response
 
 POLL_S, POLL_MAX_S = 0.2, 5.0
 LINES_MAX = 6

@@ -1,7 +1,8 @@
 """gd2 volume set, get, reset and group: manage the options of a volume or the pool (`all`)."""
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy from difflib import get_close_matches
 
 from gd2cli.output.tables import Paint, table
 from gd2cli.output.volume_text import mount_options
@@ -9,9 +10,7 @@ from gd2cli.output.wrapping import wrapped
 from gd2cli.problems import NOT_FOUND, Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, check_word, suggestion
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 POOL = "all"
 SET_GRAMMAR = Grammar(
@@ -93,8 +92,6 @@ def describe_option(session: Session, name: str) -> None:
     if len(matches) > 1:
         raise WordError(f"option {name!r} is ambiguous", f"use one of: {', '.join(matches)}")
     if not matches:
-        from difflib import get_close_matches  # `--help` does not need it.
-
         close = get_close_matches(name, known, n=1)
         raise Problem(
             f"there is no option {name!r}",

@@ -3,17 +3,16 @@
 import re
 import sys
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import json
 
 from gd2cli.output.tables import Cell, Paint, counted, size, table
 from gd2cli.peer_selection import select_peers
 from gd2cli.problems import NOT_FOUND, Problem
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, one_of, suggestion
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
-    from gd2cli.transport.client import Response
+lazy from gd2cli.session import Session
+lazy from gd2cli.transport.client import Response
 
 JOIN_WORDS = "gd2 peer join "
 AT_ONCE = 100
@@ -187,8 +186,6 @@ def list_peers(session: Session, words: Parsed) -> None:
     if words.text("sort") == "used" or (has_zones and "version" in answer.data[0]):
         answer = session.get("peers", query={"usage": "true"})
     if words.text("sort"):
-        import json
-
         answer.data.sort(key=order)
         answer = answer._replace(text=json.dumps(answer.data, ensure_ascii=False))
     ask_for(

@@ -1,15 +1,13 @@
 """gd2 volume quota and gd2 volume inode-quota: manage the limits of directories."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Cell, Paint, size, table
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, action, check_word, number
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 USAGE = (
     "VOLUME enable | disable | list [PATH ...] | list-objects [PATH ...] | limit-usage PATH SIZE "

@@ -8,16 +8,14 @@ import contextlib
 import os
 import shutil
 import sys
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 from gd2cli.commands import online_recovery
 from gd2cli.problems import Problem
 from gd2cli.session import make_output_private
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 CONFIG, AS = (
     Word(

@@ -1,15 +1,13 @@
 """The commands of `gd2 volume` for a brick whose disk is faulty or has moved."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.commands.maintenance_commands import confirm_outage
 from gd2cli.commands.volume_words import brick_problem
 from gd2cli.commands.waiting import blockers_of
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 ACCEPT_LOSS = (
     "With accept-loss, the command proceeds even if the brick has data that self-heal has not "

@@ -2,15 +2,13 @@
 
 import getpass
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Paint, table
 from gd2cli.output.wrapping import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, encodable, flags, number, one_of
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 NOT_SET_UP = "The pool is not set up for shares. Start with: gd2 share setup ADDRESS/PREFIX"
 SWITCHES = {

@@ -1,15 +1,13 @@
 """gd2 snapshot: take, serve, clone, restore and schedule volume snapshots."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output import snapshot_text as text
 from gd2cli.output.tables import counted
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, number, one_of
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 LIMITS = ("snap-max-hard-limit", "snap-max-soft-limit")
 SWITCHES = ("auto-delete", "activate-on-create")

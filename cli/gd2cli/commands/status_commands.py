@@ -1,7 +1,7 @@
 """gd2 status: the pool's health, peers, volumes, space and jobs on one screen."""
 
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli import older_daemons
 from gd2cli.commands.waiting import UNFINISHED, refills_of
@@ -12,9 +12,7 @@ from gd2cli.output.wrapping import wrapped
 from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 PARTS = {
     "health": ("health",),

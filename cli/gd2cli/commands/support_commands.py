@@ -10,7 +10,7 @@ import os
 import re
 import tarfile
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.commands.recovery_commands import save_new, there_already
 from gd2cli.output.progress import Bar
@@ -18,9 +18,7 @@ from gd2cli.output.tables import counted, size
 from gd2cli.problems import Problem
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 PEERS_UNASKED_MAX = 16
 POOL = ("health", "cluster/status", "cluster/options", "volumes", "devices", "jobs", "transactions")

@@ -3,15 +3,11 @@
 The gd2raft program on this machine does the work.
 """
 
-from typing import TYPE_CHECKING
-
 from gd2cli.commands.recovery_commands import CONFIG, become_daemon
 from gd2cli.problems import NO_QUORUM, OUTCOME_UNKNOWN, NoPeerAnswered, Problem
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 
 def check(session: Session, words: Parsed) -> None:

@@ -4,7 +4,7 @@ import contextlib
 import os
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.progress import Bar
 from gd2cli.output.tables import table
@@ -12,9 +12,7 @@ from gd2cli.problems import Problem
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, one_of
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 HEALED_S = 3600.0
 STARTS_S = 60.0

@@ -1,16 +1,14 @@
 """gd2 token: manage the API tokens that programs such as curl and Prometheus send."""
 
 import hashlib
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import table
 from gd2cli.spec import Spec
 from gd2cli.times import parse_duration
 from gd2cli.transport.token import API_TOKEN
 from gd2cli.words import Grammar, Parsed, Word
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 ID_DIGITS = 12
 

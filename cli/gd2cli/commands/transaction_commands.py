@@ -1,16 +1,14 @@
 """gd2 transaction: inspect and resolve commands that hang or could not be undone."""
 
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Cell, Paint, table
 from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.transport.client import Response
 from gd2cli.words import Grammar, Parsed
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 WAIT_S = 60.0
 LOOK_EVERY_S = 0.3

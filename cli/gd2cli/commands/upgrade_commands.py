@@ -1,14 +1,12 @@
 """gd2 cluster upgrade: show each peer's version, and hold or finish an upgrade."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Paint
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, WordError
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 MODES = ("auto", "hold", "finish")
 UNKNOWN = "Versions:  not known to the peer that answered; query an upgraded peer with --endpoints"

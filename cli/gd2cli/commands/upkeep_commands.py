@@ -1,15 +1,13 @@
 """gd2 volume clear-locks and gd2 volume log rotate, with gluster's syntax."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Cell, Paint, table
 from gd2cli.output.volume_text import brick_name
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, WordError, check_word
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 KINDS = ("blocked", "granted", "all")
 TYPES = ("inode", "entry", "posix")

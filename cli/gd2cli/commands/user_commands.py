@@ -1,13 +1,11 @@
 """gd2 user: manage who may use the REST API, gd2 and the dashboard, and with which role."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import table
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, one_of
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 SECRET_LINE = 2
 """Scripts that were written for earlier releases read the secret from this line."""

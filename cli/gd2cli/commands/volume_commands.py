@@ -2,7 +2,7 @@
 
 import sys
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.commands.volume_words import CREATE as CREATE_GRAMMAR
 from gd2cli.commands.volume_words import brick_problem, create_body
@@ -16,9 +16,9 @@ from gd2cli.output.volume_text import (
 )
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, flags
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.commands.inspect_commands import status_of, status_of_all
+lazy from gd2cli.output.device_text import placement_text
+lazy from gd2cli.session import Session
 
 ALL_VOLUMES = ("", "all")
 
@@ -27,8 +27,6 @@ def create(session: Session, words: Parsed) -> None:
     body = create_body(words)
     # Programs rely on the placement as the JSON result of a dry run, also for named bricks.
     if session.settings.dry_run and ("size" in body or session.settings.output != "table"):
-        from gd2cli.output.device_text import placement_text
-
         session.show(
             session.inquire("placement", body=body),
             lambda plan: placement_text(plan, session.paint),
@@ -117,8 +115,6 @@ def status(session: Session, words: Parsed) -> None:
                 "only one kind of status can be shown at a time; choose one of detail, "
                 + ", ".join(STATUS_WORDS)
             )
-        from gd2cli.commands.inspect_commands import status_of, status_of_all
-
         if words.name(0) in ALL_VOLUMES:
             status_of_all(session, to_look_at(session), wanted[0])
         else:

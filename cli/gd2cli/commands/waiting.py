@@ -6,7 +6,7 @@ The work runs in the daemons and in GlusterFS, so interrupting the wait does not
 import math
 import time
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.check_text import progress_text
 from gd2cli.output.progress import Bar
@@ -15,9 +15,7 @@ from gd2cli.output.tables import counted, size
 from gd2cli.problems import INTERRUPTED, NOT_FOUND, Problem
 from gd2cli.transport.client import PATIENCE_S, Response
 from gd2cli.words import Parsed, Word, WordError
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 WAIT = Word(
     "wait",

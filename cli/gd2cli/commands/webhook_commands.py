@@ -1,13 +1,10 @@
 """gd2 webhook: manage the URLs that the pool's events are sent to."""
 
 import sys
-from typing import TYPE_CHECKING
 
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 CA_CHARS_MAX = 1 << 19
 

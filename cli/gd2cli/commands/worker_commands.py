@@ -1,15 +1,13 @@
 """gd2 worker: show what the daemons do in the background."""
 
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import table
 from gd2cli.spec import Spec
 from gd2cli.times import ago
 from gd2cli.words import Grammar, Parsed
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 HEADS = ["Peer", "Task", "State", "Last run", "Errors", "Last error"]
 

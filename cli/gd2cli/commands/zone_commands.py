@@ -1,14 +1,12 @@
 """gd2 zone: show the groups of peers that can fail together."""
 
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from gd2cli.output.tables import Cell, Paint, size, table
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed
-
-if TYPE_CHECKING:
-    from gd2cli.session import Session
+lazy from gd2cli.session import Session
 
 HEADS = ["Zone", "Peers", "State", "Voters", "Bricks", "Free", "Its loss stops"]
 NAMED_MAX = 3

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator
+lazy from unicodedata import combining, east_asian_width
 
 COLUMNS = 100
 _PROGRAM = r"(?:gd2|gluster|^ssh|rm|wipefs|lvremove|vgremove|chmod|mkdir|mount(?= -))"
@@ -26,8 +27,6 @@ def width(text: str) -> int:
     text = _COLOUR.sub("", text)
     if text.isascii():
         return len(text)
-    from unicodedata import combining, east_asian_width
-
     return sum(0 if combining(c) else 2 if east_asian_width(c) in "WF" else 1 for c in text)
 
 

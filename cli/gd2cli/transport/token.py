@@ -11,6 +11,8 @@ import json
 import re
 from collections.abc import Mapping
 
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
 LIFE_S = 300
 API_TOKEN = "gd2token-"
 """The beginning of an API token, which is sent as it is instead of a JWT."""
@@ -38,8 +40,6 @@ def request_hash(query: str, idempotency_key: str, body: bytes) -> str:
 
 
 def _ed25519(digits: bytes, signed: bytes) -> bytes:
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
     return Ed25519PrivateKey.from_private_bytes(bytes.fromhex(digits.decode())).sign(signed)
 
 

@@ -7,8 +7,8 @@ import enum
 import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
-from types import ModuleType
 from typing import Any, NamedTuple
+lazy import lzma
 
 import msgspec
 
@@ -156,7 +156,7 @@ class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     def decoded_plan(self) -> Plan:
         if not self.packed:
             return msgspec.convert(self.plan, Plan)
-        decompress = _xz().decompress if self.is_wide else zlib.decompress
+        decompress = lzma.decompress if self.is_wide else zlib.decompress
         return msgspec.json.decode(decompress(b64decode(self.packed)), type=Plan)
 
 
@@ -166,14 +166,8 @@ def plan_fields(plan: Plan) -> dict[str, Any]:
     if len(data) <= PLAN_BYTES_PLAIN:
         return {"plan": msgspec.to_builtins(plan)}
     if len(packed := b64encode(zlib.compress(data))) > PACKED_BYTES_MAX:
-        packed = b64encode(_xz().compress(data, preset=2))
+        packed = b64encode(lzma.compress(data, preset=2))
     return {"packed": packed.decode()}
-
-
-def _xz() -> ModuleType:
-    import lzma  # Few pools ever need it.
-
-    return lzma
 
 
 class Remembered(model.Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -19,6 +19,8 @@ from collections.abc import Callable, Collection
 from typing import Any
 from urllib.parse import unquote
 
+lazy import apprise
+
 REQUEST_S, LIFETIME_S, REASON_CHARS_MAX = 15, 120, 300
 CHAT_MARKUP = re.compile(r"[@<]|\](?=\()|`(?=`)")
 """Chat services find mentions and links even in what Apprise sends as plain text."""
@@ -89,8 +91,6 @@ class Pieces:
 
 def _service(url: str) -> Any:
     """Return Apprise's object for the one service that the URL names."""
-    import apprise  # The heartbeat does without it.
-
     asset = apprise.AppriseAsset(app_id="gd2raft", app_desc="gd2raft", async_mode=False)
     if (service := apprise.Apprise.instantiate(url, asset=asset)) is None:
         raise Failure("Apprise does not understand it")
@@ -115,8 +115,6 @@ def validate(url: str) -> None:
 
 
 def notify(url: str, title: str, body: str, kind: str, known: Collection[str] = ()) -> None:
-    import apprise
-
     service, text = _service(url), apprise.NotifyFormat.TEXT
     if url.lower().startswith("mailto"):
         _address_one_by_one(service)

@@ -4,6 +4,7 @@ import asyncio
 import os
 
 import msgspec
+lazy import psutil
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
@@ -62,8 +63,6 @@ async def _answer(context: FeatureContext, arguments: object) -> Measured:
 
 async def _file_systems(context: FeatureContext, bricks: list[model.Brick]) -> list[FileSystem]:
     """List each file system once, even if it is mounted in several places as btrfs often is."""
-    import psutil  # Imported late to speed up the daemon's start.
-
     mounts = {m.mountpoint: m for m in await asyncio.to_thread(psutil.disk_partitions, True)}
     held: dict[str, list[model.Brick]] = {}
     for brick in bricks:

@@ -5,16 +5,14 @@ cryptography is imported on first use, because it would add 7 MiB to every daemo
 
 import base64
 import hashlib
-from typing import TYPE_CHECKING
 
 import msgspec
+lazy from cryptography.hazmat.primitives import serialization
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from gd2raft.core.plan import Refused
 from gd2raft.features.georep.commands import common
 from gd2raft.features.georep.records import Host, Invitation, Secondary
-
-if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 TOKEN_PREFIX = "georep1."
 TOKEN_CHARS_MAX = 8000
@@ -35,21 +33,15 @@ class Token(msgspec.Struct, frozen=True, array_like=True):
 
 
 def _key(secret: str) -> Ed25519PrivateKey:
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
     return Ed25519PrivateKey.from_private_bytes(hashlib.sha256(f"ssh {secret}".encode()).digest())
 
 
 def private_key(secret: str) -> str:
-    from cryptography.hazmat.primitives import serialization
-
     encoding, layout = serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH
     return _key(secret).private_bytes(encoding, layout, serialization.NoEncryption()).decode()
 
 
 def public_key(secret: str) -> str:
-    from cryptography.hazmat.primitives import serialization
-
     encoding, layout = serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH
     return _key(secret).public_key().public_bytes(encoding, layout).decode()
 

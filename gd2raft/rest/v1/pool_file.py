@@ -5,7 +5,7 @@ hooks and undo therefore work exactly as they do for single commands.
 """
 
 import hashlib
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
@@ -21,9 +21,8 @@ from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Routes, fields_of
 from gd2raft.rest.schemas import Shape
 from gd2raft.rest.v1.accounts import Forbidden
-
-if TYPE_CHECKING:
-    from gd2raft.pool_file.document import Document
+lazy from gd2raft.pool_file.document import Document
+lazy from gd2raft.pool_file.schema import json_schema
 
 ROUTES = Routes(scope="pool", parameters=READ)
 PLAN_ID_CHARS = 12
@@ -63,8 +62,6 @@ class PoolPlan(Shape, frozen=True, kw_only=True):
 
 
 def _document(simulation: Simulation) -> Document:
-    from gd2raft.pool_file.document import Document  # Most daemons never need it.
-
     return Document(simulation.sections)
 
 
@@ -86,8 +83,6 @@ async def export(call: Call) -> Reply:
 @ROUTES.read("GET /v1/pool-file/schema", "pool-file-schema", dict[str, Any], scope="any")
 async def schema(call: Call) -> Reply:
     """Return the JSON Schema of the pool file, including the sections of installed features."""
-    from gd2raft.pool_file.schema import json_schema
-
     return Reply(body=json_schema(_document(call.api.simulation()).type))
 
 

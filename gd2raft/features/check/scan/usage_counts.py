@@ -15,17 +15,16 @@ import stat
 import struct
 import time
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 
 from gd2raft.brick.tree import GONE, Tree, attribute, gfid_of, opened
 from gd2raft.features.check.scan.requests import Busy
 from gd2raft.sunrpc.brick_access import Lock
-
-if TYPE_CHECKING:
-    from gd2raft.core import model
-    from gd2raft.features.check.scan.connection import Connection
+lazy from gd2raft.core import model
+lazy from gd2raft.features.check.scan.connection import Connection
+lazy from gd2raft.process.file_watch import Removals
 
 PREFIX = "trusted.glusterfs.quota."
 BLOCK_BYTES = 512
@@ -248,8 +247,6 @@ class Recount:
         The brick removes a name first, and only then takes the lock to subtract it. A total that is
         too high is therefore an error only if no name has been removed for a moment.
         """
-        from gd2raft.process.file_watch import Removals  # A check does not need its imports.
-
         give_up_at = time.monotonic() + PATIENCE_S
         with contextlib.closing(Removals(directory.descriptor)) as removals:
             for attempt in range(1_000):

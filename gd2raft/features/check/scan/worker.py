@@ -11,7 +11,7 @@ import os
 import select
 import sys
 import time
-from typing import TYPE_CHECKING, BinaryIO
+from typing import BinaryIO
 
 import msgspec
 import psutil
@@ -24,9 +24,7 @@ from gd2raft.features.check.scan.changes import Changes
 from gd2raft.features.check.scan.reader import Reader
 from gd2raft.features.check.scan.requests import Busy, Impossible, Reply, Setup
 from gd2raft.sunrpc.brick_access import Lock
-
-if TYPE_CHECKING:
-    from gd2raft.features.check.scan.connection import Connection
+lazy from gd2raft.features.check.scan.connection import Connection
 
 IDLE_S = 60.0
 BATCH_S = 1.0
@@ -55,9 +53,6 @@ class Session:
         """When the locks expire on the monotonic clock, or 0 if none was requested."""
 
     def connection(self) -> Connection:
-        # Most checks need no lock, and the client's imports would slow down every start.
-        from gd2raft.features.check.scan.connection import Connection
-
         if self._login is None:
             raise Offline("its process is not running")
         try:

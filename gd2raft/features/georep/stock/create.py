@@ -9,6 +9,7 @@ import os
 import re
 import shlex
 from pathlib import Path
+lazy import xml.etree.ElementTree as ET
 
 from gd2raft.commands import lookup
 from gd2raft.config import CLIENT_PORT
@@ -68,8 +69,6 @@ class Secondary:
         ran = await tools.run("gluster", f"--remote-host={host}", *words, timeout_s=ASK_S)
         if not ran.output.startswith("<?xml"):
             ran = await self.ssh(shlex.join(["gluster", "--remote-host=localhost", *words]))
-        import xml.etree.ElementTree as ET  # Imported late, because most daemons never need it.
-
         try:
             answer = ET.fromstring(ran.output)
         except ET.ParseError:
