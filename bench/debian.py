@@ -1,4 +1,4 @@
-"""Another release of Debian on this machine: its GlusterFS, its Python, and this checkout.
+"""Another release of Debian on this machine: its GlusterFS and its tools, with this checkout.
 
     .venv/bin/python -m bench.debian 13 gluster --version
     .venv/bin/python -m bench.debian 13 .venv/bin/pytest tests/e2e/test_e2e_quota.py
@@ -7,9 +7,9 @@ These have only what a server needs. `./dev test --debian 13` and `./dev bench N
 a larger copy of the release, with the tools of all tests and benchmarks.
 
 debootstrap makes the release once, in a cache that all checkouts share. `switch` mounts its /usr
-over ours, and an environment of its Python over .venv, in one mount namespace. All other paths stay
-what they are, so the same command lines work before and after. Processes that run already keep
-their old programs, as they do when a real system is upgraded.
+over ours in one mount namespace. All other paths stay what they are, so the same command lines work
+before and after, and .venv keeps its interpreter as the packages do. Processes that run already
+keep their old programs, as they do when a real system is upgraded.
 """
 
 import argparse
@@ -17,13 +17,11 @@ import contextlib
 import fcntl
 import hashlib
 import os
-import re
 import runpy
 import shlex
 import shutil
 import subprocess
 import sys
-import sysconfig
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -33,7 +31,7 @@ STEP_DEADLINE_S = 1500.0
 CODENAMES = {11: "bullseye", 12: "bookworm", 13: "trixie"}
 """They have GlusterFS 9.2, 10.3 and 11.1."""
 CLIENTS_ONLY = {11}
-"""Its Python is too old for the daemon."""
+"""Its GlusterFS is too old for the daemon."""
 CLIENT_PACKAGES = ("glusterfs-client", "attr", "iproute2", "procps")
 SERVER_PACKAGES = (
     "glusterfs-server",
@@ -50,7 +48,7 @@ ROOT_VARIABLE = "GD2_DEBIAN_ROOT"
 _PRIVATE = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
 """In namespaces of its own, a program leaves no mount or process behind, however it ends."""
 
-# Arguments: the release's root; then, optionally, a Python environment and the one it replaces.
+# The argument is the release's root.
 _SWITCH = """
 set -e
 root=$1
@@ -59,7 +57,6 @@ mount --rbind /usr/local "$root/usr/local"
 for path in /etc/alternatives /etc/glusterfs /etc/debian_version /etc/ld.so.cache; do
   if [ -e "$root$path" ] && [ -e $path ]; then mount --bind -o ro "$root$path" $path; fi
 done
-if [ $# = 3 ]; then mount --bind "$2" "$3"; fi
 mount --rbind "$root/usr" /usr
 """
 
@@ -81,8 +78,12 @@ def switch(release: int, packages: Sequence[str] = ()) -> list[str]:
 
     Never run it in the machine's own namespace: see `command` and `Host.install_debian`.
     """
-    python = [] if release in CLIENTS_ONLY else [str(environment(release)), sys.prefix]
-    return ["sh", "-c", _SWITCH, "sh", str(_root_for(release, packages)), *python]
+    if sys.base_prefix == "/usr":
+        raise DebianError(
+            f"Debian {release} would hide the Python of .venv, which is in /usr. "
+            "Create .venv with a Python in another directory."
+        )
+    return ["sh", "-c", _SWITCH, "sh", str(_root_for(release, packages))]
 
 
 def _root_for(release: int, packages: Sequence[str]) -> Path:
@@ -208,51 +209,6 @@ def _install(directory: Path, packages: Sequence[str]) -> None:
 def _apt(directory: Path, *arguments: str) -> None:
     inside = [*_PRIVATE, f"--root={directory}", "env", "DEBIAN_FRONTEND=noninteractive"]
     _run([*inside, "apt-get", "-qy", *arguments])
-
-
-def _locked_packages(release: int) -> Path:
-    """An environment of the release's Python with requirements.lock in it."""
-    lock = re.sub(r" +# via .*\n", "", (CHECKOUT / "requirements.lock").read_text())
-    wanted = re.split(r"\n(?=\S)", lock)
-    directory = CACHE / f"python{release}-{_digest(*wanted)}"
-
-    def make() -> None:
-        system = ["sh", "-c", _SWITCH, "sh", str(root(release))]
-        _run(_after(system, ["/usr/bin/python3", "-m", "venv", directory]))
-        pip = [f"{directory}/bin/pip", "install", "--require-hashes", "--no-deps"]
-        for part in ([entry for entry in wanted if entry.startswith("setuptools==")], wanted):
-            (directory / "wanted.txt").write_text("\n".join(part))
-            _run(_after(system, [*pip, "--no-build-isolation", "-r", directory / "wanted.txt"]))
-
-    return once(directory, make)
-
-
-def environment(release: int) -> Path:
-    """Build the replacement for .venv, with the release's Python and packages."""
-    locked = _locked_packages(release)
-    project = (CHECKOUT / "pyproject.toml").read_text()
-    made_of = _digest(str(locked), str(CHECKOUT), sys.prefix, project)
-    directory = CHECKOUT / ".dev" / f"debian{release}-{made_of}"
-
-    def make() -> None:
-        (shared,) = locked.glob("lib/*/site-packages")
-        site = directory / shared.relative_to(locked)
-        site.mkdir(parents=True)
-        (site / "locked.pth").write_text(f"{shared}\n")
-        for ours in Path(sysconfig.get_path("purelib")).glob("*gd2raft*"):
-            _run(["cp", "-r", ours, site])
-        shutil.copy(locked / "pyvenv.cfg", directory)
-        (directory / "bin").mkdir()
-        for program in Path(sys.prefix, "bin").iterdir():
-            if program.name.startswith("python"):
-                (directory / "bin" / program.name).symlink_to("/usr/bin/python3")
-            elif program.is_file():
-                shutil.copy(program, directory / "bin")
-        system = ["sh", "-c", _SWITCH, "sh", str(root(release))]
-        sources = [CHECKOUT / name for name in ("gd2raft", "cli", "volgen")]
-        _run(_after(system, ["/usr/bin/python3", "-m", "compileall", "-q", *sources]))
-
-    return once(directory, make)
 
 
 def _after(first: Sequence[str], words: Sequence[str | os.PathLike[str]]) -> list[str]:

@@ -17,6 +17,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from bench import debian
+from bench.rig.namespaces import server_path
 
 PROGRAMS = {
     "linux.uml": "user-mode-linux",
@@ -100,7 +101,7 @@ def run_kernel(
 
 
 def _script(command: Sequence[str | Path]) -> str:
-    variables = ["HOME=/root", "LANG=C.UTF-8", "DM_DISABLE_UDEV=1", f"PATH={os.environ['PATH']}"]
+    variables = ["HOME=/root", "LANG=C.UTF-8", "DM_DISABLE_UDEV=1", f"PATH={server_path()}"]
     line = shlex.join(["env", "-i", *variables, *map(str, command)])
     return f"cd {shlex.quote(os.getcwd())} && exec {line}\n"
 

@@ -220,6 +220,14 @@ class _Space:
                 pipe.close()
 
 
+def server_path() -> str:
+    """Return a PATH that finds the system's programs first, as on a server.
+
+    GlusterFS's own programs run `python3`, and work only with the system's.
+    """
+    return f"/usr/sbin:/usr/bin:{os.environ['PATH']}"
+
+
 class Host(_Space):
     """One machine of a rig. Made by Rig."""
 
@@ -258,7 +266,7 @@ class Host(_Space):
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=stderr if stderr is not None else sink,
-                env=env,
+                env=env or os.environ | {"PATH": server_path()},
                 start_new_session=True,
             )
 

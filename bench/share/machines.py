@@ -36,7 +36,7 @@ MASKED = (
 )
 
 # The arguments are the host's directory, the shared root, the checkout, the cache, the Python
-# environment for this release, and the path at which the checkout expects it.
+# installation, and the environment that was made from it.
 _ROOT_SCRIPT = """
 set -e
 directory=$1 base=$2 checkout=$3 cache=$4 python=$5 prefix=$6
@@ -46,8 +46,9 @@ mkdir layer root
 mount -t tmpfs -o mode=755 tmpfs layer
 mkdir layer/upper layer/work
 mount -t overlay overlay -o lowerdir="$base",upperdir=layer/upper,workdir=layer/work root
-for shared in "$checkout" "$cache"; do mount --mkdir --bind -o ro "$shared" "root$shared"; done
-mount --mkdir --bind -o ro "$python" "root$prefix"
+for shared in "$checkout" "$cache" "$python" "$prefix"; do
+  mount --mkdir --bind -o ro "$shared" "root$shared"
+done
 mount --mkdir --bind "$directory/bricks" root/exchange
 truncate -s 4G layer/disk
 mkfs.btrfs -q layer/disk
@@ -126,13 +127,12 @@ class Machine:
         self._root = host.directory / "root"
         self._group = f"{_control_groups()}/{rig.directory.name}-{host.name}"
         self._process: Process | None = None
-        python = sys.prefix if release == debian.running() else debian.environment(release)
         places = (
             host.directory,
             root or system(release),
             debian.CHECKOUT,
             debian.CACHE,
-            python,
+            sys.base_prefix,
             sys.prefix,
         )
         host.run(["bash", "-c", _ROOT_SCRIPT, "root", *places, *MASKED.split()])

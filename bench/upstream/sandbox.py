@@ -84,7 +84,7 @@ def make_root(source: Path, directory: Path) -> Path:
     (root / "var/log/glusterfs").mkdir()
     mount(root / "run", "-t", "tmpfs", "-o", "nodev,mode=755", "run")
     (root / "run/gluster").mkdir()
-    for needed in (ROOT, Path(sys.prefix)):
+    for needed in (ROOT, Path(sys.base_prefix), Path(sys.prefix)):
         if needed.stat().st_dev != Path("/").stat().st_dev:  # An overlay shows one file system.
             mount(root / needed.relative_to("/"), "--bind", "-o", "ro", needed)
     return root

@@ -1,7 +1,8 @@
 """Runs the README's two commands in a minimal Debian that has only python3 and git.
 
 A developer's machine and CI already have many packages, which would hide a missing one. The tests
-clone the last commit, and need the Debian mirror and PyPI. Run them with -rP to see the sizes.
+clone the last commit, and need the Debian mirror, PyPI and conda-forge. Run them with -rP to see the
+sizes.
 """
 
 import contextlib
@@ -43,7 +44,8 @@ class System:
     def run(self, command: str) -> str:
         """Run a shell command that must succeed and leave no process, and return its output."""
         variables = debian.network_variables()
-        variables |= {"PATH": "/usr/sbin:/usr/bin", "HOME": "/root", "PIP_CERT": "/etc/host.crt"}
+        variables |= {"PATH": "/usr/sbin:/usr/bin", "HOME": "/root"}
+        variables |= {"PIP_CERT": "/etc/host.crt", "SSL_CERT_FILE": "/etc/host.crt"}
         private = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
         done = subprocess.run(
             [*private, "sh", "-c", ENTER, "sh", self.root, command],

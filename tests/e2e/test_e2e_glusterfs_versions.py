@@ -1,4 +1,4 @@
-"""Debian 13 (GlusterFS 11, Python 3.13), pools of GlusterFS 10 and 11, and clients of 9 to 11."""
+"""Debian 13 (GlusterFS 11), pools of GlusterFS 10 and 11, and clients of 9 to 11."""
 
 import os
 import signal
@@ -59,7 +59,6 @@ def test_a_volume_works_through_its_lifecycle_on_debian_13(make_pool: MakePool) 
     for peer in pool.peers:
         peer.machine.install_debian(13)
     pool.start().form()
-    assert os.readlink(f"/proc/{first.pid}/exe") == "/usr/bin/python3.13"
     assert op_versions(first) == (110000, 110000)
     pool.made("v", replica=2)
     pool.online("v")

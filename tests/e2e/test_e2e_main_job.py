@@ -39,7 +39,7 @@ def test_a_pool_keeps_serving_a_volume_through_every_kind_of_failure(
     pool.start().form()
     mount = a_volume_is_created_started_and_mounted(pool)
     what_is_written_is_on_every_brick(pool, mount)
-    if not pool[0].machine.forks:  # also on loopback, with ./dev python
+    if not pool[0].machine.forks:  # also on loopback, with GD2_E2E_EXEC=1
         the_daemon_that_serves_the_mount_is_killed(pool, mount)
         all_daemons_are_killed_at_once(pool, mount)
     if setting == "namespaces":
