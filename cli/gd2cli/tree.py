@@ -70,7 +70,7 @@ TREE = {
             "list": Leaf("peer_commands:list", "List all peers."),
             "disks": Leaf("disk_commands:disks", "Show the health of each brick's disks."),
         },
-        {"add": "probe", "remove": "detach", "d": "detach"},
+        {"add": "probe", "remove": "detach"},
     ),
     "zone": Branch(
         "Show the groups of peers that can fail together.",
@@ -144,17 +144,7 @@ TREE = {
             "reset": Leaf("option_commands:reset", "Reset volume options to their defaults."),
             "group": Leaf("option_commands:group", "Manage named groups of volume options."),
         },
-        # The abbreviations were unambiguous in earlier releases.
-        {
-            "expand": "add-brick",
-            "a": "add-brick",
-            "ad": "add-brick",
-            "d": "delete",
-            "g": "get",
-            "i": "info",
-            "t": "top",
-            "rep": "replace-brick",
-        },
+        {"expand": "add-brick"},
     ),
     "snapshot": Branch(
         "Take, mount, restore and schedule volume snapshots.",
@@ -184,7 +174,6 @@ TREE = {
             "adopt": Leaf("device_adopt_command:adopt", "Use a device where its disk has moved."),
             "tags": Leaf("device_commands:tags", "Change the tags of a device."),
         },
-        {"a": "add", "ad": "add"},  # The abbreviations were unambiguous in earlier releases.
     ),
     "job": Branch(
         "Monitor rebalance and remove-brick jobs.",
@@ -294,7 +283,6 @@ TREE = {
                 "recovery_commands:recover", "Recover a pool that has permanently lost its quorum."
             ),
         },
-        {"s": "status"},  # The abbreviation was unambiguous in 0.2.0.
     ),
     "georep": Branch(
         "Replicate volumes to a second site.",
@@ -371,16 +359,6 @@ ALONE = {
 
 EVERYDAY = ("status", "health", "volume", "peer", "snapshot", "apply", "events")
 """The commands that `gd2 --help` lists first."""
-
-ABBREVIATIONS = {
-    "a": "apply",
-    "c": "cluster",
-    "cl": "cluster",
-    "d": "device",
-    "t": "transaction",
-    "w": "webhook",
-}
-"""Prefixes that were unambiguous in an earlier release, and must keep their meaning."""
 
 FOREIGN = Branch("Commands from an extension package.", {})
 
@@ -468,7 +446,7 @@ class LazyGroup(click.Group):
         return {name: found.short for name, found in self.own.items()}
 
     def aliases(self) -> dict[str, str]:
-        return self.branch.aliases if self.branch else ABBREVIATIONS
+        return self.branch.aliases if self.branch else {}
 
     def others(self) -> dict[str, str]:
         """Return the short help of each extension command, by name."""

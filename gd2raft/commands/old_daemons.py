@@ -129,6 +129,3 @@ def explain_old_leader(leader: model.Peer | None, command: str, refusal: Refused
         "other peers need an upgrade",
         code="old-peer",
     )
-
-
-told_by_old_leader = explain_old_leader  # Released under this name.

@@ -200,17 +200,17 @@ def check_not_migrating(view: View, volume: Volume, brick: Brick) -> None:
     check_no_job(view, volume)
 
 
-def _pending_bricks(view: View | None, volume: Volume) -> str:
-    """Name the bricks that are being removed. Extensions written for 0.8.0 pass no view."""
-    return " ".join(brick_name(view, b) for b in pending(volume)) if view else "BRICK..."
+def _pending_bricks(view: View, volume: Volume) -> str:
+    """Name the bricks that are being removed."""
+    return " ".join(brick_name(view, b) for b in pending(volume))
 
 
-def still_pending(volume: Volume, view: View | None = None) -> Conflict:
+def still_pending(volume: Volume, view: View) -> Conflict:
     bricks = _pending_bricks(view, volume)
     return Conflict(
         f"a remove-brick of volume {volume.name} is neither committed nor stopped",
         hint=wait_or_stop(volume, view)
-        if view and jobs.under_way(view, volume) and lost_bricks(view.glance, volume.bricks())
+        if jobs.under_way(view, volume) and lost_bricks(view.glance, volume.bricks())
         else f"commit or stop it first: `gd2 volume remove-brick {volume.name} {bricks} commit` "
         f"or `gd2 volume remove-brick {volume.name} {bricks} stop`",
         code="remove-brick-pending",
@@ -226,9 +226,9 @@ def check_no_job(view: View, volume: Volume, refusal: type[Refused] = Conflict) 
         )
 
 
-def wait_or_stop(volume: Volume, view: View | None = None) -> str:
+def wait_or_stop(volume: Volume, view: View) -> str:
     """Return the hint for a command that is blocked by the volume's running job."""
-    if view and any(pauses_jobs(view, brick) for brick in volume.bricks()):
+    if any(pauses_jobs(view, brick) for brick in volume.bricks()):
         job = f"remove-brick {volume.name} {_pending_bricks(view, volume)}"
         return (
             "it is paused while a brick is offline, so stop it now and start it again later: "

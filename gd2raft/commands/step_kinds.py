@@ -3,9 +3,6 @@
 The code that runs on a peer for each step is in gd2raft/steps.
 """
 
-from typing import TYPE_CHECKING
-
-from gd2raft.core.extensions import moved_names
 from gd2raft.core.plan import Arguments, StepKind
 from gd2raft.core.volumes.copy_comparison import Member
 
@@ -592,13 +589,3 @@ FREE_STORAGE = StepKind(
     missed="the space of the removed bricks has not been freed yet; its daemon frees it as soon "
     "as it can",
 )
-
-if not TYPE_CHECKING:
-    __getattr__ = moved_names(
-        __name__,
-        "gd2raft.features.quota.commands.step_kinds",
-        "SetLimit",
-        "LimitRoot",
-        "SET_LIMIT",
-        "LIMIT_ROOT",
-    )

@@ -231,6 +231,3 @@ def short(name: str) -> str:
     """
     first, dot, _ = canonical(name).partition(".")
     return first if dot and ip_address(name) is None else ""
-
-
-told_host = advertised_host  # Released under this name.

@@ -1,7 +1,5 @@
 """Loads what other packages offer through entry points (docs/porting-guide.md)."""
 
-from collections.abc import Callable
-from importlib import import_module
 from importlib.metadata import entry_points
 
 from gd2raft.core.plan import BadExtension
@@ -27,17 +25,3 @@ def load_all[T](group: str, type_: type[T]) -> list[T]:
             )
         found.append(thing)
     return found
-
-
-def moved_names(module: str, new_module: str, *names: str) -> Callable[[str], object]:
-    """Return a module's `__getattr__`, through which extensions still find names that have moved.
-
-    When a whole module moves, add it to gd2raft/moved_modules.py instead.
-    """
-
-    def find(name: str) -> object:
-        if name in names:
-            return getattr(import_module(new_module), name)
-        raise AttributeError(f"module {module!r} has no attribute {name!r}")
-
-    return find

@@ -11,7 +11,7 @@ import shlex
 from importlib import import_module
 from typing import NamedTuple
 
-from gd2raft.core import model, retired
+from gd2raft.core import model
 
 ASKED_MAX = 50
 """If more peers than this are online, only the voters are queried for their notices."""
@@ -223,14 +223,3 @@ def brick_name(view: model.View, brick: model.Brick) -> str:
     """Format a brick as PEER:/path, with the host name that `volume info` shows."""
     host = view.brick_host(brick)
     return f"[{host}]:{brick.path}" if ":" in host else f"{host}:{brick.path}"
-
-
-def __getattr__(name: str) -> object:
-    """Return a retired name. Those that depend on this module cannot be in core/retired.py."""
-    if name == "BY_NAME":
-        return catalog()
-    if name == "CODES":
-        return core_codes()
-    if name == "ON_REQUEST":
-        return frozenset(code.name for code in core_codes() if code.on_request)
-    return retired.lookup(__name__, name)

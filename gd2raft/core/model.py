@@ -349,8 +349,6 @@ class View:
         peer = self.peer(peer_id) if peer_id else None
         return addresses.advertised_host(peer, chosen) if peer else chosen or peer_id
 
-    as_told, told_host = as_advertised, advertised_host  # Released under these names.
-
     def find_peer(self, text: str) -> Peer | None:
         """Return the peer that `text` identifies, or None unless exactly one peer matches.
 

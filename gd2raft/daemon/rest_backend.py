@@ -210,14 +210,6 @@ class DaemonApi:
             found.update((each.transaction, each.command) for each in state.undecided)
         return found
 
-    # Extensions can reach these two released methods through `Call.api`.
-
-    async def full_disks(self) -> frozenset[str]:
-        return (await self.peer_reports()).full_disks
-
-    async def notices(self) -> Sequence[Mapping[str, str]]:
-        return (await self.peer_reports()).notices
-
     def https_authority(self) -> str:
         try:
             return (self._config.state / service_tls.DIRECTORY / "ca.pem").read_text()

@@ -160,4 +160,4 @@ def as_error(reply: Reply) -> CommandError:
     )
 
 
-Call = GlusterCall  # Released under this name.
+Call = GlusterCall  # The porting guide imports this name.

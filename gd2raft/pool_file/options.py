@@ -149,7 +149,7 @@ def _needs_feature(view: View, name: str) -> bool:
 
 def export_volume(view: View, volume: model.Volume) -> Options:
     """Return the options that an administrator has set with `volume set`."""
-    initial, table = options.defaults_on_create(volume.kind), view.options.options
+    initial, table = options.glusterd_defaults(volume.kind), view.options.options
     return {
         name: value
         for name, value in sorted(shown_options(volume.options).items())

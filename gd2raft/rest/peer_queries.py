@@ -17,7 +17,7 @@ async def query_peers(
     arguments: Mapping[str, Any],
     timeout_s: float = QUERY_S,
 ) -> Mapping[str, Answered]:
-    """Query every peer of the volume by name, as extensions up to 0.8.0 do. Prefer `Query.send`."""
+    """Query every peer of the volume by the query's name. `Query.send` also checks the types."""
     return await call.api.ask(volume, name, arguments, peers=volume.peer_ids(), timeout_s=timeout_s)
 
 

@@ -5,6 +5,4 @@ Built-in code imports gd2raft/durable_files.py directly.
 
 from gd2raft.durable_files import create_durably, sync_directory, write_durably
 
-__all__ = ["create_durably", "sync_directory", "sync_folder", "write_durably"]
-
-sync_folder = sync_directory  # Released under this name.
+__all__ = ["create_durably", "sync_directory", "write_durably"]

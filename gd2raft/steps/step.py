@@ -148,12 +148,6 @@ class StepContext(Protocol):
         """Query the peers (see gluster/diagnostics) and merge the replies of those that respond."""
         ...
 
-    async def ask_peer(
-        self, peer_id: str, volume: str, ask: str, arguments: dict[str, Any]
-    ) -> Mapping[str, Any]:
-        """Query one peer by name, as extensions up to 0.8.0 do. Raises StepFailed."""
-        ...
-
     async def query_peers(
         self,
         volume: model.Volume | None,

@@ -151,15 +151,10 @@ def test_peer_list_shows_usage_only_in_a_pool_with_zones_or_when_sorted_by_it(gd
     assert gd2("peer", "list", "sort", "colour", peers=peer).code == 2
 
 
-def test_ok_to_stop_still_takes_a_peer_called_zone_beside_another_peer(gd2, peer):
+def test_ok_to_stop_takes_a_zone(gd2, peer):
     verdict = {"ok": True, "waiting-helps": False, "obstacles": [], "warnings": []}
     peer.answers["GET /v1/zones/rack/ok-to-stop"] = (200, verdict)
     assert (
         gd2("peer", "ok-to-stop", "zone", "rack", peers=peer).out == "ok to stop zone rack: yes\n"
     )
     assert gd2("peer", "ok-to-stop", "zone", "node2", peers=peer).code != 0
-    peer.answers["GET /v1/peers/zone"] = (200, peer_info(name="zone"))
-    peer.answers["GET /v1/peers/zone/ok-to-stop"] = (200, verdict)
-    for more in (["node2"], ["node2", "node3"]):
-        ran = gd2("peer", "ok-to-stop", "zone", *more, peers=peer)
-        assert ran.out == f"ok to stop zone, {', '.join(more)}: yes\n"

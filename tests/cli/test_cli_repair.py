@@ -126,10 +126,7 @@ def test_clear_locks_and_log_refuse_other_arguments(
     assert gd2("volume", *line, peers=peer).code == 2 and not peer.seen
 
 
-@pytest.mark.parametrize("line", [("v1", "rotate"), ("rotate", "v1")])
-def test_log_rotate_is_understood_in_both_orders(
-    gd2: Any, peer: Any, line: tuple[str, ...]
-) -> None:
+def test_log_rotate_names_the_old_log(gd2: Any, peer: Any) -> None:
     info = {
         "id": "b",
         "path": "/b",
@@ -143,7 +140,7 @@ def test_log_rotate_is_understood_in_both_orders(
         200,
         [{"info": info, "log": "/l", "kept": "/l.7", "error": ""}],
     )
-    assert "/l.7" in gd2("volume", "log", *line, peers=peer).out
+    assert "/l.7" in gd2("volume", "log", "v1", "rotate", peers=peer).out
 
 
 @pytest.mark.parametrize(

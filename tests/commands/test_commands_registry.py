@@ -9,7 +9,7 @@ from pool_kit import Pool
 
 from gd2raft.commands import volume_start
 from gd2raft.core import model
-from gd2raft.core.findings import BY_NAME
+from gd2raft.core.findings import catalog
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.plan import (
@@ -230,7 +230,7 @@ def test_the_description_of_a_step_may_name_only_its_own_arguments() -> None:
         ({"records": [KeySpace("volumes/", model.Volume)]}, "must start with features/theirs/"),
         ({"volfiles": [Volfiles(prefix="v", render=print)]}, "would hide other volfiles"),
         ({"volfiles": [Volfiles(prefix="shd/v", render=print)]}, "would hide other volfiles"),
-        ({"health": [HealthCheck(BY_NAME["NO_QUORUM"], list)]}, "NO_QUORUM is defined twice"),
+        ({"health": [HealthCheck(catalog()["NO_QUORUM"], list)]}, "NO_QUORUM is defined twice"),
         ({"gluster_cli": {8: registry.registry().procedures[9]}}, "procedure 8 is defined twice"),
     ],
 )

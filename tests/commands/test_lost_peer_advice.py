@@ -107,7 +107,9 @@ def stopped(pool: Pool, sources: dict[int, float], accused: int = 0) -> str:
             Condition(code=c, name=b, volume="v", brick=b, since=since) for c, b in own.items()
         )
         pool.store(key_of(peer_id(number)), Conditions(found=tuple(found)))
-    seen = health_checks.Seen(quorum=True, leader="l", voters=3, online=pool.online - {LOST})
+    seen = health_checks.PoolObservation(
+        quorum=True, leader="l", voters=3, online=pool.online - {LOST}
+    )
     texts = [
         f.what for f in health_checks.findings(pool.view().glance, seen) if f.code == "HEAL_STOPPED"
     ]

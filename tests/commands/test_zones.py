@@ -79,7 +79,9 @@ def test_a_zone_that_breaks_a_set_is_warned_of_and_is_a_notice_unless_strict(
         fleet.pool.do("peer-edit", None, peer="node2", zone=zone)
         request = fleet.pool.request("peer-edit", peer="node2", zone=zone)
         hooks = [entry.cautions for entry in zone_overlaps.ENTRIES if entry.applies_to(request)]
-        seen = health_checks.Seen(quorum=True, leader="l", voters=3, online=fleet.online())
+        seen = health_checks.PoolObservation(
+            quorum=True, leader="l", voters=3, online=fleet.online()
+        )
         found = health_checks.findings(fleet.view(), seen)
         return (
             [text for hook in hooks if hook for text in hook(fleet.view(), request)],
@@ -105,7 +107,7 @@ def test_a_request_names_either_peers_or_a_zone() -> None:
 
 
 def findings_of(fleet: Fleet, quorum: bool = True) -> list[Finding]:
-    seen = health_checks.Seen(quorum=quorum, leader="l", voters=3, online=fleet.online())
+    seen = health_checks.PoolObservation(quorum=quorum, leader="l", voters=3, online=fleet.online())
     found = health_checks.findings(fleet.view(), seen)
     return [each for each in found if each.code != "PLAIN_HTTP"]  # Every new pool has that notice.
 

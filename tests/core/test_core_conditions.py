@@ -7,6 +7,7 @@ import pytest
 
 from gd2raft.core import events, kv, model
 from gd2raft.core.events import Event, Listed, Place
+from gd2raft.core.findings import core_codes
 from gd2raft.core.monitoring import conditions, webhooks
 from gd2raft.core.monitoring.conditions import Condition, Conditions, update
 from gd2raft.core.monitoring.webhooks import Reached
@@ -37,9 +38,9 @@ def test_a_brick_deleted_with_its_volume_is_not_reported_as_back() -> None:
 
 def test_every_condition_has_events_and_every_event_has_a_text() -> None:
     view = model.View(kv.KeyValueState())
-    for code, found in conditions.EVENTS.items():
-        for name in found:
-            condition = Condition(code=code, name="x", volume="v1", why="why")
+    for code in core_codes():
+        for name in code.events or ():
+            condition = Condition(code=code.name, name="x", volume="v1", why="why")
             text = events.text_of(conditions.event_of(view, "p", (condition, name), 0.0))
             assert "{" not in text and text[0].islower(), text
 

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from gd2raft.core import kv, model, plan
-from gd2raft.core.findings import BY_NAME, CODES, Finding, Severity
+from gd2raft.core.findings import Finding, Severity, catalog, core_codes
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.monitoring.health_checks import FailingPart, Notice, PoolObservation, findings
 from gd2raft.core.security.rest_options import PLAIN_HTTP
@@ -65,7 +65,9 @@ def test_a_brick_is_named_as_it_was_given_at_creation() -> None:
 
 
 def test_every_error_suggests_a_command() -> None:
-    assert not [code.name for code in CODES if code.severity.value == "error" and not code.command]
+    assert not [
+        code.name for code in core_codes() if code.severity.value == "error" and not code.command
+    ]
 
 
 def test_the_most_severe_findings_come_first() -> None:
@@ -125,7 +127,7 @@ def test_plain_http_on_all_addresses_is_reported_but_is_not_a_problem() -> None:
 
     assert not [*findings(at_level(1), WELL)], "daemons of 0.1.0 can't follow the advice"
     (found,) = findings(at_level(2), WELL)
-    assert found.code == "PLAIN_HTTP" and BY_NAME[found.code].severity is Severity.INFO
+    assert found.code == "PLAIN_HTTP" and catalog()[found.code].severity is Severity.INFO
 
 
 def test_a_stopped_volume_has_no_bricks_offline() -> None:

@@ -21,9 +21,10 @@ from gd2raft.core.storage.placement import (
     TIB,
     Candidate,
     NoSpace,
+    Offer,
+    OneBrick,
     PlacementRequest,
     place,
-    place_one,
 )
 
 pytestmark = pytest.mark.fast
@@ -260,10 +261,11 @@ def test_a_thin_pool_rounds_its_factor_and_metadata_to_whole_extents() -> None:
 
 def test_a_replacement_brick_avoids_the_other_peers_of_its_set() -> None:
     pool = [candidate(i, i, i % 2, 9 * GIB) for i in range(4)]
-    wanted = PlacementRequest(size=GIB)
+    wanted = PlacementRequest(size=2 * GIB)
     for seed in range(5):
-        assert place_one(
-            pool, wanted, 2 * GIB, [("p0", "z0"), ("p2", "z0")], False, ids(seed)
-        ).device.path in ("/d1", "/d3")
-    with pytest.raises(NoSpace, match="a brick beside the others of its set can't be placed"):
-        place_one(pool[:2], wanted, 2 * GIB, [("p0", "z0"), ("p1", "z1")], False, ids())
+        brick = OneBrick(wanted, [("p0", "z0"), ("p2", "z0")], False, ids(seed)())
+        assert Offer(pool).find(brick).device.path in ("/d1", "/d3")
+    offer = Offer(pool[:2])
+    brick = OneBrick(wanted, [("p0", "z0"), ("p1", "z1")], False, ids()())
+    assert offer.find(brick) is None
+    assert "a brick beside the others of its set can't be placed" in str(offer.refusal(brick))

@@ -152,7 +152,7 @@ def bricks_begin_new_logs(pool: Pool) -> None:
         until(lambda log=log: tells(log), f"{log} is recreated", 30, every=0.5)
         assert kept.stat().st_size - old < 4096, "the brick has left the old log"
     assert (
-        len(pool[0].gd2_done("--json", "volume", "log", "rotate", "v1", pool[0].brick("v1")).json)
+        len(pool[0].gd2_done("--json", "volume", "log", "v1", "rotate", pool[0].brick("v1")).json)
         == 1
     )
 

@@ -162,7 +162,8 @@ def test_a_daemon_of_an_incompatible_release_is_refused_and_continues_alone(
 ) -> None:
     pool = make_pool(2)
     pool[1].altered(
-        f"from gd2raft.core import model, gluster_versions as v; model.OP_VERSION_MIN, v.NEWEST = {lowest}, {highest}",
+        "from gd2raft.core import model; from gd2raft.core.volumes import gluster_versions as v; "
+        f"model.OP_VERSION_MIN, v.NEWEST = {lowest}, {highest}",
         after_imports=True,
     )
     pool.start()

@@ -15,7 +15,7 @@ from gd2raft.certificates.orders import Order, fill
 from gd2raft.certificates.own_certificate import server_context
 from gd2raft.commands.webhook_add import WebhookAdd
 from gd2raft.core import events, model
-from gd2raft.core.findings import BY_NAME
+from gd2raft.core.findings import catalog
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring.webhooks import WEBHOOKS, Webhook
 from gd2raft.core.plan import Refused
@@ -67,7 +67,7 @@ def test_a_rejected_event_does_not_hold_back_later_ones(
 
 
 def test_the_health_advice_names_the_statuses_that_are_retried() -> None:
-    means = BY_NAME["WEBHOOK_FAILING"].means
+    means = catalog()["WEBHOOK_FAILING"].means
     assert "skipped" in means and all(str(status) in means for status in TEMPORARY)
 
 

@@ -20,7 +20,7 @@ sys.path.insert(0, str(Path(__file__).parents[1] / "e2e"))
 from kit.peer import Peer
 from kit.pool import Pool, open_pool
 from kit.waiting import until
-from promises import error_codes, modules, names, promises
+from promises import error_codes, promises
 from releases import Release, git
 
 from gd2raft import __version__
@@ -44,9 +44,7 @@ def main() -> int:
     target.mkdir(exist_ok=True)
     (target / "commit").write_text(git("rev-parse", "HEAD").stdout.decode())
     release.record("promises.txt", promises())
-    release.record("modules.txt", modules())
     release.record("errors.txt", error_codes())
-    release.record("names.txt", names())
     with (
         tempfile.TemporaryDirectory(prefix="gd2-") as folder,
         open_pool(3, Path(folder), spare=1) as pool,

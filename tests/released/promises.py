@@ -15,14 +15,12 @@ from typing import Any, cast
 
 import click
 import msgspec
-from releases import RELEASES, newest
 
 from gd2cli import main as cli
 from gd2cli import problems
 from gd2raft import config
 
 ROOT = Path(__file__).parents[2]
-OPEN_PACKAGES = ("core", "commands")
 PREVIEW = {"$ref": "#/components/schemas/Preview"}
 Json = dict[str, Any]
 
@@ -179,15 +177,6 @@ def imports(guide: str) -> Iterator[str]:
         yield from (f"from {module} import {name.strip()}" for name in names.split(","))
 
 
-def modules() -> list[str]:
-    """Return the modules that the last release opened to extensions, and those of `names`."""
-    return sorted({*_released("modules.txt"), *(line.split()[0] for line in names())})
-
-
-def _released(file: str) -> set[str]:
-    return newest(RELEASES).listed(file)
-
-
 # between peers
 
 
@@ -207,7 +196,7 @@ def requests() -> Iterator[str]:
     """What travels to the leader: a later daemon may send it to this one. The order of the fields
     counts for the digest of an Idempotency-Key.
     """
-    from gd2raft.commands.registry import commands
+    from gd2raft.daemon.registry import commands
 
     found = commands()
     types = [command.request for command in found.values()]
@@ -220,22 +209,9 @@ def requests() -> Iterator[str]:
 
 def steps() -> Iterator[str]:
     """What the leader has its peers do."""
-    from gd2raft.steps.registry import steps
+    from gd2raft.daemon.registry import steps
 
     for name, step in steps().items():
         yield f"peers: step {name}"
         for field in msgspec.structs.fields(step.kind.arguments):
             yield f"peers: step {name} takes {field.encode_name}"
-
-
-def names() -> list[str]:
-    """Return "MODULE NAME" for each released name, and for each that the porting guide imports."""
-    guide = (ROOT / "docs" / "porting-guide.md").read_text()
-    listed = (line.split()[1::2][:2] for line in imports(guide))
-    added = {
-        f"{module} {name}"
-        for module, name in listed
-        if module.partition(".")[2].partition(".")[0] in OPEN_PACKAGES
-        and not (ROOT / module.replace(".", "/")).is_dir()
-    }
-    return sorted(_released("names.txt") | added)

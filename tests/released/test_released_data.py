@@ -11,14 +11,15 @@ from typing import Any
 import pytest
 from releases import HERE, RELEASES, Release
 
-from gd2raft.core import events, kv, model, quotas, users
+from gd2raft.core import events, kv, model, users
 from gd2raft.core.monitoring import conditions, mutes
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.security import invitations, secret_rotation, volume_authority
 from gd2raft.core.storage import devices
-from gd2raft.core.transactions import transaction
+from gd2raft.core.transactions import phases, transaction
 from gd2raft.core.volumes import jobs
 from gd2raft.features.check import records as checks
+from gd2raft.features.quota import records as quotas
 from gd2raft.peers import identity
 from gd2raft.store.raft import wal
 from gd2raft.store.raft.disk import RealDisk
@@ -45,7 +46,7 @@ RECORDS: dict[str, type[model.Record]] = {
     model.LOCKS: model.Lock,
     model.TRANSACTIONS: transaction.Transaction,
     model.RESULTS: transaction.Remembered,
-    model.LEFTOVERS: transaction.Leftover,
+    model.LEFTOVERS: phases.Leftover,
     model.QUOTAS: quotas.QuotaLimits,
     model.DEVICES: devices.Device,
     model.SPACES: devices.Space,

@@ -22,10 +22,10 @@ def test_a_list_is_stored_as_a_difference_and_read_back_whole(
     monkeypatch.setattr(releases, "RELEASES", sorted(lists))
     for release, lines in lists.items():
         release.folder.mkdir()
-        release.record("names.txt", lines)
-    stored = {path.parent.name: path.read_text() for path in tmp_path.glob("*/names.txt")}
+        release.record("errors.txt", lines)
+    stored = {path.parent.name: path.read_text() for path in tmp_path.glob("*/errors.txt")}
     assert stored == {"abc1234": "a\nb\n", "1.9.0": "c\n-a\n", "2.0.0": "a\n"}
-    assert {release: release.listed("names.txt") for release in lists} == lists
+    assert {release: release.listed("errors.txt") for release in lists} == lists
 
 
 def test_no_release_has_withdrawn_a_promise_or_an_error_code() -> None:

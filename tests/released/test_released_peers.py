@@ -9,13 +9,12 @@ from typing import Annotated, Any, get_args
 
 import msgspec
 import pytest
-from gd2raft.commands.registry import commands
-from gd2raft.steps.registry import steps
 from releases import RELEASES, Release
 
 from gd2raft.commands.peer_add import FoundPeer, PeerAdd
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.core.transactions.requests import ADDED, digest, encoded
+from gd2raft.daemon.registry import commands, steps
 
 pytestmark = pytest.mark.fast
 

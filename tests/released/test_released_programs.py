@@ -1,18 +1,42 @@
 """Programs that were written for a release go on with every later one."""
 
-import importlib
-import re
+import pkgutil
 import tomllib
 
-import click
 import pytest
 from promises import ROOT, promises, rest
-from releases import RELEASES, Release
+from releases import RELEASES, Release, newest
 
-from gd2cli import main as cli
 from gd2raft import __version__
 
 pytestmark = pytest.mark.fast
+
+NAMED_IN_THE_GUIDE = (
+    "gd2cli.problems.Problem",
+    "gd2cli.words.Word",
+    "gd2raft.commands.lookup.volume",
+    "gd2raft.core.model.Brick",
+    "gd2raft.core.model.Record",
+    "gd2raft.core.model.Secret",
+    "gd2raft.core.model.VOLUMES",
+    "gd2raft.core.model.View",
+    "gd2raft.core.model.Volume",
+    "gd2raft.core.model.read",
+    "gd2raft.core.model.read_all",
+    "gd2raft.core.plan.delete",
+    "gd2raft.core.plan.put",
+    "gd2raft.core.pool.feature_levels.require",
+    "gd2raft.core.pool_file.PoolSection",
+    "gd2raft.core.transactions.requests.ADDED",
+    "gd2raft.extension.controller.KeyedController",
+    "gd2raft.steps.brick_paths.volume_id_of",
+    "gd2raft.steps.durable.write_durably",
+    "gd2raft.steps.notes.read",
+    "gd2raft.steps.notes.remove",
+    "gd2raft.steps.notes.write",
+    "gd2raft.steps.step.StepRefused",
+)
+"""What the text and the examples of the guide of 1.4.0 use beyond their import lines."""
 
 
 @pytest.fixture(scope="module")
@@ -29,29 +53,17 @@ def test_what_a_release_promised_to_programs_is_kept(release: Release, kept: set
     )
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=str)
-def test_what_other_packages_import_is_there(release: Release) -> None:
-    for line in sorted(release.promises()):
-        if line.startswith("from "):
-            _, module, _, name, *_ = line.split()  # The line may end with "as ALIAS".
-            found = importlib.import_module(module)
-            assert hasattr(found, name) or importlib.import_module(f"{module}.{name}"), line
+def test_what_the_released_porting_guide_imports_is_there() -> None:
+    imports = [line for line in newest(RELEASES).promises() if line.startswith("from ")]
+    assert len(imports) > 50
+    for line in imports:
+        _, module, _, name, *_ = line.split()  # The line may end with "as ALIAS".
+        pkgutil.resolve_name(f"{module}.{name}")
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=str)
-def test_an_abbreviated_command_keeps_its_meaning(release: Release) -> None:
-    paths = [
-        line.split()[1:] for line in release.promises() if re.fullmatch(r"gd2 [a-z][a-z -]+", line)
-    ]
-    root = cli.command()
-    for *branch, name in paths:
-        group = root.load(branch[0]) if branch else root
-        earlier = [path[-1] for path in paths if path[:-1] == branch]
-        for prefix in (name[:length] for length in range(1, len(name))):
-            if sum(other.startswith(prefix) for other in earlier) == 1 and prefix != "help":
-                meant = group.resolve_command(click.Context(group), [prefix])[0]
-                aliases = group.aliases()
-                assert aliases.get(meant, meant) == aliases.get(name, name), (branch, prefix)
+@pytest.mark.parametrize("name", NAMED_IN_THE_GUIDE)
+def test_what_the_porting_guide_names_without_importing_is_there(name: str) -> None:
+    pkgutil.resolve_name(name)
 
 
 def test_the_version_is_one_everywhere() -> None:

@@ -3,7 +3,7 @@
 from rest_kit import OTHER, PEER, Rest
 
 from gd2raft.core import model
-from gd2raft.core.findings import ASKED_MAX, BY_NAME
+from gd2raft.core.findings import ASKED_MAX, catalog
 from gd2raft.core.monitoring.conditions import MACHINE, POOL, Condition, Conditions, key_of
 from gd2raft.core.security.rest_options import PLAIN_HTTP
 from gd2raft.rest.backend import BrickFacts, PeerReports
@@ -40,7 +40,7 @@ def test_a_finding_has_a_subject_a_severity_and_a_remedy(rest: Rest):
         "code": "PEER_OFFLINE",
         "severity": "warning",
         "what": f"peer node2 ({OTHER}) is offline",
-        "do": BY_NAME["PEER_OFFLINE"].do.removesuffix(".")
+        "do": catalog()["PEER_OFFLINE"].do.removesuffix(".")
         + " with the command below. If node2 is lost for good, install a new machine with the disks "
         "that still work, and run `gd2 peer replace node2 NEWHOST`. To continue without it, run "
         "`gd2 peer detach node2 force`.",

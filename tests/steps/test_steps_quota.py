@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 from pool_kit import Pool
 
-from gd2raft.commands.step_kinds import LimitRoot, SetLimit
 from gd2raft.features.quota import limit_step as quota_limit
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota import root_step as quota_root
+from gd2raft.features.quota.commands.step_kinds import LimitRoot, SetLimit
 from gd2raft.steps.step import DiskAway, StepFailed
 
 pytestmark = [

@@ -14,7 +14,7 @@ from gd2cli.output.health_text import more
 from gd2cli.output.progress import LINE_EVERY_S
 from gd2cli.output.tables import Paint
 from gd2cli.peer_selection import ZONE, PeerSelection, select_peers
-from gd2cli.problems import NOT_FOUND, Problem, clean
+from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.times import ago, parse_duration
 from gd2cli.words import Grammar, Parsed, Word, WordError, action
@@ -40,25 +40,7 @@ STATES = {
 
 
 def ok_to_stop(session: Session, words: Parsed) -> None:
-    try:
-        _check(session, select_peers(words)[0], words)
-    except (Problem, WordError) as error:
-        # Up to 1.2.0, `zone node2` named two peers. It still does if there is no such zone.
-        is_no_zone = isinstance(error, WordError) or error.exit_code == NOT_FOUND
-        if not (is_no_zone and words.name(0) == ZONE and words.rest and _has_peer(session, ZONE)):
-            raise
-        _check(session, PeerSelection(peers=(*words.names, *words.rest)), words)
-
-
-def _has_peer(session: Session, name: str) -> bool:
-    try:
-        session.get("peers", name)
-    except Problem:
-        return False
-    return True
-
-
-def _check(session: Session, chosen: PeerSelection, words: Parsed) -> None:
+    chosen, _ = select_peers(words)
     for answer in _verdicts(session, chosen, words, time.monotonic() + _wait_s(words)):
         if answer.data["ok"] or not answer.data["waiting-helps"]:
             break

@@ -31,11 +31,9 @@ def clear_locks(session: Session, words: Parsed) -> None:
 
 
 def log(session: Session, words: Parsed) -> None:
-    """Run `VOLUME rotate [BRICK]`, also accepting the older form `rotate VOLUME [BRICK]`."""
-    one, other = words.name(0), words.name(1)
-    if "rotate" not in (one, other):
-        raise WordError(f"unexpected word {other!r}", "VOLUME rotate [BRICK]")
-    name = one if other == "rotate" else other
+    name, action = words.name(0), words.name(1)
+    if action != "rotate":
+        raise WordError(f"unexpected word {action!r}", "VOLUME rotate [BRICK]")
     body = {"brick": words.name(2)} if words.name(2) else {}
     answer = session.write("POST", "volumes", name, "rotate-logs", body=body)
     session.show(answer, lambda bricks: rotated_text(bricks, session.paint))

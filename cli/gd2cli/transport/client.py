@@ -82,9 +82,6 @@ class Previewed(BaseException):
         self.answer = answer
 
 
-Answer = Response  # Extensions of earlier releases import this name.
-
-
 class Client:
     """A REST client. All its requests share one `request_id`, which links the daemons' logs."""
 

@@ -18,9 +18,9 @@ from typing import NamedTuple
 
 import msgspec
 
-from gd2raft.core import model, retired
+from gd2raft.core import model
 from gd2raft.core.events import KINDS, Event, Severity
-from gd2raft.core.findings import Events, Expected, catalog, core_codes
+from gd2raft.core.findings import Expected, catalog
 
 FOUND = "health/found/"
 POOL = "pool"
@@ -205,9 +205,3 @@ def event_of(view: model.View, peer_id: str, transition: tuple[Condition, str], 
         severity=Severity.INFO if planned else KINDS[name].severity,
         data=data,
     )
-
-
-def __getattr__(name: str) -> object:
-    if name == "EVENTS":
-        return {code.name: code.events for code in core_codes() if code.events}
-    return Events if name == "Names" else retired.lookup(__name__, name)

@@ -7,7 +7,7 @@ maintenance does not cause, and every volume that clients may be unable to use.
 from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
 
-from gd2raft.core import model, retired
+from gd2raft.core import model
 from gd2raft.core.findings import Finding, Serving, brick_name, catalog
 from gd2raft.core.monitoring.conditions import is_expected_of
 from gd2raft.core.storage import drains
@@ -82,7 +82,3 @@ def _lacks_copy(view: model.View, finding: Finding, stopped: AbstractSet[str]) -
         and any(brick_name(view, brick) == finding.name for brick in subvol.bricks)
         for subvol in volume.subvols
     )
-
-
-def __getattr__(name: str) -> object:
-    return retired.lookup(__name__, name)

@@ -9,8 +9,6 @@ does.
 from collections.abc import Callable, Iterator, Mapping
 from typing import Literal
 
-from gd2raft.core import retired
-
 TEXT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 _ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
@@ -78,7 +76,3 @@ class Piece:
             self._text = self._render().encode()
         self._key = key
         return self._text
-
-
-def __getattr__(name: str) -> object:
-    return retired.lookup(__name__, name)

@@ -30,8 +30,6 @@ _CHECKS = (pool, machine, disk_places, bricks, crashes, volumes, storage, operat
 NOTICED_S = 10.0
 """Time within which a peer stores HEAL_PENDING after a brick was marked for healing."""
 RETURNED_S = 30.0
-Said = StoredConditions
-"""The released name of this type."""
 
 
 def findings(
@@ -119,6 +117,3 @@ def _dated(finding: Finding, stored: StoredConditions) -> Finding:
         or stored.get((finding.code, finding.peer_id, MACHINE))
     )
     return finding if known is None else finding._replace(since=known.since)
-
-
-Seen = PoolObservation  # Released under this name.

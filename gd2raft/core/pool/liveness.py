@@ -234,6 +234,3 @@ class ReportedPeers:
             self.online = frozenset(everybody)
         elif came or went:  # Most reports are empty, so avoid copying a large set.
             self.online = (self.online | came) - went
-
-
-Told = ReportedPeers  # Released under this name.

@@ -28,7 +28,6 @@ Provisioner = Literal["lvm", "loop"]
 NAME_PATTERN = r"/[a-zA-Z0-9_.:/-]+"
 """The pattern of device names that heketi accepts."""
 BRICK_DIRECTORY = "brick"
-BRICK_FOLDER = BRICK_DIRECTORY  # Released under this name.
 LOOP_EXTENT = 4096
 
 

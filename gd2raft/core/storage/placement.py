@@ -182,22 +182,6 @@ class Offer:
         return attempt
 
 
-def place_one(
-    candidates: Sequence[Candidate],
-    wanted: PlacementRequest,
-    brick_bytes: int,
-    others: Sequence[tuple[str, str]],
-    arbiter: bool,
-    new_id: Callable[[], str],
-) -> Spot:
-    """Place one brick of exactly this size, or raise NoSpace. This is a released name."""
-    offer = Offer(candidates)
-    brick = OneBrick(msgspec.structs.replace(wanted, size=brick_bytes), others, arbiter, new_id())
-    if (spot := offer.find(brick)) is None:
-        raise offer.refusal(brick)
-    return spot
-
-
 def sizes(wanted: PlacementRequest) -> Iterator[tuple[int, int]]:
     """Yield each possible (number of sets, brick size), largest bricks first, or raise Refused.
 
@@ -537,7 +521,3 @@ def usable(device: Device, online: bool) -> str:
     if device.state is not State.ONLINE:
         return f"it is {device.state.value}"
     return "" if online else "its peer is not online"
-
-
-Wanted = PlacementRequest
-"""The name under which extensions may import the class."""

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from gd2raft.core import model, retired
+from gd2raft.core import model
 from gd2raft.core.events import VALUE_CHARS_MAX, Event, Severity
 from gd2raft.core.monitoring.mutes import MUTES
 from gd2raft.core.monitoring.webhooks import WEBHOOKS, without_secrets
@@ -30,8 +30,6 @@ def about(
 
     `audited` lists the fields of the request to include.
     """
-    if isinstance(audited, str):  # Release 0.5.0 took the command's name here.
-        audited = retired.ARGUMENTS.get(audited, "").split()
     found: dict[str, str] = {}
     for change in (*plan.changes, *plan.last):
         if change.key.startswith(model.VOLUMES):
@@ -172,7 +170,3 @@ def _options(old: Mapping[str, str], new: Mapping[str, str]) -> str:
     """
     given = [f"{name}={shown_value(name, v)}" for name, v in new.items() if old.get(name) != v]
     return " ".join([*given, *(f"{name} reset" for name in old if name not in new)])
-
-
-def __getattr__(name: str) -> object:
-    return retired.lookup(__name__, name)

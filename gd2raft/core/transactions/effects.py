@@ -10,7 +10,6 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.guards.effects import BricksGivenUp, Effect
-from gd2raft.core.guards.holdings import BRICKS_SHOWN as BRICKS_SHOWN  # Released here.
 from gd2raft.core.guards.holdings import describe_files, places
 from gd2raft.core.plan import Change, Plan
 from gd2raft.core.security import volume_tls

@@ -49,7 +49,6 @@ from gd2raft.core.transactions.phases import (
     Transaction,
     details_of,
 )
-from gd2raft.core.transactions.phases import Leftover as Leftover  # Extensions import it here.
 from gd2raft.core.volumes.open_files import Consent
 
 
@@ -500,10 +499,6 @@ class TransactionMachine:
             hook=self.plan.hook if error is None else None,
         )
         return Put(model.RESULTS + self.record.id, model.dump(self.remembered))
-
-
-Life = TransactionMachine
-"""The name of this class up to release 0.5.0, which extensions may still import."""
 
 
 def _and(commit: Commit, *, put: tuple[Put, ...] = (), delete: tuple[str, ...] = ()) -> Commit:

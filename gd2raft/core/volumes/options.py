@@ -12,7 +12,6 @@ from typing import Literal
 
 import msgspec
 
-from gd2raft.core import retired
 from gd2raft.core.records import VolumeType
 from gd2raft.core.volumes import client_addresses
 from gd2raft.core.volumes.option_values import (
@@ -234,9 +233,6 @@ def glusterd_defaults(volume_type: VolumeType) -> dict[str, str]:
     return options
 
 
-defaults_on_create = glusterd_defaults
-
-
 def restored_on_reset(volume_type: VolumeType, ever_started: bool) -> dict[str, str]:
     """Return the initial options that a reset restores, as observed with glusterd.
 
@@ -380,7 +376,3 @@ def _listed(names: list[str]) -> str:
 
 def _shown(name: str) -> str:
     return repr(name if len(name) <= NAME_CHARS_MAX else name[:NAME_CHARS_MAX] + "...")
-
-
-def __getattr__(name: str) -> object:
-    return retired.lookup(__name__, name)

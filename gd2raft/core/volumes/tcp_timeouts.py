@@ -8,7 +8,7 @@ dead machine from a break in the network, so no volume has them by default.
 import contextlib
 from collections.abc import Collection, Mapping
 
-from gd2raft.core import model, retired
+from gd2raft.core import model
 from gd2raft.core.volumes.availability import COUNT, TYPE
 from gd2raft.core.volumes.option_values import ValueRefused, seconds
 
@@ -112,7 +112,3 @@ def awaiting_remount(changed: Collection[str]) -> str:
     """Return a warning if a change of these options does not reach running mounts, or ""."""
     warning = "existing mounts keep their old timeouts until you mount them again"
     return warning if CLIENT_TIMEOUT in changed else ""
-
-
-def __getattr__(name: str) -> object:
-    return retired.lookup(__name__, name)
