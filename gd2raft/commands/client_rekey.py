@@ -8,7 +8,6 @@ from typing import Literal
 
 from msgspec.structs import replace
 
-from gd2raft.commands.volume_rekey import check_all_follow
 from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import volume_authority
@@ -27,7 +26,6 @@ class ClientRekey(Request, frozen=True, kw_only=True):
 
 
 def plan_rekey(view: View, request: ClientRekey, ids: Ids) -> Plan:
-    check_all_follow(view)
     if (authority := volume_authority.find(view)) is None:
         raise Refused(
             "the pool has not issued any certificates for volumes",

@@ -8,10 +8,10 @@ command's stored result names the peers that must run them.
 
 import msgspec
 
-from gd2raft.commands.step_kinds import RUN_HOOKS, RunHooks
+from gd2raft.commands.step_kinds import RUN_HOOKS, START_BRICKS, RunHooks
 from gd2raft.core import hooks, model
 from gd2raft.core.hooks import Hook
-from gd2raft.core.plan import Plan, View
+from gd2raft.core.plan import Barrier, Plan, View
 
 
 def around(operation: str, volume: model.Volume) -> Hook:
@@ -60,6 +60,14 @@ def hooked(view: View, plan: Plan) -> Plan:
     after = tuple(p.id for p in peers if hook.name("post") in p.hooks)
     return msgspec.structs.replace(
         plan,
-        before=(*plan.before, before) if before else plan.before,
+        before=_with_scripts(plan.before, before) if before else plan.before,
         hook=msgspec.structs.replace(hook, peers=after) if after else None,
     )
+
+
+def _with_scripts(barriers: tuple[Barrier, ...], scripts: Barrier) -> tuple[Barrier, ...]:
+    """Put the scripts last, but before the start of bricks, which they may prepare or forbid."""
+    for position, barrier in enumerate(barriers):
+        if any(step.kind == START_BRICKS.name for step in barrier):
+            return (*barriers[:position], scripts, *barriers[position:])
+    return (*barriers, scripts)

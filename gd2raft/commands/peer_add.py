@@ -75,7 +75,7 @@ def plan_add(view: View, request: PeerAdd, ids: Ids) -> Plan:
     assert found is not None, "the initiator must probe the address before requesting a plan"
     request.check_body()
     known = view.peer(found.id)
-    if known is not None and is_new(view, known, found):
+    if known is not None and is_new(known, found):
         return _plan_names(view, named_too(view, known, found))
     if known is not None and request.list_address:
         return _plan_names(view, listed_too(known, found))
@@ -140,7 +140,6 @@ def check_found(
     assert cluster is not None, "the pool has no cluster record"
     op_versions.check_may_join(view, found.hostname, found.op_version_min, found.op_version_max)
     old_daemons.check_feature_level(cluster, found.hostname, found.steps)
-    old_daemons.check_knows_clones(view, found.hostname, found.steps)
     if found.refusal:
         raise Conflict(
             f"peer {found.hostname} refused to join: {found.refusal}",

@@ -80,7 +80,7 @@ def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:
     rivals = [p for p in peers if wanted.intersection(map(canonical_address, present_addresses(p)))]
     for newcomer, found in zip(request.peers, request.found, strict=True):
         if found.id in members:
-            if is_new(view, known := named.get(found.id, members[found.id]), found):
+            if is_new(known := named.get(found.id, members[found.id]), found):
                 named[found.id] = named_too(view, known, found)
             continue
         try:

@@ -217,7 +217,7 @@ def thin_arbiter(view: View, shape: layout.Layout) -> model.ThinArbiter | None:
     return model.ThinArbiter(
         host=shape.thin_arbiter.peer
         if peer is None
-        else chosen_host(view, peer, shape.thin_arbiter.peer) or peer.hostname,
+        else chosen_host(peer, shape.thin_arbiter.peer) or peer.hostname,
         path=path,
         peer_id="" if peer is None else peer.id,
     )

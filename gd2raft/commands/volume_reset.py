@@ -35,7 +35,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
         chosen = [key for key in volume.options if resettable(view, key, request.force)]
         kept = {*volume_tls.fixed_options(volume), *stored_format.kept_by_reset(volume.options)}
         chosen = [key for key in chosen if key not in kept]
-    updated = volume_tls.with_options(view, volume, without(volume, set(chosen)))
+    updated = volume_tls.with_options(volume, without(volume, set(chosen)))
     option_checks.check_usable(view, volume.options, updated.options)
     if updated.options.get(options.ADDRESS_FAMILY) != volume.options.get(options.ADDRESS_FAMILY):
         option_checks.check_family(updated.options, filter(None, map(view.peer, volume.peer_ids())))

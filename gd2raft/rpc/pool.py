@@ -9,7 +9,6 @@ shared, and the caller closes it. This module does not interpret methods.
 """
 
 import asyncio
-import functools
 import math
 import random
 from collections import OrderedDict
@@ -22,7 +21,7 @@ from gd2raft.rpc import opening, sockets
 from gd2raft.rpc.connection import Connection, OnClose
 from gd2raft.rpc.dispatch import Endpoint, Explain, Handlers, Standing
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RpcClosed, RpcError, RpcTimeout
-from gd2raft.rpc.hello import H_TLS, H_WRONG_PEER, HelloPolicy, JoinDial
+from gd2raft.rpc.hello import H_WRONG_PEER, HelloPolicy, JoinDial
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.link import DialerTls
 from gd2raft.rpc.service import Method
@@ -56,9 +55,8 @@ class _Failure:
 class ConnectionPool:
     """Dials with `policy`, and serves `handlers` on its connections, which are symmetric.
 
-    With `tls`, the handshake runs inside TLS. If the other end does not support TLS and
-    `clear_text` allows such daemons, the pool dials again without it. `others` returns the
-    alternative addresses of the peer at a given address.
+    With `tls`, the handshake runs inside TLS. `others` returns the alternative
+    addresses of the peer at a given address.
     """
 
     def __init__(
@@ -73,7 +71,6 @@ class ConnectionPool:
         explain: Explain | None = None,
         standing: Standing | None = None,
         tls: Callable[[], DialerTls] | None = None,
-        clear_text: Callable[[], bool] = lambda: False,
         on_refused: Callable[[HelloRefused], None] = lambda error: None,
         others: Callable[[str], Sequence[str]] = lambda address: (),
         resolve: sockets.Resolve = sockets.resolve_uncached,
@@ -85,7 +82,6 @@ class ConnectionPool:
         self._limits = pool_limits or PoolLimits()
         self._local_address = local_address
         self._tls = tls
-        self._clear_text = clear_text
         self._jitter = random.Random()
         self._open: OrderedDict[str, Connection] = OrderedDict()  # Least recently used first.
         self._used_at: dict[str, float] = {}
@@ -186,8 +182,7 @@ class ConnectionPool:
         tls = None if ours is None else ours.pool if join is None else ours.join
 
         async def one(way: str) -> Connection:
-            dial = functools.partial(
-                opening.dial,
+            return await opening.dial(
                 way,
                 self._policy,
                 self._endpoint,
@@ -197,13 +192,8 @@ class ConnectionPool:
                 timeout_s=timeout_s,
                 on_close=on_close,
                 resolve=self.resolve,
+                tls=tls,
             )
-            try:
-                return await dial(tls=tls)
-            except HelloRefused as error:
-                if tls is None or error.code != H_TLS or not self._clear_text():
-                    raise
-                return await dial(tls=None)
 
         try:
             return await self._ways.dial(address, one)

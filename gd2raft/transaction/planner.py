@@ -120,7 +120,7 @@ class Planner:
             digest=call.digest,
             about=command_events.about(view.glance, plan, command.audited, request),
         )
-        check_size(record, view)
+        check_size(record)
         replay = Replay(
             request=call.request, resolved=call.resolved, ids=tuple(drawn), consent=call.consent
         )

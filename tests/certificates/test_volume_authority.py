@@ -90,7 +90,7 @@ def test_a_restore_rejects_the_exported_peers_and_optionally_their_clients(tmp_p
         KeyValueState(),
     )
     for key, record in (
-        (model.CLUSTER, model.Cluster(id="pool", feature_level=3)),
+        (model.CLUSTER, model.Cluster(id="pool")),
         (KEY, authority),
         (CLIENTS + "1", Client(name="app", issuer=issuer, authority="ab")),
     ):

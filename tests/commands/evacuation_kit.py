@@ -16,8 +16,8 @@ from gd2raft.core.guards import harms
 from gd2raft.core.guards.harms import Concern
 from gd2raft.core.kv import Commit, Expect
 from gd2raft.core.plan import Moved, Plan, delete, make_commit
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices
+from gd2raft.core.volumes import new_copies
 from gd2raft.core.volumes.brick_survey import BrickReport, revision_of, started_volumes
 from gd2raft.core.volumes.free_space import Usage
 from gd2raft.core.volumes.heal_sources import Marks
@@ -43,7 +43,6 @@ class Fleet:
 
     def __init__(self, peers: int, zones: Sequence[str] = ()) -> None:
         self.pool = Pool(peers)
-        self.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
         self.peer_id = peer_id(1)
         self.stopped: set[str] = set()
         self.stale: set[str] = set()
@@ -112,8 +111,19 @@ class Fleet:
         return found.note
 
     def fill(self) -> None:
-        """Let self-heal finish on all new bricks."""
+        """Let self-heal finish on all new bricks, and let them pass their comparisons."""
         self.stale.clear()
+        view = self.view()
+        for volume in view.volumes():
+            unfilled = new_copies.unfilled(view, volume.name)
+            passed = tuple(
+                msgspec.structs.replace(new_copies.comparison_of(view, volume.name, b), walked=True)
+                for b in volume.bricks()
+                if b.index in unfilled
+            )
+            if passed:
+                key = new_copies.COMPARISONS + volume.name
+                self.pool.store(key, new_copies.Comparisons(bricks=passed))
 
     def kept(self) -> list[str]:
         return [space.brick for space in spaces(self.pool) if space.is_kept]
@@ -136,8 +146,8 @@ class Fleet:
     async def examine(self, plan: Plan, request: Any, consent: Consent) -> list[Concern]:
         """Return what the daemon's own rules find."""
         context: Any = self
-        new_copies = NewCopies(Mock(), Mock(context=self), Mock())
-        guards = Guards(built_in.rules(new_copies, context, registry().rules))
+        copies = NewCopies(Mock(), Mock(context=self), Mock())
+        guards = Guards(built_in.rules(copies, context, registry().rules))
         caller = Caller(
             request=request, consent=consent, began=loop_time(), timeout_s=self.timeout_s
         )

@@ -7,6 +7,7 @@ from pool_kit import Pool, peer_id
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
+from gd2raft.daemon.registry import registry
 
 
 def found(number: int = 9, **more: Any) -> dict[str, Any]:
@@ -19,7 +20,7 @@ def found(number: int = 9, **more: Any) -> dict[str, Any]:
         "client_address": f"10.0.0.{number}:24007",
         "op_version_min": model.OP_VERSION_MIN,
         "op_version_max": model.OP_VERSION,
-        "steps": ["brick.prepare"],
+        "steps": registry().abilities,
         **more,
     }
 

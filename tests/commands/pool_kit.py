@@ -14,6 +14,7 @@ from gd2raft.commands import step_kinds
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Result, Versioned
 from gd2raft.core.plan import Ids, Plan, Step, View, make_commit, put
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import (
     Phase,
@@ -68,7 +69,7 @@ class Pool:
         self.online = {peer_id(n) for n in range(1, peers + 1)}
         self.initiator = peer_id(1)
         self.now = 1000.0
-        self.store(model.CLUSTER, model.Cluster(id="pool"))
+        self.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
         for number in range(1, peers + 1):
             self.store(model.peer_key(peer_id(number)), peer_record(number))
 

@@ -7,7 +7,6 @@ from pool_kit import Pool
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.records import Snapshot
 
@@ -15,7 +14,6 @@ from gd2raft.features.snapshot.records import Snapshot
 def started(bricks: int = 3, **shape: Any) -> Pool:
     """Return a pool of seven peers with the started volume v, which has a brick on the first ones."""
     pool = Pool(7)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     pool.volume("v", *(f"node{n}:/b" for n in range(1, bricks + 1)), force=True, **shape)
     do(pool, "volume-start", volume="v")
     return pool

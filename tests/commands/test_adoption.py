@@ -10,7 +10,6 @@ from pool_kit import Pool, World, peer_id
 from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import Barrier
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices, moved_devices
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.volumes import generations, suspect_copies
@@ -25,7 +24,6 @@ ADOPT_BRICK, ADOPT_DEVICE = "volume-adopt-brick", "device-adopt"
 def started(**create: Any) -> Pool:
     """Return four peers with a device each, and the started volume v."""
     pool = equipped(4)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     assert pool.do("volume-create", None, **create).outcome == "done"
     assert pool.do("volume-start", None, volume="v").outcome == "done"
     return pool

@@ -5,16 +5,13 @@ from typing import Any
 import pytest
 from pool_kit import Pool, host, peer_id
 
-from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
-from gd2raft.core.pool.feature_levels import FEATURES
 
 pytestmark = pytest.mark.fast
 
 
-def replicated(level: int = FEATURES["brick-aliases"]) -> Pool:
+def replicated() -> Pool:
     pool = Pool(4)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
     pool.volume("v", *(f"{host(n)}:/b/old" for n in (1, 2, 3)), replica=3, force=True)
     assert pool.do("volume-start", volume="v").outcome == "done"
     return pool
@@ -46,8 +43,7 @@ def test_an_alias_ends_on_another_host_and_without_mounts() -> None:
         assert not replaced(pool, "/b/second", "/b/third", **more)
 
 
-def test_there_is_no_alias_while_an_older_daemon_or_glusterd_may_serve_the_brick() -> None:
-    assert not replaced(replicated(FEATURES["brick-aliases"] - 1), "/b/old", "/b/new")
+def test_there_is_no_alias_while_glusterd_may_serve_the_brick() -> None:
     pool = replicated()
     pool.store(takeover.KEY, takeover.Takeover())
     assert not replaced(pool, "/b/old", "/b/new")

@@ -6,7 +6,6 @@ from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 
 from gd2raft.commands.step_kinds import BRICK_EMPTIED
-from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.volumes import careful_migration, jobs
 
@@ -17,18 +16,7 @@ CAREFUL = "user.careful-migration"
 
 @pytest.fixture
 def pool() -> Pool:
-    made = Pool(4)
-    made.store(model.CLUSTER, model.Cluster(id="pool", feature_level=9))
-    return made
-
-
-def test_a_pool_with_older_peers_neither_prepares_nor_uses_our_mover(pool: Pool) -> None:
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=8))
-    started(pool, *bricks(1, 2, 3, 4), replica=2)
-    with pytest.raises(Refused, match="on every peer"):
-        pool.plan("volume-set", volume="v", options={CAREFUL: "on"})
-    pool.do("rebalance-start", volume="v")
-    assert not job(pool).preparing
+    return Pool(4)
 
 
 def test_clients_cache_no_lookups_only_while_a_job_is_being_prepared(pool: Pool) -> None:
@@ -85,29 +73,26 @@ def test_no_file_moves_while_a_volume_compresses_its_traffic(pool: Pool) -> None
 
 
 @pytest.mark.parametrize(
-    ("level", "options", "takes_over", "says"),
+    ("options", "takes_over", "says"),
     [
-        (10, {}, True, "the careful mover was used"),
-        (9, {}, False, "every peer has gd2raft 1.3"),
-        (10, {CAREFUL: "off"}, False, f"gd2 volume set v {CAREFUL} on"),
-        (10, {"features.worm": "on"}, False, "with features.worm on"),
+        ({}, True, "the careful mover was used"),
+        ({CAREFUL: "off"}, False, f"gd2 volume set v {CAREFUL} on"),
+        ({"features.worm": "on"}, False, "with features.worm on"),
     ],
 )
-def test_endangered_files_go_to_our_mover_or_stay(pool, level, options, takes_over, says) -> None:
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
+def test_endangered_files_go_to_our_mover_or_stay(pool, options, takes_over, says) -> None:
     started(pool, *bricks(1, 2, 3, 4), replica=2)
     volume = replace(now(pool), options=options)
     pool.do("rebalance-start", volume="v")
-    decision, note = careful_migration.for_endangered_files(pool.view(), volume, job(pool), 3)
+    decision, note = careful_migration.for_endangered_files(volume, job(pool), 3)
     assert decision is takes_over and says in note and "3 files" in note
 
 
 def test_endangered_files_are_not_handed_back_to_our_mover(pool: Pool) -> None:
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
     started(pool, *bricks(1, 2, 3, 4), replica=2)
     pool.do("rebalance-start", volume="v")
     handed_over = replace(job(pool), handed_over=True)
-    assert not careful_migration.for_endangered_files(pool.view(), now(pool), handed_over, 1)[0]
+    assert not careful_migration.for_endangered_files(now(pool), handed_over, 1)[0]
 
 
 @pytest.mark.parametrize(
@@ -122,7 +107,6 @@ def test_endangered_files_are_not_handed_back_to_our_mover(pool: Pool) -> None:
     ],
 )
 def test_our_mover_goes_first_only_where_it_may(pool: Pool, options, careful, hands_over) -> None:
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
     started(pool, *bricks(1, 2, 3, 4), replica=2)
     pool.do("volume-set", volume="v", options={"user.note": "x", **options})
     pool.do("remove-brick-start", volume="v", bricks=bricks(3, 4))
@@ -130,16 +114,7 @@ def test_our_mover_goes_first_only_where_it_may(pool: Pool, options, careful, ha
     assert not careful_migration.too_late(pool.view(), "v")
 
 
-def test_a_job_of_a_half_upgraded_pool_keeps_glusterfs_after_the_upgrade(pool: Pool) -> None:
-    started(pool, *bricks(1, 2, 3, 4), replica=2)
-    pool.do("remove-brick-start", volume="v", bricks=bricks(3, 4))
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
-    assert not job(pool).careful and not job(pool).hands_over
-    assert not careful_migration.too_late(pool.view(), "v")
-
-
 def test_a_volume_without_redundancy_keeps_glusterfs(pool: Pool) -> None:
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
     started(pool, *bricks(1, 2))
     pool.do("rebalance-start", volume="v")
     assert not job(pool).careful
@@ -147,7 +122,6 @@ def test_a_volume_without_redundancy_keeps_glusterfs(pool: Pool) -> None:
 
 @pytest.mark.parametrize("option", [{CAREFUL: "off"}, {"cluster.rebal-throttle": "lazy"}])
 def test_choosing_glusterfs_during_a_default_job_says_that_it_is_too_late(pool, option) -> None:
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
     started(pool, *bricks(1, 2, 3, 4), replica=2)
     pool.do("rebalance-start", volume="v")
     pool.do("volume-set", volume="v", options=option)
@@ -167,7 +141,6 @@ def test_choosing_glusterfs_during_a_default_job_says_that_it_is_too_late(pool, 
 def test_a_rebalance_is_handed_over_only_if_our_worker_has_failed(
     pool: Pool, result, unprepared, is_handed_over
 ) -> None:
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
     started(pool, *bricks(1, 2, 3, 4), replica=2)
     pool.do("rebalance-start", volume="v")
     rebalance = replace(job(pool), unprepared=unprepared)
@@ -192,9 +165,7 @@ def test_only_the_inspection_decides_the_commit_of_a_shrink_that_was_handed_over
 def test_our_mover_can_be_chosen_before_a_volume_has_a_second_set(pool: Pool) -> None:
     started(pool, *bricks(1, 2), replica=2)
     pool.do("volume-set", volume="v", options={CAREFUL: "on"})
-    assert (
-        careful_migration.chosen_movers(pool.view(), now(pool)) is careful_migration.Movers.CAREFUL
-    )
+    assert careful_migration.chosen_movers(now(pool)) is careful_migration.Movers.CAREFUL
 
 
 @pytest.mark.parametrize(

@@ -5,23 +5,16 @@ from typing import Any
 import msgspec
 import pytest
 from devices_kit import GIB, device, equipped, free, refused, sized, spaces
-from peers_kit import found
-from pool_kit import Pool, World, broken, drive, host, peer_id, peer_record
+from pool_kit import Pool, World, broken, drive, host, peer_id
 
 from gd2raft.core import model
 from gd2raft.core.plan import Plan, Refused
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import State
 from gd2raft.core.transactions.transaction import Propose, TransactionMachine
 from gd2raft.rest.heketi import schemas as heketi
 
 pytestmark = pytest.mark.fast
-
-
-def at_level(pool: Pool, level: int = FEATURE_LEVEL) -> Pool:
-    pool.store(model.CLUSTER, msgspec.structs.replace(pool.view().cluster(), feature_level=level))
-    return pool
 
 
 def given(*, started: bool = True, peers: int = 3, **more: Any) -> tuple[Pool, model.Volume]:
@@ -47,20 +40,11 @@ def kinds_of(plan: Plan) -> list[list[str]]:
 
 
 def test_all_bricks_are_paused_before_the_first_is_copied() -> None:
-    pool = at_level(given()[0])
+    pool = given()[0]
     plan: Plan = pool.plan("volume-clone", volume="v", name="c")
     kinds = ("diskcopy.prepare", "diskcopy.pause", "diskcopy.take", "diskcopy.mount")
     assert kinds_of(plan) == [[kind] * 3 for kind in (*kinds, "brick.prepare")]
     assert plan.locks == ("volume/c", "volume/v") and plan.after == ()
-
-
-def test_a_pool_that_is_being_upgraded_clones_with_the_steps_that_all_peers_have() -> None:
-    pool, _ = given()
-    pool.volume("plain", "node1:/b", force=True)
-    at_level(pool, 4)
-    kinds = ("storage.freeze", "storage.copy", "storage.thaw", "brick.prepare")
-    assert kinds_of(pool.plan("volume-clone", volume="v", name="c")) == [[k] * 3 for k in kinds]
-    assert refused(pool, "volume-clone", volume="plain", name="c").code == "old-peer"
 
 
 def test_a_clone_has_its_sources_layout_and_devices_but_its_own_space() -> None:
@@ -110,7 +94,7 @@ def test_the_heal_marks_between_bricks_stay_valid_in_a_clone_of_a_clone() -> Non
 
 
 def test_a_failed_clone_leaves_nothing_and_resumes_the_paused_bricks() -> None:
-    pool = at_level(given()[0])
+    pool = given()[0]
     world = World(
         pool.state,
         lambda step, undo: broken(step) if step.kind == "diskcopy.take" and not undo else None,
@@ -136,7 +120,7 @@ def test_invalid_names_are_refused(fields: dict[str, str], code: str, expected: 
 
 
 def test_the_clone_of_a_brick_without_a_device_is_a_disk_copy_deleted_with_its_volume() -> None:
-    pool = at_level(Pool(1))
+    pool = Pool(1)
     pool.volume("v", "node1:/b/one", force=True)
     assert pool.do("volume-clone", None, volume="v", name="c").outcome == "done"
     clone = volume_of(pool, "c")
@@ -148,23 +132,6 @@ def test_the_clone_of_a_brick_without_a_device_is_a_disk_copy_deleted_with_its_v
     assert [each.leaving for each in disk_copies.of_peer(pool.view(), peer_id(1))] == [True]
 
 
-def test_a_peer_that_would_give_clients_wrong_brick_names_must_be_upgraded_first() -> None:
-    """This applies even though the peer has no brick of the volume."""
-    pool, source = given(peers=4)
-    (number,) = (n for n in (1, 2, 3, 4) if peer_id(n) not in source.peer_ids())
-    pool.store(
-        model.peer_key(peer_id(number)),
-        peer_record(number, steps=("storage.make", "brick.prepare")),
-    )
-    why = refused(pool, "volume-clone", volume="v", name="c")
-    assert (
-        why.code == "old-peer"
-        and f"peer node{number} runs a daemon that does not support clones" in why.message
-    )
-    pool.store(model.peer_key(peer_id(number)), peer_record(number, steps=("storage.copy",)))
-    assert pool.do("volume-clone", None, volume="v", name="c").outcome == "done"
-
-
 def begun(pool: Pool, life: TransactionMachine) -> bool:
     """Return whether the earlier plan can still begin."""
     first = life.start()
@@ -172,30 +139,8 @@ def begun(pool: Pool, life: TransactionMachine) -> bool:
     return pool.commit(first.commit).outcome == "done"
 
 
-def test_a_clone_and_the_join_of_a_peer_without_clone_support_exclude_each_other() -> None:
-    joining = {"addresses": ["node9"], "found": found(9, steps=("storage.make", "brick.prepare"))}
-    cloning = {"volume": "v", "name": "c"}
-    pool, _ = given()
-    clone, join = pool.life("volume-clone", "c", **cloning), pool.life("peer-add", "j", **joining)
-    assert begun(pool, clone) and not begun(pool, join)
-    why = refused(pool, "peer-add", **joining)
-    assert (
-        why.code == "old-peer"
-        and "does not support clones, and a volume of this pool is being cloned" in why.message
-    )
-
-    pool, _ = given()
-    clone, join = pool.life("volume-clone", "c", **cloning), pool.life("peer-add", "j", **joining)
-    assert begun(pool, join) and not begun(pool, clone)
-    why = refused(pool, "volume-clone", **cloning)
-    assert (
-        why.code == "old-peer"
-        and "a peer whose daemon does not support clones is joining" in why.message
-    )
-
-
 def test_the_clone_of_a_thin_volume_keeps_its_sources_thin_pool_allocated() -> None:
-    pool = at_level(equipped(1, provisioner="lvm", extent=4 << 20))
+    pool = equipped(1, provisioner="lvm", extent=4 << 20)
     assert pool.do("volume-create", None, **sized()).outcome == "done"
     for one, other in (("v", "c"), ("c", "d")):
         assert pool.do("volume-clone", None, volume=one, name=other).outcome == "done"

@@ -238,15 +238,10 @@ def test_a_peer_that_is_not_in_the_pool_is_named() -> None:
     )
 
 
-@pytest.mark.parametrize(("level", "expected"), [(1, ""), (2, "10.0.0.2")])
-def test_clients_get_the_host_as_it_was_typed_once_all_daemons_support_that(
-    level: int, expected: str
-) -> None:
-    """Until then, different peers would serve different volfiles."""
+def test_clients_get_the_host_as_it_was_typed() -> None:
     pool = Pool()
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
     volume = pool.volume("v", "10.0.0.2:/b1")
-    assert [brick.host for brick in volume.bricks()] == [expected]
+    assert [brick.host for brick in volume.bricks()] == ["10.0.0.2"]
 
 
 def test_a_host_that_two_peers_share_is_not_guessed() -> None:

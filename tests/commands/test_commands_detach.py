@@ -91,11 +91,12 @@ def test_a_create_is_replanned_if_a_peer_left_during_planning() -> None:
     assert pool.commit(begin.commit).outcome == "conflict"  # type: ignore[union-attr]
 
 
-def test_the_devices_and_findings_of_a_replaced_peer_are_removed_with_it() -> None:
+def test_the_successor_of_a_replaced_peer_gets_its_devices_but_not_its_findings() -> None:
     pool, lost = Pool(), peer_id(3)
     device = devices.Device(id="d", peer_id=lost, path="/disk", provisioner="loop")
     pool.store(devices.device_key(device.id), device)
     pool.store(conditions.key_of(lost), conditions.Conditions())
     pool.online.discard(lost)
     assert pool.do("peer-replace", None, peer="node3", **add(pool)).outcome == "done"
-    assert not devices.all_devices(pool.view()) and not pool.get(conditions.key_of(lost))
+    assert [each.peer_id for each in devices.all_devices(pool.view())] == [peer_id(9)]
+    assert not pool.get(conditions.key_of(lost))

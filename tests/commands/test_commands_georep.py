@@ -10,7 +10,6 @@ from pool_kit import Pool
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.features.georep import ended_sessions, records
 from gd2raft.features.georep.programs.changelog_files import day_of
 
@@ -23,7 +22,6 @@ ONLY: dict[str, Any] = {"volume": "v1", "secondary": "-"}
 @pytest.fixture
 def pool() -> Pool:
     made = Pool()
-    made.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     made.do("volume-create", name="v1", bricks=["node1:/b", "node2:/b"], replica=2, force=True)
     made.do("volume-start", volume="v1")
     return made

@@ -83,6 +83,7 @@ def test_scripts_run_after_the_checks_and_right_before_the_change() -> None:
     assert [{step.kind for step in barrier} for barrier in plan.before] == [
         {"brick.check"},
         {"hooks.run"},
+        {"bricks.start"},
     ]
 
 

@@ -59,6 +59,8 @@ def test_a_volume_that_is_not_started_starts(state: VolumeState) -> None:
     looks = [("brick.check", peer_id(n), False) for n in (1, 2, 1)]
     assert steps(plan) == [
         *looks,
+        ("bricks.start", peer_id(1), False),
+        ("bricks.start", peer_id(2), False),
         ("volume.follow", peer_id(1), False),
         ("volume.follow", peer_id(2), False),
     ]

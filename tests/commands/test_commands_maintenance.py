@@ -5,11 +5,9 @@ import pytest
 from moves_kit import bricks, ended, job, started
 from pool_kit import Pool, peer_id
 
-from gd2raft.core import model
 from gd2raft.core.events import Event, text_of
 from gd2raft.core.monitoring import two_servers
 from gd2raft.core.plan import Ids, Refused
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.pool.links import Link, Pair, State
 from gd2raft.core.pool.links import Survey as LinkSurvey
 from gd2raft.core.transactions.command_events import about
@@ -21,12 +19,6 @@ from gd2raft.features.maintenance import commands, obstacles
 from gd2raft.features.maintenance.verdict import Stop, Verdict, judge
 
 pytestmark = pytest.mark.fast
-
-
-def pool_of(peers: int) -> Pool:
-    pool = Pool(peers)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
-    return pool
 
 
 def complete(pool: Pool) -> Survey:
@@ -41,7 +33,7 @@ def verdict(pool: Pool, *numbers: int, accept: tuple[str, ...] = ()) -> Verdict:
 
 
 def test_a_running_job_keeps_the_peers_of_its_volume_until_it_has_ended() -> None:
-    pool = pool_of(5)
+    pool = Pool(5)
     started(pool, *bricks(1, 2, 3, 4), replica=2)
     assert pool.do("rebalance-start", volume="v").outcome == "done"
     found = verdict(pool, 2, accept=("v",))
@@ -54,7 +46,7 @@ def test_a_running_job_keeps_the_peers_of_its_volume_until_it_has_ended() -> Non
 
 
 def test_a_replica_set_keeps_either_both_bricks_or_its_thin_arbiter() -> None:
-    pool = pool_of(4)
+    pool = Pool(4)
     started(pool, *bricks(1, 2, 3), replica=2, thin_arbiter=1)
     assert verdict(pool, 2).ok and verdict(pool, 3).ok
     (together,) = verdict(pool, 2, 3).obstacles
@@ -71,7 +63,7 @@ def test_a_replica_set_keeps_either_both_bricks_or_its_thin_arbiter() -> None:
 def test_a_refusal_advises_to_accept_every_volume_without_redundancy(
     accept: list[str], advised: str
 ) -> None:
-    pool = pool_of(2)
+    pool = Pool(2)
     started(pool, *bricks(1))
     pool.volume("q", *bricks(1, name="q"), force=True)
     pool.do("volume-start", volume="q")
@@ -84,7 +76,7 @@ def test_a_refusal_advises_to_accept_every_volume_without_redundancy(
 
 
 def test_the_notice_for_two_servers_counts_the_bricks_that_maintenance_has_stopped() -> None:
-    pool = pool_of(2)
+    pool = Pool(2)
     started(pool, *bricks(1, 2), replica=2)
     (notice,) = two_servers.notice(pool.view(), [peer_id(2)])
     assert "Without node2, all volumes stay available." in notice.what
@@ -101,7 +93,7 @@ def test_the_notice_for_two_servers_counts_the_bricks_that_maintenance_has_stopp
 def test_a_new_brick_waits_briefly_for_connections_and_longer_for_client_machines(
     online_s: float, mounts: int, hosts: int, waits: bool
 ) -> None:
-    volume = started(pool_of(2), *bricks(1, 2), replica=2)
+    volume = started(Pool(2), *bricks(1, 2), replica=2)
     old, new = volume.bricks()
     reports = {
         old.id: BrickReport(online=True, online_s=900, mounts=3, hosts=2, marks=Marks()),
@@ -115,7 +107,7 @@ def test_a_new_brick_waits_briefly_for_connections_and_longer_for_client_machine
 
 
 def test_an_obstacle_names_the_peer_that_must_return_first() -> None:
-    pool = pool_of(3)
+    pool = Pool(3)
     started(pool, *bricks(1, 2, 3), replica=3)
     (volume,) = pool.view().volumes()
     first, _, third = volume.bricks()
@@ -125,7 +117,7 @@ def test_an_obstacle_names_the_peer_that_must_return_first() -> None:
 
 
 def test_the_event_of_an_exit_after_a_plain_reboot_names_the_peer() -> None:
-    view = pool_of(2).view()
+    view = Pool(2).view()
     request = commands.PeerMaintenanceExit(peer="node2")
     data = about(view, commands.plan_exit(view, request, Ids(lambda: "", 0.0)))
     event = Event(name="PEER_MAINTENANCE_EXIT", at=0.0, data=data)
@@ -141,7 +133,7 @@ def test_the_event_of_an_exit_after_a_plain_reboot_names_the_peer() -> None:
     ids=["a broken pair", "a voter that is behind"],
 )
 def test_a_voter_must_stay_while_the_other_two_cannot_work_together(links: LinkSurvey) -> None:
-    pool = pool_of(3)
+    pool = Pool(3)
     survey = Survey(voters=tuple(sorted(pool.online)))
     first = judge(pool.view(), survey, Stop({peer_id(1)}, pool.online, links=links.faults()))
     assert [obstacle.reason for obstacle in first.obstacles] == ["voters"]

@@ -55,7 +55,7 @@ def test_raising_the_op_version_and_the_join_of_an_older_peer_exclude_each_other
         for name, fields in (("peer-add", joining), ("cluster-set", rising))
     ]
     assert set.intersection(*locks) == {"op-version"}
-    newer = {"addresses": ["node9"], "found": found(9, op_version_max=NEWER, steps=())}
+    newer = {"addresses": ["node9"], "found": found(9, op_version_max=NEWER)}
     assert pool.plan("peer-add", **newer).locks == (f"peer/{peer_id(9)}",), (
         "one that follows keeps nothing from rising"
     )
@@ -75,13 +75,14 @@ def test_the_op_version_rises_when_every_peer_supports_it(name: str) -> None:
 
 
 def test_a_daemon_below_the_feature_level_cannot_join_and_keeps_the_level_from_rising() -> None:
-    newest = list(feature_levels.marks("0.2.0"))
+    level = feature_levels.FEATURE_LEVEL
+    newest = (f"feature-level={level + 1}",)
     pool = Pool(0)
-    pool.store(model.peer_key(peer_id(1)), peer_record(1, steps=tuple(newest)))
+    pool.store(model.peer_key(peer_id(1)), peer_record(1, steps=newest))
     joining = {"addresses": ["node9"], "found": found(9)}
     assert "op-version" in pool.plan("peer-add", **joining).locks
-    pool.store(model.CLUSTER, model.Cluster(id="c", feature_level=2))
-    with pytest.raises(Refused, match=r"runs gd2raft 0\.1\.0.*level 1, but the pool is at level 2"):
+    pool.store(model.CLUSTER, model.Cluster(id="c", feature_level=level + 1))
+    with pytest.raises(Refused, match=f"level {level}, but the pool is at level {level + 1}"):
         pool.plan("peer-add", **joining)
     newer = {"addresses": ["node9"], "found": found(9, steps=newest)}
     assert "op-version" not in pool.plan("peer-add", **newer).locks

@@ -28,7 +28,7 @@ def test_a_probed_peer_is_recorded_as_it_described_itself() -> None:
         "z1",
         {"rack": "3"},
     )
-    assert peer.addresses == ("10.0.0.9:24008",) and peer.steps == ("brick.prepare",)
+    assert peer.addresses == ("10.0.0.9:24008",) and peer.steps == found()["steps"]
     assert [kind for kind, *_ in world.ran] == ["peer.invite", "peer.welcome"] and peer_id(
         9
     ) in world.members
@@ -45,12 +45,12 @@ def test_the_zone_in_the_request_overrides_that_of_the_peer() -> None:
 
 
 def test_probing_oneself_is_not_needed() -> None:
-    error = refused(Pool(), "peer-add", **add(Pool(), number=1))
+    error = refused(Pool(), "peer-add", **add(Pool(), number=1, hostname="10.0.0.1"))
     assert "is not needed" in error.message and error.code == "is-self"
 
 
 def test_probing_a_member_is_a_conflict() -> None:
-    error = refused(Pool(), "peer-add", **add(Pool(), number=2))
+    error = refused(Pool(), "peer-add", **add(Pool(), number=2, hostname="10.0.0.2"))
     assert (
         isinstance(error, Conflict) and error.http == 409 and "already in the pool" in error.message
     )
@@ -73,24 +73,16 @@ def test_gluster_lists_the_known_address_of_a_member_after_a_probe_that_asks_for
     assert names_of(pool.view().peer(peer_id(2))) == ["node2", "10.0.0.2"]
 
 
-def known_by_address(level: int) -> Pool:
-    """Return a pool of this feature level in which peer 2 is known by its address."""
+def known_by_address() -> Pool:
+    """Return a pool in which peer 2 is known by its address."""
     pool = Pool()
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
     known = peer_record(2, hostname="10.8.0.2", name="10.8.0.2", client_addresses=("10.8.0.2:1",))
     pool.store(model.peer_key(known.id), known)
     return pool
 
 
-def test_a_name_is_only_an_alias_while_older_daemons_know_bricks_by_address() -> None:
-    pool = known_by_address(level=1)
-    pool.do("peer-add", None, **add(pool, number=2, client_address="node2:1"))
-    peer = pool.view().peer(peer_id(2))
-    assert peer is not None and (peer.hostname, peer.other_names) == ("10.8.0.2", ("node2",))
-
-
 def test_a_name_replaces_the_address_that_a_member_was_known_by() -> None:
-    pool = known_by_address(level=2)
+    pool = known_by_address()
     pool.do("peer-add", None, **add(pool, number=2, client_address="node2:1"))
     peer = pool.view().peer(peer_id(2))
     assert peer is not None and (peer.name, peer.hostname) == ("node2", "node2")
@@ -99,7 +91,7 @@ def test_a_name_replaces_the_address_that_a_member_was_known_by() -> None:
 
 
 def test_a_round_robin_dns_name_is_given_to_no_member() -> None:
-    pool = known_by_address(level=2)
+    pool = known_by_address()
     request = pool.request("peer-add", **add(pool, number=2, hostname="All"))
     view = pool.view()
     view.resolved = {"all": ("10.0.0.2", "10.0.0.3")}
@@ -129,45 +121,6 @@ def test_a_peer_with_another_op_version_is_refused_and_the_pools_op_version_stay
     error = refused(pool, "peer-add", **add(pool, op_version_min=low, op_version_max=high))
     assert error.code == "incompatible-version" and str(model.OP_VERSION) in error.message
     assert pool.view().cluster().op_version == model.OP_VERSION  # type: ignore[union-attr]
-
-
-OLD = ("storage.make", "brick.prepare")
-"""The steps of a daemon that predates clones."""
-
-
-def cloned(*origins: str) -> Pool:
-    """Return a pool with one volume per argument.
-
-    An empty string gives a volume that is not a clone.
-    """
-    pool = Pool()
-    for number, origin in enumerate(origins):
-        volume = pool.volume(f"v{number}", f"node1:/b/{number}")
-        pool.store(model.volume_key(volume.name), msgspec.structs.replace(volume, origin=origin))
-    return pool
-
-
-@pytest.mark.parametrize("command", ["peer-add", "peers-add", "peer-replace"])
-def test_a_peer_that_would_give_clients_the_wrong_names_of_a_clones_bricks_is_refused(
-    command: str,
-) -> None:
-    def fields(pool: Pool, **more: Any) -> dict[str, Any]:
-        if command == "peers-add":
-            return add_many(found(**more))
-        return add(pool, **more) | ({"peer": "node3"} if command == "peer-replace" else {})
-
-    pool = cloned("", "v0")
-    pool.online.discard(peer_id(3))
-    error = refused(pool, command, **fields(pool, steps=OLD))
-    assert (
-        "peer node9 runs a daemon that does not support clones, and volume v1 of this pool is a clone"
-        in error.message
-    )
-    assert error.code == "old-peer" and "upgrade its daemon first" in error.hint
-    assert pool.do(command, None, **fields(pool, steps=(*OLD, "storage.copy"))).outcome == "done"
-    pool = cloned("")
-    pool.online.discard(peer_id(3))
-    assert pool.do(command, None, **fields(pool, steps=OLD)).outcome == "done"
 
 
 def test_a_newer_peer_that_is_compatible_with_the_pool_joins() -> None:
@@ -246,17 +199,23 @@ def test_many_peers_join_in_one_transaction() -> None:
 
 
 def test_existing_members_are_skipped() -> None:
+    def by_address(number: int) -> dict[str, Any]:
+        return found(number, hostname=f"10.0.0.{number}")
+
     pool = Pool()
     assert pool.do("peers-add", None, **add_many(found(9))).outcome == "done"
     world = World(pool.state)
-    assert pool.do("peers-add", world, **add_many(*map(found, (1, 2, 8, 9, 8)))).outcome == "done"
+    assert (
+        pool.do("peers-add", world, **add_many(*map(by_address, (1, 2, 8, 9, 8)))).outcome == "done"
+    )
     assert [(kind, undo) for kind, _, undo in world.ran] == [
         ("peer.invite", False),
         ("peer.welcome", False),
     ]
     before = pool.contents()
     assert (
-        pool.do("peers-add", World(pool.state), **add_many(*map(found, (8, 9)))).outcome == "done"
+        pool.do("peers-add", World(pool.state), **add_many(*map(by_address, (8, 9)))).outcome
+        == "done"
     )
     assert {k: v for k, v in pool.contents().items() if k.startswith("peers")} == {
         k: v for k, v in before.items() if k.startswith("peers")

@@ -7,7 +7,6 @@ import pytest
 from pool_kit import Pool, peer_id
 from snapshot_kit import do, names, refusal, started, survey, take, volume
 
-from gd2raft.core import model
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.volumes.generations import rewritten
 from gd2raft.features.snapshot import admission, health, records
@@ -50,12 +49,10 @@ def test_a_bad_request_to_create_is_refused(fields: dict[str, Any], code: str) -
     assert refusal(pool, "snapshot-create", **CREATE | fields).code == code
 
 
-def test_snapshots_wait_for_all_peers_to_be_upgraded_and_for_a_rebalance() -> None:
+def test_snapshots_wait_for_a_rebalance() -> None:
     pool = started()
     do(pool, "rebalance-start", volume="v")
     assert refusal(pool, "snapshot-create", **CREATE).code == "job-under-way"
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=4))
-    assert refusal(pool, "snapshot-create", **CREATE).code == "old-peer"
 
 
 @pytest.mark.parametrize(
@@ -253,13 +250,6 @@ def test_a_snapshot_that_has_lost_files_is_not_cloned_and_keeps_no_peer() -> Non
     do(pool, "remove-brick-commit", volume="v", bricks=["node2:/b"], force=True)
     pool.online.remove(peer_id(2))
     do(pool, "peer-remove", peer="node2", force=True)
-
-
-def test_a_started_dispersed_volume_is_not_copied_until_all_peers_can_drain_it() -> None:
-    pool = started(3, **DISPERSE)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=5))
-    assert refusal(pool, "snapshot-create", **CREATE, force=True).code == "old-peer"
-    assert refusal(pool, "volume-clone", volume="v", name="c").code == "old-peer"
 
 
 def test_a_snapshot_of_a_dispersed_volume_is_reported_unless_it_was_drained() -> None:

@@ -9,7 +9,6 @@ from pool_kit import Pool
 from gd2raft.certificates.volume_tls import directory_of
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.security import volume_authority
 from gd2raft.core.security.volume_tls import running, spoken
 from gd2raft.features.cleanup.sweep import remove_former_certificates
@@ -17,9 +16,8 @@ from gd2raft.features.cleanup.sweep import remove_former_certificates
 pytestmark = pytest.mark.fast
 
 
-def made(replica: int, started: bool = True, feature_level: int = FEATURE_LEVEL) -> Pool:
+def made(replica: int, started: bool = True) -> Pool:
     pool = Pool()
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=feature_level))
     bricks = [f"node{n}:/{directory}" for directory in "ab" for n in (1, 2, 3)]
     pool.volume("v", *bricks, force=True, **({"replica": replica} if replica else {}))
     if started:
@@ -91,11 +89,6 @@ def test_the_administrators_own_certificates_are_left_alone() -> None:
         pool.plan("volume-tls", volume="v", tls="on")
 
 
-def test_volume_tls_is_refused_while_the_pool_has_old_daemons() -> None:
-    with pytest.raises(Refused, match="some peers run a daemon"):
-        made(replica=3, feature_level=1).plan("volume-tls", volume="v", tls="on")
-
-
 def test_tls_options_of_a_started_volume_apply_from_its_next_start() -> None:
     pool, own = made(replica=0), {"client.ssl": "on", "server.ssl": "on"}
 
@@ -110,8 +103,6 @@ def test_tls_options_of_a_started_volume_apply_from_its_next_start() -> None:
     assert after("volume-set", options=own) == ["on", "off"]
     assert after("volume-stop") == after("volume-start") == ["on", "on"]
     assert after("volume-reset", options=list(own)) == [None, "on"]
-    with pytest.raises(Refused, match="while any peer is not upgraded"):
-        made(replica=0, feature_level=2).plan("volume-set", volume="v", options=own)
 
 
 def test_the_pools_tls_is_not_switched_by_options() -> None:

@@ -15,12 +15,11 @@ from gd2raft.core import model
 from gd2raft.core.kv import Commit, Result, check_limits
 from gd2raft.core.monitoring import conditions, health_checks
 from gd2raft.core.monitoring.conditions import Condition
-from gd2raft.core.plan import Ids, Refused, Step
+from gd2raft.core.plan import Ids, Step
 from gd2raft.core.transactions.phases import StepProblem
 from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.rpc.fields import PAYLOAD_BYTES_MAX
-from gd2raft.transaction.plan_checks import check_size
 
 pytestmark = pytest.mark.system
 
@@ -107,12 +106,3 @@ def test_the_creation_can_be_recorded_as_stuck_on_every_peer(pool: Limited) -> N
     assert finish.outcome == "stuck"
     resumed, _ = pool.resumed(pool.list(model.TRANSACTIONS)[0][0].removeprefix(model.TRANSACTIONS))
     assert len(resumed.plan.before[-1]) == BRICKS
-
-
-def test_a_pool_with_older_daemons_refuses_a_plan_that_they_cannot_read(pool: Limited) -> None:
-    record = pool.life("volume-create", name="archive", bricks=bricks(), replica=3).record
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=6))
-    with pytest.raises(Refused, match="too many bricks"):
-        check_size(record, pool.view())
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=7))
-    check_size(record, pool.view())

@@ -50,7 +50,7 @@ def finish(fleet: Fleet) -> None:
         fleet.rounds(2)
         for volume in fleet.view().volumes():
             assert sum(brick.id in fleet.stale for brick in volume.bricks()) <= 1
-        fleet.stale.clear()
+        fleet.fill()
 
 
 def one_volume(peers: int = 4, in_zones: str = "", **shape: Any) -> Fleet:
@@ -121,15 +121,6 @@ def test_setting_a_peer_online_ends_its_drain() -> None:
     assert fleet.pool.do("peer-edit", None, peer="node3", state="online").outcome == "done"
     fleet.rounds()
     assert not fleet.moved and status(fleet, 3).not_drained == ["node3"]
-
-
-def test_a_half_upgraded_pool_refuses_the_drain_and_advises_failing_the_device() -> None:
-    fleet = one_volume()
-    fleet.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=9))
-    assert "1.3.0" in refused(fleet.pool, "peer-drain", peers=["node3"]).message
-    fleet.switch_off(3)
-    text = recovery_advice.advise_on_lost_peer(fleet.view(), peer_id(3), fleet.online())
-    assert "device set node3:/disk failed" in commands_in(text)
 
 
 @pytest.mark.parametrize("daemon_runs", [True, False])
@@ -263,7 +254,7 @@ def test_a_drain_says_that_it_waits_while_self_heal_is_disabled(heal_is_pending:
     assert findings(fleet)[1].code == "DRAIN_BLOCKED"
 
     set_self_heal(fleet, "on")
-    fleet.stale.clear()
+    fleet.fill()
     fleet.rounds()
     assert fleet.moved and status(fleet, 3).state == "moving"
     set_self_heal(fleet, "off")

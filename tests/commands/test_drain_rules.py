@@ -9,7 +9,6 @@ from pool_kit import peer_id
 from snapshot_kit import do, take
 
 from bench.advice.follower import commands_in
-from gd2raft.core import model
 from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.storage import devices, drains
 from gd2raft.core.volumes.free_space import Bounds, Usage
@@ -113,7 +112,7 @@ def test_the_move_that_ends_the_restore_of_a_snapshot_waits_for_consent() -> Non
     fleet.drain(2, 3)
     for _ in range(4):
         fleet.rounds()
-        fleet.stale.clear()
+        fleet.fill()
     assert fleet.moved == ["v"] and "no longer restored in place: s" in blocked(fleet)
     fleet.drain(2, 3, accept=["v"])
     fleet.rounds()
@@ -232,8 +231,6 @@ def test_an_order_with_an_unsuitable_new_peer_is_refused() -> None:
         "names no new peer": {"peers": ["node3"], "mount_points": ["/"]},
     }.items():
         assert text in refused(fleet.pool, "peer-drain", **fields).message
-    fleet.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=10))
-    assert "1.4.0" in refused(fleet.pool, "peer-drain", peers=["node3"], to="node4").message
 
 
 def test_a_distribute_brick_needs_no_new_server_while_others_remain() -> None:

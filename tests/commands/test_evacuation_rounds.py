@@ -67,7 +67,7 @@ def test_the_evacuation_polls_until_the_successor_is_full(fleet):
     fleet.drain(3)
     fleet.rounds(2)
     assert fleet.moved and polls(fleet)
-    fleet.stale.clear()
+    fleet.fill()
     fleet.rounds(2)
     assert not polls(fleet)
 
@@ -193,7 +193,7 @@ def test_a_stopped_volumes_successor_is_not_taken_for_full(fleet):
     fleet.fail(3)
     fleet.rounds(2)
     fleet.pool.do("volume-stop", None, volume="v")
-    fleet.stale.clear()
+    fleet.fill()
     fleet.rounds(2)
     assert fleet.kept()
 

@@ -18,7 +18,6 @@ from gd2raft.core.guards import harms
 from gd2raft.core.guards.effects import NewGraph
 from gd2raft.core.monitoring.conditions import POOL, Condition, Conditions, key_of
 from gd2raft.core.plan import Change, Conflict, Plan, Request, put
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.records import Maintenance
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.availability import Copy
@@ -43,7 +42,6 @@ def replicated(peers: int = 5, volumes: str = "v") -> Fleet:
 
 
 def set_limit(fleet: Fleet, limit: int) -> None:
-    fleet.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     options = {"evacuation.per-peer": str(limit)}
     assert fleet.pool.do("cluster-set", None, options=options).outcome == "done"
 
@@ -90,7 +88,7 @@ def test_the_second_brick_of_a_set_moves_after_the_first_successor_is_full() -> 
     fleet.rounds()
     assert len(fleet.moved) == 1 and "is still being filled" in fleet.note(2)
     assert fleet.kept() == [first]
-    fleet.stale.clear()
+    fleet.fill()
     fleet.rounds()
     assert fleet.peers_of() == {3, 4, 5} and first not in fleet.kept()
 
@@ -148,9 +146,6 @@ def test_a_peer_fills_two_bricks_at_once_unless_they_wait_for_an_absent_peer() -
 
 def test_the_limit_zero_pauses_even_the_moves_of_dead_bricks() -> None:
     fleet = replicated()
-    option = {"evacuation.per-peer": "0"}
-    fleet.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=9))
-    assert refused(fleet.pool, "cluster-set", options=option).code == "old-peer"
     set_limit(fleet, 0)
     fleet.switch_off(3)
     fleet.fail(3)
@@ -184,7 +179,7 @@ def test_the_old_brick_is_kept_until_the_last_of_its_successors_is_full() -> Non
     fleet.fail(target)
     fleet.rounds()
     assert len(fleet.moved) == 2 and old in fleet.kept()
-    fleet.stale.clear()
+    fleet.fill()
     fleet.rounds()
     assert not fleet.kept()
 
@@ -196,7 +191,7 @@ def test_the_old_brick_is_kept_for_a_successor_in_a_directory_too() -> None:
     fleet.stale.add(fleet.brick(4).id)
     fleet.rounds()
     assert fleet.kept()
-    fleet.stale.clear()
+    fleet.fill()
     fleet.rounds(1)
     assert not fleet.kept()
 
@@ -260,7 +255,7 @@ def test_a_named_replacement_is_refused_if_clients_would_lose_access(
     spare(fleet, 3, monkeypatch)
     with pytest.raises(StepFailed, match=r"still needs node2:.* is waiting for self-heal"):
         spare(fleet, 2, monkeypatch)
-    fleet.stale.clear()
+    fleet.fill()
     fleet.switch_off(3)
     with pytest.raises(StepFailed, match="peer node3 is offline") as caught:
         spare(fleet, 2, monkeypatch)
@@ -372,7 +367,7 @@ def test_a_replacement_starts_self_heal_and_waits_for_it_unless_a_brick_is_down(
     async def heal_in_two_passes(_: Any, volume: model.Volume, set_index: int) -> None:
         hurried.append(set_index)
         if len(hurried) == 2:
-            fleet.stale.clear()
+            fleet.fill()
 
     def run_step() -> None:
         context: Any = SimpleNamespace(view=fleet.view, features=fleet)

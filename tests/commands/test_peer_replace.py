@@ -165,7 +165,12 @@ def test_an_older_daemon_marks_the_good_copies_with_the_step_that_it_supports() 
 
 def test_a_successor_that_cannot_verify_its_bricks_is_refused() -> None:
     pool = with_volume("node2:/b")
-    refusal = refused(pool, "peer-replace", peer="node2", **add(pool, steps=[PREPARE_BRICK.name]))
+    refusal = refused(
+        pool,
+        "peer-replace",
+        peer="node2",
+        **add(pool, steps=[PREPARE_BRICK.name, *feature_levels.marks("2.0.0")]),
+    )
     assert refusal.code == "old-peer" and CHECK_BRICK.name in refusal.message
 
 

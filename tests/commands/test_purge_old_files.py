@@ -11,7 +11,6 @@ from gd2raft.core import model
 from gd2raft.core.monitoring import old_files
 from gd2raft.core.monitoring.conditions import LINKS_BROKEN
 from gd2raft.core.plan import Refused
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.volumes import new_copies, suspect_copies
 from gd2raft.core.volumes.suspect_copies import OldFiles, Suspects
 from gd2raft.daemon.controllers.old_files import NoProof, RoomMaker
@@ -22,7 +21,6 @@ pytestmark = pytest.mark.fast
 @pytest.fixture
 def pool() -> Pool:
     pool = Pool(3)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     pool.store(model.volume_key("v"), shaped())
     return pool
 

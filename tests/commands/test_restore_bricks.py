@@ -58,19 +58,14 @@ def test_a_replaced_brick_gives_way_to_its_successor_with_the_listed_claim():
     claim = model.BrickClaim(volume="v", brick="new", fsid=99)
     found = later_list(pool, id="new", peer_id=peer_id(4), decommissioned=True)
     discover(pool, replace(found, claims={"new": claim}))
-    assert restore(pool) == replace(list(before.bricks())[-1], id="new", peer_id=peer_id(4))
+    assert restore(pool) == replace(
+        list(before.bricks())[-1], id="new", peer_id=peer_id(4), host=""
+    )
     assert not pool.view().brick_claims(peer_id(3))
     assert pool.view().brick_claims(peer_id(4)) == {"/b": claim}
     assert pool.view().brick_claims(peer_id(1)) == claims
     after = pool.view().volume("v")
     assert after.starts > before.starts and after.options == before.options
-
-
-def test_an_export_from_before_the_upgrade_gets_its_bricks_at_the_former_feature_level():
-    pool = exported()
-    pool.store(model.CLUSTER, replace(pool.view().cluster(), feature_level=9))
-    discover(pool, later_list(pool, id="new", path="/new"))
-    assert restore(pool).path == "/new"
 
 
 def test_a_new_brick_at_the_old_place_gets_the_claim():
@@ -110,7 +105,7 @@ def test_a_known_brick_that_has_moved_follows_unless_its_peer_is_unknown():
     discover(pool, later_list(pool, peer_id=LATER_PEER))
     assert restore(pool, force=True) == known
     discover(pool, later_list(pool, path="/moved", host="elsewhere"))
-    assert restore(pool) == replace(known, path="/moved")
+    assert restore(pool) == replace(known, path="/moved", host="")
 
 
 def test_a_listed_brick_does_not_take_the_directory_of_another_volume():

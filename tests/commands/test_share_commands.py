@@ -7,10 +7,8 @@ from typing import Any
 import pytest
 from pool_kit import Pool, World, peer_id
 
-from gd2raft.core import model
 from gd2raft.core.keyspace import hide_secrets
 from gd2raft.core.plan import Refused
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.pool.housekeeping import is_housekeeping
 from gd2raft.core.security import exposure
 from gd2raft.core.volumes import tcp_timeouts
@@ -26,12 +24,6 @@ pytestmark = pytest.mark.fast
 ADDRESS = "192.0.2.50/24"
 ONE, TWO, THREE = (peer_id(number) for number in (1, 2, 3))
 MACHINE = files.Machine(ONE, "smbd.service", "/sbin/glusterfs", "127.0.0.1", 1, Path("/log"))
-
-
-def upgraded(peers: int = 3) -> Pool:
-    pool = Pool(peers)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
-    return pool
 
 
 def done(pool: Pool, command: str, /, **fields: Any) -> None:
@@ -53,7 +45,7 @@ def options(pool: Pool, name: str) -> dict[str, str]:
 
 @pytest.fixture
 def pool() -> Pool:
-    made = upgraded()
+    made = Pool()
     made.volume("data", "node1:/b", "node2:/b", "node3:/b", replica=3)
     done(made, "volume-start", volume="data")
     done(made, "share-setup", addresses=[ADDRESS])
@@ -131,14 +123,13 @@ def test_a_bad_share_is_refused(pool: Pool, fields: dict[str, Any]) -> None:
     "text", ["192.0.2.50", "192.0.2.0/24", "127.0.0.2/8", "files/24", "fe80::1%a\nb/64", ""]
 )
 def test_a_bad_address_is_refused(text: str) -> None:
-    assert refusal(upgraded(), "share-setup", addresses=[text]).code == "bad-address"
+    assert refusal(Pool(), "share-setup", addresses=[text]).code == "bad-address"
 
 
-def test_a_pool_of_two_needs_force_and_an_old_pool_is_refused() -> None:
-    refused = refusal(pool := upgraded(2), "share-setup", addresses=[ADDRESS])
+def test_a_pool_of_two_needs_force() -> None:
+    refused = refusal(pool := Pool(2), "share-setup", addresses=[ADDRESS])
     assert refused.code == "two-peers" and "third peer" in refused.hint
     done(pool, "share-setup", addresses=[ADDRESS], force=True)
-    assert refusal(Pool(), "share-setup", addresses=[ADDRESS]).code == "old-peer"
 
 
 def test_the_id_of_a_removed_user_goes_to_nobody_else(pool: Pool) -> None:
@@ -195,7 +186,7 @@ def findings(pool: Pool) -> list[str]:
 
 
 def test_volumes_without_a_client_quorum_keep_their_timeouts() -> None:
-    (pool := upgraded(2)).volume("data", "node1:/b", "node2:/b", replica=2)
+    (pool := Pool(2)).volume("data", "node1:/b", "node2:/b", replica=2)
     done(pool, "volume-start", volume="data")
     done(pool, "share-setup", addresses=[ADDRESS], force=True)
     done(pool, "share-add", name="s", volume="data")
@@ -240,19 +231,6 @@ def test_the_id_of_a_removed_group_goes_to_no_other(pool: Pool) -> None:
         refusal(pool, "share-group-add", **{"name": "new"} | fields)
     done(pool, "share-group-add", name="new")
     assert [group.gid for group in records.groups(pool.view())] == [70002]
-
-
-def test_what_an_older_daemon_would_ignore_waits_for_the_upgrade(pool: Pool) -> None:
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=7))
-    done(pool, "share-add", name="s", volume="data")
-    for fields in (
-        {"readers": ["ann"]},
-        {"writers": ["ann"]},
-        {"users": ["@all"]},
-        {"streams": True},
-    ):
-        assert refusal(pool, "share-set", name="s", **fields).code == "old-peer"
-    assert refusal(pool, "share-group-add", name="staff").code == "old-peer"
 
 
 def test_a_forced_stop_pauses_a_share_and_keeps_its_settings(pool: Pool) -> None:

@@ -12,7 +12,6 @@ from pool_kit import peer_id, peer_record
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.pool.links import Faults as LinkFaults
 from gd2raft.core.records import Maintenance
 from gd2raft.core.volumes.brick_survey import BrickReport, Survey
@@ -32,7 +31,6 @@ ENTER = "zone-maintenance-enter"
 @pytest.fixture
 def fleet() -> Fleet:
     fleet = Fleet(6, "abcabc")
-    fleet.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     fleet.create("v", (1, 2, 3), replica=3)
     fleet.create("w", (4, 5, 6), replica=3)
     return fleet
@@ -118,12 +116,10 @@ def test_a_zone_does_not_take_over_the_maintenance_of_one_of_its_peers(fleet: Fl
     assert "maintenance zone b exit" in refused(fleet.pool, ENTER, zone="b", force=True).hint
 
 
-def test_force_overrides_the_judgement_but_not_an_old_daemon(fleet: Fleet) -> None:
+def test_force_overrides_the_judgement(fleet: Fleet) -> None:
     assert fleet.pool.do(ENTER, None, zone="b", force=True, keep_bricks=True).outcome == "done"
     record = Maintenance(since=fleet.pool.now, keep_bricks=True)
     assert [peer.maintenance for peer in lookup.zone(fleet.view(), "b")] == [record] * 2
-    fleet.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=1))
-    assert refused(fleet.pool, ENTER, zone="a", force=True).code == "old-peer"
 
 
 def test_only_the_peers_in_maintenance_return_and_they_heal_first(fleet: Fleet) -> None:

@@ -62,7 +62,7 @@ def look(
         state.apply(kv.Operation(commit=plan.make_commit(state, (), (change,))))
     well = PoolObservation(quorum=True, leader="p1", voters=3, online=frozenset(PEERS))
     found = findings(model.View(state), msgspec.structs.replace(well, **seen))
-    return [finding for finding in found if finding.code != "PLAIN_HTTP"]
+    return [finding for finding in found if finding.code not in ("PLAIN_HTTP", "NEVER_CHECKED")]
 
 
 def entries(found: list[Finding]) -> dict[str, list[str]]:

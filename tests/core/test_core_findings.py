@@ -12,6 +12,8 @@ from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.availability import can_spare, usable
+from gd2raft.features.check.default_schedule import for_volume
+from gd2raft.features.check.records import SCHEDULES
 
 pytestmark = pytest.mark.fast
 
@@ -38,6 +40,7 @@ def pool(**more: model.Record) -> model.View:
         for p in PEERS
     }
     records[model.GLOBAL_OPTIONS] = model.GlobalOptions(options={PLAIN_HTTP: "local"})
+    records[SCHEDULES + "v1"] = for_volume(replicated(), 0.0)
     for key, record in (records | {model.volume_key("v1"): replicated()} | more).items():
         change = plan.Change(key, msgspec.to_builtins(record))
         state.apply(kv.Operation(commit=plan.make_commit(state, (), (change,))))
@@ -121,12 +124,7 @@ def test_an_arbiter_alone_has_no_data() -> None:
 
 
 def test_plain_http_on_all_addresses_is_reported_but_is_not_a_problem() -> None:
-    def at_level(level: int) -> model.View:
-        cluster = model.Cluster(id="c", op_version=100000, feature_level=level)
-        return pool(**{model.GLOBAL_OPTIONS: model.GlobalOptions(), model.CLUSTER: cluster})
-
-    assert not [*findings(at_level(1), WELL)], "daemons of 0.1.0 can't follow the advice"
-    (found,) = findings(at_level(2), WELL)
+    (found,) = findings(pool(**{model.GLOBAL_OPTIONS: model.GlobalOptions()}), WELL)
     assert found.code == "PLAIN_HTTP" and catalog()[found.code].severity is Severity.INFO
 
 

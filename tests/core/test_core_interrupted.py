@@ -36,6 +36,7 @@ from gd2raft.core.transactions.transaction import (
     Run,
     TransactionMachine,
 )
+from gd2raft.daemon.registry import registry
 
 pytestmark = pytest.mark.fast
 
@@ -47,6 +48,7 @@ NEW_PEER = {
     "client_address": "10.0.0.9:24007",
     "op_version_min": model.OP_VERSION_MIN,
     "op_version_max": model.OP_VERSION,
+    "steps": registry().abilities,
 }
 OTHER_PEER = {
     **NEW_PEER,

@@ -25,7 +25,7 @@ def health(links: dict[tuple[str, str], Link], online: set[str], **more: Any) ->
     survey = Survey(links=tested, missing={A, B, C} - online)
     fields = {"quorum": True, "leader": A, "voters": 3, "voter_ids": (A, B, C)} | more
     seen = PoolObservation(online=online, links=survey, peer_id=A, **fields)
-    return findings(model.View(Pool(3).state), seen)
+    return [f for f in findings(model.View(Pool(3).state), seen) if f.code != "PLAIN_HTTP"]
 
 
 def advice(found: list[Finding]) -> str:

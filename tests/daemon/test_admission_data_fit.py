@@ -11,7 +11,6 @@ from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.volumes.stored_format import StoredFile, Traces
 from gd2raft.daemon.admission import data_fit
 from gd2raft.extension.admission import Review
@@ -89,11 +88,8 @@ def test_sharding_stays_on_while_too_few_bricks_answer():
     assert peer().review(UNSHARD, never_started, shaped()).warnings == []
 
 
-def test_a_reset_of_all_options_waits_until_no_older_leader_can_turn_sharding_off():
+def test_a_reset_of_all_options_leaves_sharding_on():
     initiator = peer(SHARDS)
-    with pytest.raises(Refused, match="holds sharded files"):
-        initiator.review(RESET_ALL, SHARDED, SHARDED)
     assert initiator.review(RESET_ALL, shaped(), shaped()).warnings == []
-    initiator.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     (warning,) = initiator.review(RESET_ALL, SHARDED, SHARDED).warnings
     assert warning.endswith(f"they stay set: {SHARD}")

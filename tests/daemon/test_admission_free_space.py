@@ -18,7 +18,6 @@ from gd2raft.commands.volume_reset_brick_refill import VolumeResetBrickRefill
 from gd2raft.core import model
 from gd2raft.core.model import Volume
 from gd2raft.core.plan import Plan, Refused, Request, put
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.daemon.admission import free_space
@@ -164,7 +163,6 @@ def test_the_files_of_a_brick_count_as_free_only_if_it_keeps_them():
 def test_the_refill_of_a_stale_brick_warns_if_it_fits_only_without_the_old_files():
     def warnings(disk: Usage) -> list[str]:
         initiator = peer(b1=FILLED, b3=disk)
-        initiator.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
         stale = with_brick(shaped(), "b3", valid_from=1)
         refill = request("volume-reset-brick-refill", **BRICK)
         return initiator.warnings(refill, stale, with_brick(stale, "b3", epoch=1))

@@ -13,7 +13,6 @@ from scheduler_kit import SimulatedLeader, at
 from snapshot_kit import do, started, take, volume
 from waiting import until
 
-from gd2raft.core import model
 from gd2raft.core.plan import Request
 from gd2raft.core.volumes import schedules
 from gd2raft.extension import scheduler
@@ -64,10 +63,10 @@ def test_new_volumes_and_clones_get_a_schedule_if_they_have_redundancy() -> None
     assert scheduled(pool) == ["clone", "restored", "v"]
 
 
-def test_a_volume_from_before_the_upgrade_has_a_notice_until_it_is_checked_or_scheduled() -> None:
+def test_a_volume_without_a_schedule_has_a_notice_until_it_is_checked_or_scheduled() -> None:
     pool = Pool()
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=6))
     pool.volume("v", "node1:/b", "node2:/b", "node3:/b", replica=3)
+    do(pool, "check-unschedule", volume="v")
     assert (scheduled(pool), codes(pool)) == ([], [])
     do(pool, "volume-start", volume="v")
     assert codes(pool) == ["NEVER_CHECKED"]

@@ -14,7 +14,6 @@ from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.conditions import Reason
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes import misplaced, suspect_copies
 from gd2raft.core.volumes.misplaced import Stray, Strays
@@ -27,7 +26,6 @@ pytestmark = pytest.mark.root
 @pytest.fixture
 def machine(tmp_path, monkeypatch) -> Machine:
     made = Machine(tmp_path, monkeypatch)
-    made.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     claim = model.BrickClaim(volume="v", brick="b2")
     made.pool.store(model.brick_key(peer_id(2), "/b2"), claim)
     return made
@@ -61,13 +59,10 @@ def test_a_directory_is_published_only_while_its_brick_is_missing(machine):
     assert published(machine) == found
 
 
-def test_a_backup_of_a_brick_is_not_published_and_nothing_is_in_a_half_upgraded_pool(machine):
+def test_a_backup_of_a_brick_is_not_published(machine):
     machine.put("b2", "b2")
     report_offline(machine.pool, 2)
     machine.change("b2", epoch=1)
-    assert published(machine) == Strays()
-    machine.change("b2", epoch=0)
-    machine.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=9))
     assert published(machine) == Strays()
 
 

@@ -13,9 +13,13 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 AT_ONCE = "from gd2raft.gluster.rebalance import tracker; tracker.CLIENTS_LEARN_S = 0.0"
 GLUSTERFS_MOVES = {"user.careful-migration": "off"}
-UNPREPARED = (
-    "from gd2raft.core.pool.feature_levels import FEATURES; FEATURES['prepared-moves'] = 99"
-)
+UNPREPARED = """
+from types import SimpleNamespace
+from gd2raft.commands import job_start
+jobs = job_start.jobs
+unprepared = lambda **fields: jobs.Job(**fields | {"preparing": False})
+job_start.jobs = SimpleNamespace(**vars(jobs) | {"Job": unprepared})
+"""
 
 
 def test_clients_find_every_file_while_a_volume_that_has_just_grown_is_rebalanced_and_shrinks_again(
@@ -167,7 +171,7 @@ def test_directories_are_found_when_the_process_connects_to_the_new_brick_first(
     """GlusterFS lists directories on the brick that connected first.
 
     These directories were not used since the brick was added, so the new brick does not have them.
-    The job is not prepared, as in a pool that is being upgraded.
+    The job is not prepared, like one that a release before 1.2 has left unfinished.
     """
     pool = make_pool(2)
     for peer in pool.peers:

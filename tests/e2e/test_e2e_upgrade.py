@@ -27,7 +27,7 @@ from releases import RELEASES, Release, newest
 from searches import draws
 
 from gd2raft import __version__
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, FEATURES
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 
@@ -133,7 +133,7 @@ class Upgrade:
         """Check that an old leader refuses new features, and names the peers to upgrade."""
         leader = self.pool.leader(self.members)
         asked = [p for p in self.members if p.program == self.new]
-        if leader.program == self.old and asked and self.level < FEATURES["live-keys"]:
+        if leader.program == self.old and asked and self.level < 3:
             answer = asked[0].call("POST", "/v1/volumes/v/rekey", {})
             assert answer.code == "old-peer" and f"peer {leader}" in answer.message, answer
 

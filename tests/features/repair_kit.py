@@ -20,8 +20,6 @@ from pool_kit import Pool
 
 from gd2raft.brick import heal_index, marks
 from gd2raft.brick.tree import Tree, attribute, gfid_of
-from gd2raft.core import model
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, KEPT, handle_of
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
@@ -67,7 +65,6 @@ class Volume:
 
     def __init__(self, root: Path, sets: int = 1, **layout: int) -> None:
         pool = Pool(3)
-        pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
         places = (f"node{number % 3 + 1}:/{number}" for number in range(3 * sets))
         self.record, self.view = pool.volume("v", *places, replica=3, **layout), pool.view
         self.root, self.workers, self.changes = root, {}, []

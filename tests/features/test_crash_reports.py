@@ -9,8 +9,6 @@ from memory_store import MemoryStore
 from pool_kit import Pool
 from running_controllers import ControllerHost
 
-from gd2raft.core import model
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.features.check import after_crash, automatic, due_checks, records
 from gd2raft.gluster import crash_note
 
@@ -21,7 +19,6 @@ pytestmark = pytest.mark.fast
 def peer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ControllerHost:
     monkeypatch.setattr(after_crash, "SPREAD_S", 0)
     pool = Pool(2)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     pool.volume("v", "node1:/b/1", "node2:/b/1", replica=2)
     pool.do("volume-start", volume="v")
     peer = ControllerHost(next(pool.view().volume("v").bricks()).peer_id, MemoryStore())

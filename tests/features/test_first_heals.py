@@ -11,7 +11,6 @@ from running_controllers import ControllerHost
 
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.volumes import new_copies
 from gd2raft.features.check import due_checks, first_heals, records
 
@@ -20,9 +19,8 @@ pytestmark = pytest.mark.fast
 SECOND = {"volume": "v", "src_peerid": "node2", "src_brickpath": "/b/1"}
 
 
-def started(level: int = FEATURE_LEVEL) -> Pool:
+def started() -> Pool:
     pool = Pool(3)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
     pool.volume("v", "node1:/b/1", "node2:/b/1", replica=2)
     pool.do("volume-start", volume="v")
     return pool
@@ -57,13 +55,11 @@ def test_a_volume_is_not_healed_while_marks_remain_or_a_crash_may_have_erased_th
 
 
 @pytest.mark.parametrize(
-    ("level", "value", "repairs"),
-    [(8, "on", True), (7, "on", False), (8, "off", False), (8, "of", False)],
+    ("value", "repairs"),
+    [("on", True), ("off", False), ("of", False)],
 )
-def test_an_older_pool_or_a_misspelled_value_gets_no_automatic_repair(
-    level, value, repairs
-) -> None:
-    pool = started(level)
+def test_a_misspelled_value_gets_no_automatic_repair(value, repairs) -> None:
+    pool = started()
     pool.do("volume-set", volume="v", options={due_checks.AUTOMATIC_REPAIR: value})
     assert due_checks.may_repair(pool.view(), pool.view().volume("v")) == repairs
 
@@ -78,7 +74,10 @@ def test_the_record_ends_after_a_quiet_time_that_an_emptied_brick_starts_over(mo
         async with leader.running(first_heals.CONTROLLER):
             for epoch, unfilled in ((0, (1,)), (1, (1,)), (1, ())):
                 stored = volume.with_bricks(lambda brick, epoch=epoch: replace(brick, epoch=epoch))
-                await leader.write({model.volume_key("v"): stored, **filling})
+                new = list(stored.bricks())[1]
+                passed = replace(new_copies.comparison_of(leader.view(), "v", new), walked=True)
+                compared = {new_copies.COMPARISONS + "v": new_copies.Comparisons(bricks=(passed,))}
+                await leader.write({model.volume_key("v"): stored, **filling, **compared})
                 assert new_copies.unfilled(leader.view(), "v") == unfilled
                 clock.now += due_checks.QUIET_S
 

@@ -9,7 +9,6 @@ from pool_kit import Pool, peer_id, peer_record
 from shapes_kit import shaped, with_brick
 
 from gd2raft.core import model, plan
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.extension.controller import Key
 from gd2raft.features.check import former_bricks, records
 from gd2raft.features.check.former_bricks import SETTLE_S, WATCH_S, Sighting, advance, sighting
@@ -27,9 +26,8 @@ ADDRESS = "10.0.0.2"
 WATCHED = replace(AWAY, peer_id=peer_id(2), addresses=(ADDRESS,), absent_at=1000.0)
 
 
-def replaced(*, offline: bool, level: int = FEATURE_LEVEL) -> Pool:
+def replaced(*, offline: bool) -> Pool:
     pool = Pool(3)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
     pool.volume("v", "node1:/b", "node2:/b", replica=2)
     pool.do("volume-start", volume="v")
     if offline:
@@ -44,7 +42,6 @@ def test_only_a_brick_that_nobody_could_stop_is_recorded():
     (former,) = records.former_bricks(replaced(offline=True).view(), "v")
     assert (former.index, former.name, former.peer_id) == (1, "node2:/b", peer_id(2))
     assert records.former_bricks(replaced(offline=False).view(), "v") == ()
-    assert records.former_bricks(replaced(offline=True, level=9).view(), "v") == ()
 
 
 def test_a_moved_brick_is_recorded_after_other_changes_of_the_same_plan():

@@ -13,7 +13,6 @@ from shapes_kit import replaced, shaped, with_brick
 from gd2raft.core import model
 from gd2raft.core.amend import Departure
 from gd2raft.core.plan import NotFound, Plan, Refused
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.features.check import records as checks
 from gd2raft.features.kept import admission, commands, items, queries, records
@@ -31,7 +30,6 @@ class Keepers(Pool):
     def __init__(self, volume: model.Volume | None = None, *pieces: Piece) -> None:
         super().__init__(3)
         self.pieces = pieces
-        self.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
         self.store(model.volume_key("v"), volume or shaped())
 
     async def query_peers(self, _volume, _query, wanted, *, peers, timeout_s):
@@ -102,12 +100,9 @@ def test_only_an_item_without_a_last_copy_expires():
     assert items.Item("item", [piece(1), piece(2, last=True)]).expires == 0
 
 
-def test_a_restore_needs_a_writable_volume_and_upgraded_peers():
+def test_a_restore_needs_a_writable_volume():
     read_only = Keepers(shaped(options={"features.read-only": "on"}))
     assert refused(read_only, "kept-restore", **RESTORE).code == "not-restorable"
-    old = Keepers()
-    old.store(model.CLUSTER, model.Cluster(id="pool", feature_level=6))
-    assert refused(old, "kept-restore", **RESTORE).code == "old-peer"
 
 
 def test_the_target_is_a_path_that_clients_can_use():

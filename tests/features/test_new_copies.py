@@ -96,12 +96,6 @@ def test_a_command_needs_the_comparison_only_to_give_up_the_last_compared_brick(
     assert behind(new) == []
 
 
-def test_nobody_waits_for_the_comparison_of_an_older_daemon(healed):
-    new, _ = new_and_old(healed)
-    healed.edit_peer(int(new.peer_id[:8]), steps=("feature-level=10",))
-    assert new_copies.uncompared(healed.view(), healed.volume()) == []
-
-
 def test_many_disputes_become_a_check_of_the_whole_volume():
     begun = new_copies.Comparison(brick="b", peer_id="p", epoch=0)
     few = new_brick_comparison.advanced(begun, Stretch("/m", 7, 0, True, {"g"}))
@@ -150,16 +144,15 @@ def pool_at(level: int, raised_from: int = 0) -> Pool:
 
 
 @pytest.mark.parametrize(
-    ("level", "bricks", "more", "spreading"),
+    ("bricks", "more", "spreading"),
     [
-        (11, ["node1:/a"], {}, True),
-        (10, ["node1:/a"], {}, False),
-        (11, ["node1:/a", "node2:/a"], {}, False),
-        (11, ["node1:/a"], {"replica": 2}, False),
+        (["node1:/a"], {}, True),
+        (["node1:/a", "node2:/a"], {}, False),
+        (["node1:/a"], {"replica": 2}, False),
     ],
 )
-def test_only_a_second_set_makes_clients_list_from_the_old_one(level, bricks, more, spreading):
-    pool = pool_at(level)
+def test_only_a_second_set_makes_clients_list_from_the_old_one(bricks, more, spreading):
+    pool = Pool(3)
     pool.volume("v", *bricks)
     pool.do("volume-start", volume="v")
     assert pool.do("volume-expand", volume="v", bricks=["node3:/b"], **more).outcome == "done"

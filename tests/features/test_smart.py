@@ -14,7 +14,6 @@ from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.findings import Finding
 from gd2raft.core.kv import Commit
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.pool.housekeeping import is_housekeeping
 from gd2raft.features.smart import health, listing, records, smartctl, topology, watch
 from gd2raft.mount_table import Mount
@@ -65,7 +64,6 @@ class Machine:
         self.table: list[Mount] = []
         self.mount(Path("/"), self.block("vda"))
         self.mount(root / "bricks", self.block("sda", {"device/model": "", "device/wwid": "naa.1"}))
-        self.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
         self.pool.volume("v", f"node1:{self.brick}", "node2:/b", "node3:/b", replica=3)
         clock = SimpleNamespace(time=lambda: self.now, monotonic=lambda: self.now)
         script = f"echo $0 >> {root}/calls; cat {root}/answer; exit 8"

@@ -534,7 +534,7 @@ def test_a_process_that_lists_directories_on_a_new_brick_is_stopped_early(
 def test_the_last_of_two_peers_that_finish_at_once_hands_a_shrink_over(
     peer: Peer, failures: int, is_handed_over: bool
 ) -> None:
-    peer.has((), kind=Kind.REMOVE_BRICK, careful=True, hands_over=True)
+    peer.has((), kind=Kind.REMOVE_BRICK, careful=True, hands_over=True, widened=True)
     view = KnownPool(ME, peer, peers={ME}).view
     left_files = Progress(status=Status.COMPLETED, failures=failures)
     done = Progress(status=Status.COMPLETED)
@@ -564,7 +564,6 @@ def finish_on_all_peers(peer: Peer, result: Progress) -> Job:
 def test_our_mover_visits_the_remaining_sets_before_a_shrink_is_handed_over(
     peer: Peer, second_result: dict[str, int], is_handed_over: bool
 ) -> None:
-    peer.put(model.CLUSTER, model.Cluster(id="pool", feature_level=11))
     staying = model.Brick(id="b", peer_id="other", path="/b", index=0)
     subvol = model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=(staying,))
     peer.has((subvol,), kind=Kind.REMOVE_BRICK, careful=True, hands_over=True, peers=(ME,))

@@ -82,11 +82,6 @@ class Learner:
         self.copy.wake()
 
 
-@pytest.fixture(autouse=True)
-def upgraded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(second_copy.feature_levels, "enabled", lambda *_: True)
-
-
 @contextlib.asynccontextmanager
 async def learning() -> AsyncIterator[tuple[Learner, socket.socket]]:
     """Yield the learner and the voter's port, which refuses connections until it listens."""

@@ -10,7 +10,6 @@ from memberships import KnownPool
 
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.peers.identity import new_identity
 from gd2raft.peers.membership.member_list import MemberList
 from gd2raft.peers.membership.standing import CLEAR_TEXT, OTHER_KEY, Standing
@@ -27,7 +26,6 @@ OURS, THEIRS = Link(True, "ours"), Link(True, "theirs")
 class Known:
     """A peer's state with one other peer, and the verdict when that peer connects over `link`."""
 
-    level: int = FEATURE_LEVEL
     key: str = "ours"
     joined_index: int = 1
     seed_keys: tuple[str, ...] = ()
@@ -37,7 +35,7 @@ class Known:
         peer = model.Peer(
             id="p", name="p", hostname="p", addresses=(), client_addresses=(), tls_key=self.key
         )
-        cluster = model.Cluster(id="c", feature_level=self.level)
+        cluster = model.Cluster(id="c")
         puts = (Put("cluster", model.dump(cluster)), Put("peers/p", model.dump(peer)))
         state.apply(Operation(commit=Commit(put=(*puts, Put("peers", b"1")))))
         own = KnownPool("own", state)
@@ -64,11 +62,6 @@ def test_a_member_is_known_by_its_key() -> None:
     assert Known().verdict(OURS) == ("", True)
     assert Known().verdict(THEIRS) == (OTHER_KEY, False)
     assert Known().verdict(CLEAR) == (CLEAR_TEXT, False)
-
-
-def test_a_member_may_use_clear_text_during_an_upgrade() -> None:
-    assert Known(level=1).verdict(CLEAR) == ("", True)
-    assert Known(level=1).verdict(THEIRS) == (OTHER_KEY, False)
 
 
 def test_a_member_without_a_recorded_key_is_accepted_with_the_first_key_it_presents() -> None:

@@ -7,7 +7,6 @@ import pytest
 from site_kit import Peer, Site, agree, until, virtual
 
 from gd2raft.commands.cluster_voters import ClusterVoters
-from gd2raft.core import model
 from gd2raft.core.plan import CommandError
 from gd2raft.peers.history.divergence import HISTORY_DIVERGED
 from gd2raft.peers.history.second_copy import SINGLE_COPY
@@ -231,17 +230,6 @@ async def test_a_long_log_of_an_old_term_is_not_the_newest(site: Site) -> None:
     assert deposed.pool.store.status().log_index > learner.pool.store.status().log_index
     await assert_cannot_recover(deposed, f"peer {learner.host} is online and has a newer log")
     assert not (await learner.recover("assess")).refusal
-
-
-@virtual
-async def test_a_pool_of_an_old_level_has_no_second_copy_and_no_online_recovery(site: Site) -> None:
-    voter, learner = await site.pool(2)
-    old = msgspec.structs.replace(voter.pool.view().cluster(), feature_level=3)
-    await voter.put(model.CLUSTER, old)
-    await agree(voter, learner)
-    await voter.stop()
-    assert await may_miss_changes(learner)
-    await assert_cannot_recover(learner, "has not finished its upgrade")
 
 
 @virtual

@@ -6,8 +6,6 @@ import pytest
 from plans_kit import MINIMAL, Planner
 
 from gd2cli.tree import WordsCommand
-from gd2raft.core import model
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 
 pytestmark = pytest.mark.fast
 
@@ -17,7 +15,6 @@ def test_a_schedule_is_applied_once_and_removed(
 ) -> None:
     monkeypatch.setattr(WordsCommand, "run", lambda *_: None)
     planner = Planner(tmp_path)
-    planner.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     planner.apply(MINIMAL)
 
     def schedule(value: str) -> list[str]:
@@ -35,7 +32,6 @@ def test_a_file_without_the_key_keeps_the_default_schedule_and_can_decline_it(
 ) -> None:
     monkeypatch.setattr(WordsCommand, "run", lambda *_: None)
     planner = Planner(tmp_path)
-    planner.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     assert not [line for line in planner.apply(MINIMAL) if "check" in line]
     assert "deep: monthly" in planner.spec()
     other = "volumes: {b: {replica: 3, bricks: [N1:/c, N2:/c, N3:/c], check-schedule: {}}}"

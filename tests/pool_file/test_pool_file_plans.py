@@ -10,8 +10,6 @@ from pool_kit import TABLE
 from gd2cli.commands.pool_file import PoolFile
 from gd2cli.problems import Problem
 from gd2cli.tree import WordsCommand
-from gd2raft.core import model
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 
 pytestmark = pytest.mark.fast
 
@@ -245,7 +243,6 @@ def test_aliases_cannot_expand_a_long_text_without_limit(planner: Planner, item:
 
 
 def test_alerts_are_set_changed_and_removed_without_showing_a_url(planner: Planner) -> None:
-    planner.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     both = "{alerts: {a: {url: 'json://hush'}}, heartbeat: {url: 'https://hush'}}"
     added = ["alert add - name a severity warning", "alert heartbeat -"]
     assert planner.apply(both) == added
@@ -261,7 +258,6 @@ def test_alerts_are_set_changed_and_removed_without_showing_a_url(planner: Plann
 
 
 def test_shares_are_set_up_changed_and_removed_without_showing_a_password(planner: Planner) -> None:
-    planner.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     smb = """
 smb:
   addresses: [192.0.2.50/24]

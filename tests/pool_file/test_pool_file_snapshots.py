@@ -7,8 +7,6 @@ from devices_kit import GIB, device
 from plans_kit import MINIMAL, Planner
 
 from gd2cli.tree import WordsCommand
-from gd2raft.core import model
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices
 from gd2raft.features.snapshot import reserve
 from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule
@@ -19,9 +17,7 @@ pytestmark = pytest.mark.fast
 @pytest.fixture
 def planner(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Planner:
     monkeypatch.setattr(WordsCommand, "run", lambda *_: None)
-    planner = Planner(tmp_path)
-    planner.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
-    return planner
+    return Planner(tmp_path)
 
 
 def test_settings_and_schedules_are_applied_and_lower_retention_is_destructive(

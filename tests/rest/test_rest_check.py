@@ -1,16 +1,12 @@
 """Checks over REST: the replies are as described, and bad requests are refused."""
 
-from functools import partial
 from typing import Any
 
 import pytest
 from check_kit import store_check
-from msgspec.structs import replace
 from rest_kit import OTHER, Rest
 from volumes_kit import V1, code_of, good, started
 
-from gd2raft.core import model
-from gd2raft.core.pool.feature_levels import marks
 from gd2raft.features.check import records, signatures
 
 pytestmark = pytest.mark.fast
@@ -98,30 +94,6 @@ def test_a_repair_with_the_id_of_an_earlier_check_is_refused(rest: Rest) -> None
     assert code_of(rest, "POST", f"{V1}/repair", {"check-id": outdated}) == (400, "bad-check")
     report = good(rest, "POST", f"{V1}/repair", f"{ROUTE}/repair", {"check-id": latest}, 202)
     assert report["action"] == "repair"
-
-
-def run_release_0_9_0(rest: Rest, peer_id: str) -> None:
-    """Put the pool in the middle of an upgrade, which only this peer has yet to get."""
-    view = rest.api.view()
-    for peer in view.peers():
-        steps = ("feature-level=6", "version=0.9.0") if peer.id == peer_id else marks("1.0.0")
-        rest.do(partial(rest.api.put, model.peer_key(peer.id), replace(peer, steps=steps)))
-    rest.do(lambda: rest.api.put(model.CLUSTER, replace(view.cluster(), feature_level=6)))
-
-
-def test_a_repair_is_refused_while_a_peer_of_the_volume_is_old(rest: Rest) -> None:
-    started(rest)
-    run_release_0_9_0(rest, rest.api.view().volume("v1").peer_ids()[-1])
-    assert code_of(rest, "POST", f"{V1}/repair", {"check-id": checked(rest)}) == (400, "old-peer")
-    assert code_of(rest, "POST", f"{V1}/repair") == (400, "old-peer")
-
-
-def test_an_old_peer_outside_the_volume_does_not_prevent_a_repair(rest: Rest) -> None:
-    started(rest)
-    assert OTHER not in rest.api.view().volume("v1").peer_ids()
-    run_release_0_9_0(rest, OTHER)
-    body = {"check-id": checked(rest)}
-    assert good(rest, "POST", f"{V1}/repair", f"{ROUTE}/repair", body, 202)["action"] == "repair"
 
 
 def test_a_schedule_is_set_shown_and_removed(rest: Rest) -> None:

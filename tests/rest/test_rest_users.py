@@ -7,8 +7,9 @@ from rest_kit import SECRET, Rest
 from users_kit import added, asking
 
 from gd2cli.transport.token import bearer, request_hash
-from gd2raft.core import model, users
-from gd2raft.core.users import ROLES
+from gd2raft.core import users
+from gd2raft.core.users import ROLES, USERS, User
+from gd2raft.rest.v1.accounts import secret_of
 
 pytestmark = pytest.mark.fast
 
@@ -106,12 +107,6 @@ def test_a_name_that_logs_or_tokens_reserve_is_refused(pool: Rest, name: str) ->
     assert answer.status == 400 and answer.error["fields"]["code"] == "bad-name"
 
 
-def test_users_are_refused_while_the_pool_has_an_old_daemon(rest: Rest) -> None:
-    rest.do(lambda: rest.api.put(model.CLUSTER, model.Cluster(id="c", feature_level=1)))
-    answer = rest.ask("POST", "/v1/users", {"name": "ann", "role": "viewer"})
-    assert answer.status == 400 and answer.error["fields"]["code"] == "old-peer"
-
-
 def test_the_dashboard_knows_its_users_permissions(pool: Rest) -> None:
     body = {"name": "ann", "role": "operator", "volume": "v1"}
     secret = pool.ask("POST", "/v1/users", body).json["secret"]
@@ -159,10 +154,11 @@ def test_a_users_key_survives_a_change_of_the_pools_secret_but_keys_derived_from
         assert rest.get("/v1/volumes", token=token).status == 401
 
 
-def test_a_user_from_the_previous_release_keeps_working(rest: Rest) -> None:
-    rest.do(lambda: rest.api.put(model.CLUSTER, model.Cluster(id="c", feature_level=2)))
-    secret = rest.ask("POST", "/v1/users", {"name": "ann", "role": "viewer"}).json["secret"]
-    rest.do(lambda: rest.api.put(model.CLUSTER, model.Cluster(id="c", feature_level=3)))
+def test_a_user_without_a_public_key_keeps_working(rest: Rest) -> None:
+    """Release 0.2.0 stored such users."""
+    user = User(name="ann", role="viewer", salt="salt")
+    rest.do(lambda: rest.api.put(USERS + user.name, user))
+    secret = secret_of(rest.api.secret(), user).decode()
     assert len(secret) == 64 and rest.get("/v1/volumes", token=signed("ann", secret)).status == 200
 
 

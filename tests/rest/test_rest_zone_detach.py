@@ -54,14 +54,10 @@ def test_the_leader_leaves_last_and_only_its_command_rotates_the_secret(rest, re
     assert LEADER in str(answer.headers) and VOTER not in str(answer.headers)
 
 
-def test_no_peer_leaves_while_the_last_one_is_refused_or_the_pool_is_half_upgraded(rest, removals):
+def test_no_peer_leaves_while_the_last_one_is_refused(rest, removals):
     del rest.api.pids[LEADER]
     assert "is down" in detach(rest).error["message"]
-    cluster = rest.api.view().cluster()
-    rest.do(lambda: rest.api.put(model.CLUSTER, replace(cluster, feature_level=9)))
-    assert "1.3.0" in detach(rest, force=True).error["message"]
     assert not removals
-    rest.do(lambda: rest.api.put(model.CLUSTER, cluster))
     assert detach(rest, **{"force": True, "keep-secret": True}).status == 200
     assert [(each.force, each.keep_secret) for each in removals] == [(True, True)] * 3
 

@@ -22,7 +22,7 @@ from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo
 from gd2raft.core.volumes import brick_lists, suspect_copies
 from gd2raft.core.volumes.generations import Generation, Rollback, emptied
-from gd2raft.daemon.registry import commands
+from gd2raft.daemon.registry import commands, registry
 from gd2volgen.tables import option_table
 
 PEERS = tuple(f"{i}{i}{i}{i}{i}{i}{i}{i}-1111-4111-8111-111111111111" for i in (1, 2, 3))
@@ -45,7 +45,7 @@ ALERT = {"url": "https://alerts.example.com/a"}
 HOOK = {"url": "https://alerts.example.com/gluster"}
 FOUND = {
     "id": "44444444-1111-4111-8111-111111111111", "pool": "", "address": "node4:24008", "hostname": "node4", "client_address": "node4:24007",
-    "op_version_min": model.OP_VERSION_MIN, "op_version_max": model.OP_VERSION,
+    "op_version_min": model.OP_VERSION_MIN, "op_version_max": model.OP_VERSION, "steps": registry().abilities,
 }  # fmt: skip
 FOUND_TOO = {
     **FOUND, "id": "55555555-1111-4111-8111-111111111111", "address": "node5:24008", "hostname": "node5", "client_address": "node5:24007",
@@ -112,11 +112,6 @@ def an_undo_left_to_node3(state: KeyValueState) -> None:
     )
 
 
-def all_features(state: KeyValueState) -> None:
-    cluster = model.Cluster(id="pool", feature_level=FEATURE_LEVEL)
-    apply(state, Commit(put=(Put(model.CLUSTER, model.dump(cluster)),)))
-
-
 def rolled_back(state: KeyValueState) -> None:
     """Record that the second brick of v1 is kept offline."""
     brick = list(View(state).volume("v1").bricks())[1]
@@ -177,7 +172,7 @@ CREATED = ("volume-create", TWO_BRICKS)
 STARTED = ("volume-start", {"volume": "v1"})
 SMB, SHARE = {"addresses": ["192.0.2.50/24"]}, {"name": "s", "volume": "v1"}
 ANN = {"name": "ann", "password": "hush"}
-SERVING = (all_features, ("share-setup", SMB))
+SERVING = (("share-setup", SMB),)
 STAFF = {"name": "staff", "members": []}
 SHARING = (*SERVING, CREATED, STARTED, ("share-add", SHARE))
 SPREAD = (
@@ -197,7 +192,7 @@ IN_MAINTENANCE = ("peer-maintenance-enter", {"peer": "node2", "force": True})
 ZONED = tuple(("peer-edit", {"peer": name, "zone": "b"}) for name in ("node2", "node3"))
 ZONE_IN_MAINTENANCE = ("zone-maintenance-enter", {"zone": "b", "force": True})
 DRAINED = ("peer-drain", {"peers": ["node2", "node3"]})
-SNAPSHOT_READY = (all_features, CREATED, STARTED)
+SNAPSHOT_READY = (CREATED, STARTED)
 SNAPSHOT = ("snapshot-create", {"volname": "v1", "snapname": "s1"})
 S1 = {"snapshot": "s1"}
 ACTIVATING = ("snapshot-config", {"activate-on-create": True})
@@ -220,7 +215,7 @@ BITROT = ("bitrot-enable", {"volume": "v1"})
 
 EXAMPLES: dict[str, tuple[Example, ...]] = {
     **{
-        name: (Example(request, (all_features, CREATED, STARTED, *given)),)
+        name: (Example(request, (CREATED, STARTED, *given)),)
         for name, (request, given) in georep_examples.REQUESTS.items()
     },
     "bitrot-disable": (Example({"volume": "v1"}, (CREATED, STARTED, BITROT)),),
@@ -228,14 +223,14 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
         Example({"volume": "v1", "signing-time": 10, "scrub": "pause"}, (CREATED, STARTED, BITROT)),
     ),
     "bitrot-enable": (Example({"volume": "v1"}, (CREATED, STARTED)),),
-    "client-rekey": (Example({"action": "start"}, (all_features, with_authority)),),
-    "peer-drain": (Example(DRAINED[1], (all_features,)),),
-    "peer-drain-cancel": (Example(DRAINED[1], (all_features, DRAINED)),),
-    "cluster-rekey": (Example({}, (all_features,)),),
-    "peer-maintenance-enter": (Example(IN_MAINTENANCE[1], (all_features,)),),
-    "peer-maintenance-exit": (Example({"peer": "node2"}, (all_features, IN_MAINTENANCE)),),
-    "zone-maintenance-enter": (Example(ZONE_IN_MAINTENANCE[1], (all_features, *ZONED)),),
-    "zone-maintenance-exit": (Example({"zone": "b"}, (all_features, *ZONED, ZONE_IN_MAINTENANCE)),),
+    "client-rekey": (Example({"action": "start"}, (with_authority,)),),
+    "peer-drain": (Example(DRAINED[1]),),
+    "peer-drain-cancel": (Example(DRAINED[1], (DRAINED,)),),
+    "cluster-rekey": (Example({}),),
+    "peer-maintenance-enter": (Example(IN_MAINTENANCE[1]),),
+    "peer-maintenance-exit": (Example({"peer": "node2"}, (IN_MAINTENANCE,)),),
+    "zone-maintenance-enter": (Example(ZONE_IN_MAINTENANCE[1], ZONED),),
+    "zone-maintenance-exit": (Example({"zone": "b"}, (*ZONED, ZONE_IN_MAINTENANCE)),),
     "cluster-voters": (Example({"voters": 3}),),
     "takeover-back": (Example({"peer": "node1"}, (taken_over,)),),
     "takeover-finish": (Example({}, (taken_over,)),),
@@ -249,7 +244,7 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "device-adopt": (
         Example(
             {**DEVICE, "dst-peerid": "node3", "dst-path": "/moved", "force": True},
-            (all_features, devices_everywhere, SIZED),
+            (devices_everywhere, SIZED),
         ),
     ),
     "device-edit": (Example({**DEVICE, "state": "failed"}, (devices_everywhere,)),),
@@ -293,7 +288,7 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "snapshot-restore": (
         Example(S1, (*SNAPSHOT_READY, SNAPSHOT, ("volume-stop", {"volume": "v1"}))),
     ),
-    "snapshot-config": (Example(ACTIVATING[1], (all_features,)),),
+    "snapshot-config": (Example(ACTIVATING[1]),),
     "snapshot-schedule": (Example(SCHEDULED[1], SNAPSHOT_READY),),
     "snapshot-unschedule": (Example({"volume": "v1"}, (*SNAPSHOT_READY, SCHEDULED)),),
     "volume-check": (Example(CHECKING[1], SNAPSHOT_READY),),
@@ -335,27 +330,25 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "health-unmute": (
         Example({"code": "PEER_OFFLINE"}, (("health-mute", {"code": "PEER_OFFLINE"}),)),
     ),
-    "user-add": (Example(USER, (all_features,)),),
-    "user-edit": (Example({"name": "ann", "role": "admin"}, (all_features, ("user-add", USER))),),
-    "user-renew": (Example({"name": "ann"}, (all_features, ("user-add", USER))),),
-    "token-create": (Example(TOKEN, (all_features, ("user-add", USER))),),
-    "token-revoke": (
-        Example({"id": "ab" * 6}, (all_features, ("user-add", USER), ("token-create", TOKEN))),
-    ),
-    "user-remove": (Example({"name": "ann"}, (all_features, ("user-add", USER))),),
+    "user-add": (Example(USER),),
+    "user-edit": (Example({"name": "ann", "role": "admin"}, (("user-add", USER),)),),
+    "user-renew": (Example({"name": "ann"}, (("user-add", USER),)),),
+    "token-create": (Example(TOKEN, (("user-add", USER),)),),
+    "token-revoke": (Example({"id": "ab" * 6}, (("user-add", USER), ("token-create", TOKEN))),),
+    "user-remove": (Example({"name": "ann"}, (("user-add", USER),)),),
     "volume-rekey": (
-        Example({"volume": "v1"}, (CREATED, all_features)),
-        Example({"volume": "v1"}, (CREATED, STARTED, all_features)),
+        Example({"volume": "v1"}, (CREATED,)),
+        Example({"volume": "v1"}, (CREATED, STARTED)),
     ),
     "volume-tls": (
-        Example({"volume": "v1", "tls": "on"}, (CREATED, all_features)),
-        Example({"volume": "v1", "tls": "on"}, (CREATED, STARTED, all_features)),
+        Example({"volume": "v1", "tls": "on"}, (CREATED,)),
+        Example({"volume": "v1", "tls": "on"}, (CREATED, STARTED)),
     ),
-    "alert-add": (Example(ALERT, (all_features,)),),
-    "alert-remove": (Example({"name": "a"}, (all_features, ("alert-add", ALERT | {"name": "a"}))),),
-    "alert-heartbeat-set": (Example(ALERT, (all_features,)),),
-    "alert-heartbeat-remove": (Example({}, (all_features, ("alert-heartbeat-set", ALERT))),),
-    "share-setup": (Example(SMB, (all_features,)),),
+    "alert-add": (Example(ALERT),),
+    "alert-remove": (Example({"name": "a"}, (("alert-add", ALERT | {"name": "a"}),)),),
+    "alert-heartbeat-set": (Example(ALERT),),
+    "alert-heartbeat-remove": (Example({}, (("alert-heartbeat-set", ALERT),)),),
+    "share-setup": (Example(SMB),),
     "share-teardown": (Example({}, SERVING),),
     "share-user-add": (Example(ANN, SERVING),),
     "share-user-password": (Example(ANN, (*SERVING, ("share-user-add", ANN))),),
@@ -413,14 +406,12 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
             {**BRICK_2, "force": True}, (CREATED, STARTED, ("volume-reset-brick-start", BRICK_2))
         ),
     ),
-    "volume-adopt-brick": (Example(REPLACED, (all_features, CREATED, STARTED)),),
-    "volume-restore-bricks": (
-        Example({"volume": "v1"}, (all_features, CREATED, STARTED, later_brick_list)),
-    ),
-    "volume-isolate-brick": (Example(BRICK_2, (all_features, CREATED, STARTED)),),
-    "volume-reset-brick-purge": (Example(BRICK_2, (all_features, CREATED, STARTED)),),
-    "volume-reset-brick-refill": (Example(BRICK_2, (all_features, CREATED, STARTED)),),
-    "volume-reset-brick-trust": (Example(BRICK_2, (all_features, CREATED, STARTED, rolled_back)),),
+    "volume-adopt-brick": (Example(REPLACED, (CREATED, STARTED)),),
+    "volume-restore-bricks": (Example({"volume": "v1"}, (CREATED, STARTED, later_brick_list)),),
+    "volume-isolate-brick": (Example(BRICK_2, (CREATED, STARTED)),),
+    "volume-reset-brick-purge": (Example(BRICK_2, (CREATED, STARTED)),),
+    "volume-reset-brick-refill": (Example(BRICK_2, (CREATED, STARTED)),),
+    "volume-reset-brick-trust": (Example(BRICK_2, (CREATED, STARTED, rolled_back)),),
     "volume-reset-brick-start": (Example(BRICK_2, (CREATED, STARTED)),),
     "volume-reset": (
         Example(
@@ -452,7 +443,9 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
 
 def state_of(example: Example) -> KeyValueState:
     state = KeyValueState()
-    records: list[tuple[str, model.Record]] = [(model.CLUSTER, model.Cluster(id="c"))]
+    records: list[tuple[str, model.Record]] = [
+        (model.CLUSTER, model.Cluster(id="c", feature_level=FEATURE_LEVEL))
+    ]
     for index, peer in enumerate(PEERS, 1):
         host = f"node{index}"
         records.append(

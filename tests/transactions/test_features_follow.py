@@ -20,7 +20,6 @@ from snapshot_kit import do
 from gd2raft.core import model
 from gd2raft.core.monitoring.health_checks import findings
 from gd2raft.core.monitoring.observations import PoolObservation
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices, drains
 from gd2raft.core.users import EVERYTHING
 from gd2raft.core.volumes import jobs, refills
@@ -162,7 +161,6 @@ HISTORY = {
 def pool() -> Pool:
     """Run SET_UP, and add the records that node2's daemon would write in the background."""
     pool, node2 = Pool(4), peer_id(2)
-    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     for command, request in SET_UP:
         do(pool, command, **request)
     brick = next(iter(pool.view().volume("v1").bricks()))

@@ -187,6 +187,7 @@ def key_of(name: str, file: str) -> tuple[str, int, bool]:
 def test_volfiles_after_commands_equal_those_of_glusterd(name: str) -> None:
     pool = Pool(4)
     CASES[name](pool)
+    volume = pool.view().volume(name)
     files = sorted(path for path in (GOLDEN / name / "volfiles").iterdir())
     assert files
     for path in files:
@@ -194,12 +195,14 @@ def test_volfiles_after_commands_equal_those_of_glusterd(name: str) -> None:
         found = list(
             differences(parsed(path.read_text()), parsed(given(pool, key, peer, trusted=trusted)))
         )
-        # One deliberate difference keeps mounted clients from duplicating files.
-        had_job = path.name.endswith("-fuse.vol") and pool.view().volume(name).job
+        # Deliberate differences keep mounted clients from duplicating files.
+        had_job = path.name.endswith("-fuse.vol") and volume.job
         deliberate = [f"{name}-dht: wanted lookup-optimize = None, got 'off'"] if had_job else []
+        if had_job and jobs.preparer(pool.view(), jobs.of_volume(pool.view(), volume)):
+            deliberate.append(f"{name}-md-cache: wanted md-cache-timeout = None, got '0'")
         if path.name == "quotad.vol" and "cluster/replicate" in path.read_text():
             deliberate = [f"{name}-replicate-0: wanted quorum-type = None, got 'none'"]
-        if "storage/posix" in path.read_text() and pool.view().volume(name).kind != "distribute":
+        if "storage/posix" in path.read_text() and volume.kind != "distribute":
             deliberate = [f"{name}-io-threads: wanted least-prio-threads = None, got '64'"]
         assert found == deliberate, f"{path.name}: {found}"
 

@@ -13,7 +13,6 @@ from volfiles import differences, parsed
 
 from gd2raft.core import model
 from gd2raft.core.plan import Ids
-from gd2raft.core.pool import feature_levels
 from gd2raft.features.snapshot import snapd, volfiles
 
 pytestmark = pytest.mark.fast
@@ -74,7 +73,10 @@ def test_a_volfile_equals_the_recorded_one(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The login of snapd is our one difference, which the next test covers."""
-    monkeypatch.setitem(feature_levels.FEATURES, "snapd-logins", 1000)
+    describe = volfiles.Served.describe
+    monkeypatch.setattr(
+        volfiles.Served, "describe", lambda *given: replace(describe(*given), snapd_password="")
+    )
     rekeyed = replace(volume(pool, "rep3"), username=login[0], password=login[1])
     pool.store(model.volume_key("rep3"), rekeyed)
     wanted, text = (RECORDED / file).read_text(), render(pool, key, is_local=is_local)

@@ -150,7 +150,7 @@ class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def is_wide(self) -> bool:
-        """Whether the plan is compressed with xz, which needs the feature `wide-plans`."""
+        """Whether the plan is compressed with xz."""
         return self.packed.startswith(XZ_PREFIX)
 
     def decoded_plan(self) -> Plan:

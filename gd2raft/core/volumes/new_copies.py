@@ -6,7 +6,6 @@ of their own, because the plans of commands depend on `Filling`, and would confl
 """
 
 from gd2raft.core import model
-from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes.option_values import truth
 
 FILLING = f"{model.FEATURES}check/filling/"
@@ -74,17 +73,13 @@ def comparison_of(view: model.View, volume: str, brick: model.Brick) -> Comparis
 
 
 def uncompared(view: model.View, volume: model.Volume) -> list[model.Brick]:
-    """Return the new bricks whose comparison has not passed.
-
-    A brick's own peer compares it. Nobody waits for a peer whose daemon is too old for that.
-    """
+    """Return the new bricks whose comparison has not passed."""
     indices = unfilled(view, volume.name)
     if not indices or volume.kind == "distribute":
         return []
     found = []
     for brick in volume.bricks():
-        is_due = brick.index in indices and _can_compare(view.peer(brick.peer_id))
-        if is_due and not comparison_of(view, volume.name, brick).has_passed:
+        if brick.index in indices and not comparison_of(view, volume.name, brick).has_passed:
             found.append(brick)
     return found
 
@@ -93,11 +88,6 @@ def compared(view: model.View, volume: model.Volume) -> frozenset[int]:
     """Return the indices of the new bricks whose comparison has passed."""
     bricks = (brick for brick in volume.bricks() if brick.index in unfilled(view, volume.name))
     return frozenset(b.index for b in bricks if comparison_of(view, volume.name, b).has_passed)
-
-
-def _can_compare(peer: model.Peer | None) -> bool:
-    needed = feature_levels.FEATURES["compared-bricks"]
-    return peer is not None and feature_levels.level_of(peer.steps) >= needed
 
 
 def awaited_by_commands(view: model.View, volume: model.Volume) -> list[model.Brick]:

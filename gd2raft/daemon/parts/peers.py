@@ -89,7 +89,6 @@ class PeerParts:
             resolve=self.names.for_dial,
             standing=pool,
             tls=lambda: pool.tls.dialer,
-            clear_text=pool.clear_text,
         )
         self.peers = PeerClient(pool, self.connections, self.rpc)
         self.links = Links(pool, self.peers, self.connections, self.names)

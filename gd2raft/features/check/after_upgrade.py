@@ -39,8 +39,10 @@ def suspect_directories(volume: model.Volume) -> tuple[str, ...]:
 def next_changes(view: plan.View, now: float) -> list[plan.Change]:
     """Return the changes that make checks due for the next volumes, or none once all have one."""
     cluster = view.glance.cluster()
-    level = feature_levels.FEATURES["upgrade-checks"]
-    if cluster is None or not 0 < cluster.raised_from < level <= cluster.feature_level:
+    if (
+        cluster is None
+        or not 0 < cluster.raised_from < feature_levels.OLDEST_LEVEL <= cluster.feature_level
+    ):
         return []
     progress = model.read(view.reader, UPGRADE, UpgradeChecks) or UpgradeChecks()
     if progress.done:

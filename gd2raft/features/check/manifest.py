@@ -9,7 +9,6 @@ from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import misspellings
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.feature import Feature
-from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import (
     after_crash,
     after_upgrade,
@@ -38,12 +37,6 @@ from gd2raft.features.check import (
 )
 
 
-async def _refuse_older_peers(context: FeatureContext, request: commands.VolumeRepair) -> None:
-    """Refuse on the receiving peer too, because an older leader's plan would accept the repair."""
-    if volume := (view := context.view()).volume(request.volume):
-        commands.require_planning_peers(view, volume)
-
-
 def _misspelled_switch(view: model.View, request: VolumeSet) -> list[str]:
     effects = {
         due_checks.AUTOMATIC_REPAIR: "turns automatic repairs off",
@@ -70,7 +63,6 @@ FEATURE = Feature(
     ),
     follow_ups=commands.FOLLOW_UPS,
     admission=(
-        Admission(requests=(commands.VolumeRepair,), prepare=_refuse_older_peers),
         Admission(requests=(VolumeSet,), cautions=_misspelled_switch),
         top_directories.ADMISSION,
     ),

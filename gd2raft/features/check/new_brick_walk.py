@@ -10,7 +10,7 @@ from gd2raft.core import model
 from gd2raft.core.copies.entries import Entry, position
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.features.check.actions import Actor
-from gd2raft.features.check.bricks import Bricks
+from gd2raft.features.check.bricks import FILES_AT_ONCE, Bricks
 from gd2raft.features.check.examiner import BUSY_PAUSES_S
 from gd2raft.features.check.file_exam import FileExam, Options
 from gd2raft.features.check.rules import new_brick
@@ -86,8 +86,8 @@ class NewBrickWalk:
                 if states[path] is not State.EQUAL and self._own not in differing[path]:
                     self._lacking_directories.add(path)
         files = [path for path in differing if path not in directories and self._is_reachable(path)]
-        for first in range(0, len(files), self._bricks.at_once):
-            some = files[first : first + self._bricks.at_once]
+        for first in range(0, len(files), FILES_AT_ONCE):
+            some = files[first : first + FILES_AT_ONCE]
             states.update(zip(some, await all_of(map(self._settle, some)), strict=True))
         disputed = {ROOT_GFID} if self._unreadable else set()
         for path, state in states.items():

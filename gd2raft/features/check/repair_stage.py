@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import is_within, readable
 from gd2raft.features.check import cases, lookups, majority_watch, plans
-from gd2raft.features.check.bricks import Bricks, BrickSet
+from gd2raft.features.check.bricks import FILES_AT_ONCE, Bricks, BrickSet
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
 from gd2raft.features.check.examiner import Examiner
@@ -69,7 +69,7 @@ class RepairStage:
             if step.site.endangered and await self._is_reachable(step.site.place):
                 await self._repairer.direct_self_heal(step)
         while (item := ledger.run.item) < len(steps):
-            end = item + plan.together(steps[item : item + self._examiner.bricks.at_once])
+            end = item + plan.together(steps[item : item + FILES_AT_ONCE])
             await all_of(map(self._attempt, range(item, end)))
             ledger.update(files=ledger.run.progress.files + end - item, fraction=end / len(steps))
             ledger.add([], item=end)
@@ -92,7 +92,7 @@ class RepairStage:
     async def _list_what_is_left(self) -> None:
         ledger = self._ledger
         while (item := ledger.run.item) < len(ledger.earlier):
-            following = ledger.earlier[item : item + self._examiner.bricks.at_once]
+            following = ledger.earlier[item : item + FILES_AT_ONCE]
             groups = list(itertools.takewhile(self._needs_only_a_look, following)) or following[:1]
             outcomes = await all_of(map(self._left_of, groups))
             for group, (left, found) in zip(groups, outcomes, strict=True):

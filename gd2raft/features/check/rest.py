@@ -157,7 +157,6 @@ async def get_plan(call: Call) -> Reply:
     request = await call.parsed(RepairPlanRequest)
     await call.api.linearizable(call.limits.catch_up_s)
     volume = lookup.volume(view := call.view(), call.fields["volume"])
-    commands.require_planning_peers(view, volume)
     paths = commands.paths_of(request.paths)
     source = commands.source_of(view, volume, request.source, paths)
     run = records.run_of(view, volume.name)

@@ -9,7 +9,7 @@ from gd2raft.core.copies.entries import exchanged, unescaped
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes.stored_format import MISFIT
 from gd2raft.features.check import damaged_bricks, majority_watch, refill_room
-from gd2raft.features.check.bricks import Bricks
+from gd2raft.features.check.bricks import FILES_AT_ONCE, Bricks
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
 from gd2raft.features.check.examiner import Examiner
@@ -81,7 +81,7 @@ class Stages(Ledger):
                 f"`gd2 volume check {self.run.volume}` examines all"
             )
         while (item := self.run.item) < len(places) and not self._is_full():
-            some = places[item : item + bricks.at_once]
+            some = places[item : item + FILES_AT_ONCE]
             gfids = (match[1] for place in some if (match := GFID_PATH.fullmatch(place)))
             paths = set(await all_of(map(bricks.path_of, gfids))) - {""}
             for directory in sorted(paths):

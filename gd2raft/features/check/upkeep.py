@@ -22,12 +22,7 @@ async def _start(context: FeatureContext, schedule: Schedule, due: dict[str, flo
     volume = view.volume(name)
     if run and run.is_running and not (run.paths or run.is_unasked) and run.progress.deep >= deep:
         return  # The running check serves this period too.
-    if (
-        schedule.repair
-        and volume
-        and commands.can_repair(view, volume)
-        and not heal_blockers.disabling_option(volume)
-    ):
+    if schedule.repair and volume and not heal_blockers.disabling_option(volume):
         check = "deep" if deep else "quick"
         repair = commands.VolumeRepair(
             volume=name, check=check, proven_only=True, rate_limit=schedule.rate

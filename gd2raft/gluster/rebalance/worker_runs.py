@@ -62,7 +62,7 @@ async def _prepared(part: OwnPart, job: Job, volume: model.Volume, report: Repor
         log.warning(warning, volume=job.volume)
     elif report.endangered_files:
         can_take_over, warning = careful_migration.for_endangered_files(
-            part.membership.view(), volume, job, report.endangered_files
+            volume, job, report.endangered_files
         )
         changes |= {"careful": True} if can_take_over else {"phase": Phase.STOPPED}
         log.warning(warning, volume=job.volume)

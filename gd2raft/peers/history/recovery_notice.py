@@ -84,7 +84,6 @@ class RecoveryNotifier:
             {},
             local_address=self._local_address,
             tls=lambda: tls.dialer,
-            clear_text=lambda: True,  # The old pool may predate TLS. It then gets no keys.
         )
         seats = asyncio.Semaphore(AT_ONCE)
 

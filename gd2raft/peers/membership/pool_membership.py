@@ -195,9 +195,6 @@ class PoolMembership:
         """Return whether this peer's state has no record for the id."""
         return self.view().peer(peer_id) is None
 
-    def clear_text(self) -> bool:
-        return self.member.standing.clear_text()
-
     def connection_closed(self, connection: Connection) -> None:
         if self.is_open:
             self.member.on_connection_closed(connection)

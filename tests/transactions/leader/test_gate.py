@@ -16,7 +16,6 @@ from gd2raft.core import model
 from gd2raft.core.guards.effects import BricksFilled
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Conflict, Failed, Moved, Plan, Refused
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.volumes.open_files import Consent
 from gd2raft.daemon.admission.gate import Gate
 from gd2raft.daemon.admission.runner import AdmissionRunner
@@ -32,7 +31,6 @@ MOVE = {"src_peerid": "node2", "src_brickpath": "/b", "dst_peerid": "node2", "ds
 
 
 async def started(pool: EnginePool) -> None:
-    pool.records.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
     await pool.run("volume-create", name="v", bricks=[f"node{n}:/b" for n in (1, 2, 3)], disperse=3)
     await pool.run("volume-start", volume="v")
 

@@ -50,7 +50,6 @@ class GeorepRevoke(Request, frozen=True, kw_only=True):
 
 def invitable(view: View, request: GeorepInvite) -> model.Volume:
     """Return the volume, or refuse if it cannot be offered as a secondary."""
-    common.require_level(view)
     volume = lookup.started_volume(view, request.volume)
     if not 1 <= request.valid <= VALID_MAX_S:
         raise Refused(

@@ -8,7 +8,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Conflict, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.wording import listed
 from gd2raft.features.share import records
-from gd2raft.features.share.commands import inputs, setup
+from gd2raft.features.share.commands import inputs
 from gd2raft.features.share.commands.nt_hash import nt_hash
 from gd2raft.features.share.commands.step_kinds import (
     CHECK_ACCOUNT,
@@ -64,7 +64,6 @@ def existing(view: model.View, name: str) -> User:
 
 def plan_add(view: View, request: ShareUserAdd, ids: Ids) -> Plan:
     request.check_body()
-    setup.require_level(view)
     known = {user.name: user for user in records.all_users(view)}
     former = known.pop(request.name, None)
     if former and not former.removed:
