@@ -9,7 +9,7 @@ from pathlib import Path
 lazy import structlog
 
 from gd2raft.config import Config, ConfigError, load
-lazy from gd2raft.daemon import container, event_loop
+lazy from gd2raft.daemon import container, event_loop, missing_extensions
 lazy from gd2raft.daemon.daemon import Daemon
 lazy from gd2raft.daemon.logs import DRAIN_S, set_up
 lazy from gd2raft.daemon.start import CantStart
@@ -50,6 +50,8 @@ def main(arguments: list[str] | None = None) -> int:
         return prepare_removal(arguments[1:])
     if arguments[:1] == ["upgrade-guard"]:
         return upgrade_guard(arguments[1:])
+    if arguments[:1] == ["check-extensions"]:
+        return missing_extensions.main(arguments[1:])
     in_container = arguments[:1] == ["container"]
     try:
         config, warnings = load(arguments[1:] if in_container else arguments)
@@ -73,7 +75,7 @@ def serve(
     gc.disable()
     import gd2raft.daemon.lean_imports  # noqa: F401  (before the others: it keeps their imports small)
 
-    if why := refusal(config):
+    if why := refusal(config) or missing_extensions.refusal():
         print(f"gd2raft: {why}", file=sys.stderr)
         return 2
     log_stream = set_up(config.logdir, config.logfile, config.loglevel)

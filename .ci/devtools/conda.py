@@ -1,7 +1,7 @@
 """Locks and installs conda-forge's Python, which `./dev` and the packages use.
 
     .dev/rattler/bin/python .ci/devtools/conda.py lock
-    .dev/rattler/bin/python .ci/devtools/conda.py install PLATFORM DIRECTORY
+    .dev/rattler/bin/python .ci/devtools/conda.py install PLATFORM DIRECTORY HOME
 
 This program runs in an environment of its own that has py-rattler, with any Python from 3.11 on.
 Each line of python.lock holds a platform, and a package's name, version, build and SHA-256.
@@ -51,8 +51,8 @@ async def lock() -> None:
     LOCK.write_text("".join(sorted(lines)))
 
 
-async def install(platform: str, directory: Path) -> None:
-    """Install the locked packages. rattler compares each download with its hash."""
+async def install(platform: str, directory: Path, home: Path) -> None:
+    """Install the locked packages, which will run in `home`. rattler verifies each download's hash."""
     specs = []
     for line in LOCK.read_text().splitlines():
         locked_for, name, version, build, sha256 = line.split()
@@ -61,6 +61,7 @@ async def install(platform: str, directory: Path) -> None:
     await rattler.install(
         await solve(platform, specs),
         directory,
+        alternative_target_prefix=home,
         cache_dir=CACHE / "packages",
         platform=rattler.Subdir(platform),
         execute_link_scripts=False,
@@ -72,7 +73,9 @@ if __name__ == "__main__":
     match sys.argv[1:]:
         case ["lock"]:
             asyncio.run(lock())
-        case ["install", platform, directory] if platform in PLATFORMS:
-            asyncio.run(install(platform, Path(directory).absolute()))
+        case ["install", platform, directory, home] if platform in PLATFORMS:
+            asyncio.run(install(platform, Path(directory).absolute(), Path(home)))
         case _:
-            sys.exit(f"usage: conda.py lock | conda.py install {'|'.join(PLATFORMS)} DIRECTORY")
+            sys.exit(
+                f"usage: conda.py lock | conda.py install {'|'.join(PLATFORMS)} DIRECTORY HOME"
+            )

@@ -32,20 +32,23 @@ def find_python() -> Path:
     return ensure_locked_python(platform.machine()) / "bin" / f"python{VERSION}"
 
 
-def ensure_locked_python(machine: str) -> Path:
-    """Install the Python of python.lock for this kind of processor, and return its directory."""
+def ensure_locked_python(machine: str, home: Path | None = None) -> Path:
+    """Install the Python of python.lock for this kind of processor, and return its directory.
+
+    With `home`, the absolute paths inside its files lead there, for a package to install it there.
+    """
     if machine not in CONDA_PLATFORMS:
         raise Stop(
             f"there is no locked Python {VERSION} for {machine}. Install python{VERSION} in a directory of PATH."
         )
-    directory = TOOLS / f"python-{machine}"
+    directory = TOOLS / f"python-{machine}{str(home or '').replace('/', '-')}"
     stamp = directory / "stamp"
     wanted = digest(str(ROOT).encode(), PYTHON_LOCK.read_bytes())
     if stamp.exists() and stamp.read_text() == wanted:
         return directory
     say(f"installing Python {VERSION} from conda-forge into {directory.relative_to(ROOT)} (once)")
     shutil.rmtree(directory, ignore_errors=True)
-    if run_conda("install", CONDA_PLATFORMS[machine], directory):
+    if run_conda("install", CONDA_PLATFORMS[machine], directory, home or directory):
         raise Stop(
             f"Python {VERSION} could not be installed. See the error above. If conda-forge is unreachable, set HTTPS_PROXY."
         )

@@ -18,7 +18,7 @@ from devtools.interpreter import VERSION, find_python
 
 LOCK_FILE = ROOT / "requirements.lock"
 STAMP = "gd2raft-setup.stamp"  # In each environment. It records the checkout that is installed.
-DOWNLOADS = TOOLS / "downloads"  # The packages in .venv. docs/deploy/package/bundle.py reads them.
+DOWNLOADS = TOOLS / "downloads"  # The packages in .venv. docs/deploy/package/wheels.py reads them.
 ZCBOR_LOCK = ROOT / "docs" / "rpc" / "codegen" / "zcbor.lock"
 ANSIBLE, ANSIBLE_LOCK = TOOLS / "ansible", ROOT / "docs" / "deploy" / "requirements.lock"
 AUDIT, AUDIT_LOCK = TOOLS / "audit", ROOT / "docs" / "deploy" / "package" / "audit.lock"

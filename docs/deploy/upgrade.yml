@@ -64,12 +64,12 @@
       delegate_to: localhost
       become: false
 
-    # A pool supports maintenance from feature level 4 (release 0.6.0) on.
+    # The installation refuses a pool below feature level 11, and must not leave its peer in maintenance.
     - name: Decide whether this peer needs maintenance
       ansible.builtin.set_fact:
         upgrade_needs_maintenance: >-
           {{ upgrade_bundle.stat.exists and upgrade_bundle.stat.checksum != (upgrade_installed.content | default('') | b64decode)
-             and (upgrade_status.stdout | from_json).get('upgrade', {}).get('feature-level', 1) >= 4 }}
+             and (upgrade_status.stdout | from_json).get('upgrade', {}).get('feature-level', 1) >= 11 }}
 
     - name: Decide whether this step uses maintenance
       ansible.builtin.set_fact:

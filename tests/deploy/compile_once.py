@@ -1,6 +1,6 @@
 """The `sitecustomize` of the test machines, which compiles each source once for all of them.
 
-pip, dpkg's scripts and every Ansible task compile the same files repeatedly, which would be most of
+Every Ansible task compiles the same files again in the system's Python, which would be most of
 the cost of these tests. The byte code is the same as without this cache.
 """
 

@@ -57,9 +57,7 @@ PasswordAuthentication no
 StrictModes no
 UsePAM no
 PidFile none
-SetEnv PIP_NO_COMPILE=1
 """
-"""The daemon compiles what it loads. Compiling all packages would slow the installation."""
 
 
 def make_root(host: Host, system: Path | None = None) -> None:

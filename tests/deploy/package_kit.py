@@ -4,6 +4,7 @@ import contextlib
 import runpy
 import shutil
 import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -21,6 +22,13 @@ LINKS = "find /var/lib/glusterd /var/log/glusterfs /run/gluster -lname '*gd2raft
 def run(*words: str | Path) -> None:
     done = subprocess.run(words, capture_output=True, text=True, timeout=INSTALL_S)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def extension_wheel(directory: Path) -> Path:
+    """Build the example extension of the porting guide."""
+    build = ("-m", "pip", "wheel", "--quiet", "--no-deps", "--no-build-isolation")
+    run(sys.executable, *build, "-w", directory, ROOT / "tests/porting/example_package")
+    return next(directory.glob("gd2_label-*.whl"))
 
 
 def install_tools() -> None:
@@ -41,6 +49,16 @@ def machine_with(package: Path, system: Path | None = None) -> Iterator[SystemdM
         yield made
 
 
+def start_peer(machine: SystemdMachine, host: str, *options: str) -> None:
+    """Start another daemon at that address, in a unit whose name begins with `peer-`."""
+    machine.done(
+        f"systemd-run --unit=peer-{host}-$RANDOM --service-type=notify --property=KillMode=process "
+        f"{' '.join(options)} $(command -v gd2raft) --logfile - "
+        f"--peeraddress {host}:24008 --clientaddress {host}:24007 "
+        f"--localstatedir /var/lib/{host} --rundir /run/{host} --logdir /var/log/{host}"
+    )
+
+
 def main_job(machine: SystemdMachine, install: str) -> None:
     """The package's own unit runs the first peer. Two more peers use its programs."""
     machine.done("mkdir -m 750 /etc/gd2raft")
@@ -50,11 +68,7 @@ def main_job(machine: SystemdMachine, install: str) -> None:
     machine.done(install)
     gd2 = f"gd2 --endpoints {PEERS[0]} --mode=script"
     for host in PEERS[1:]:
-        machine.done(
-            f"systemd-run --service-type=notify /usr/bin/gd2raft --logfile - "
-            f"--peeraddress {host}:24008 --clientaddress {host}:24007 "
-            f"--localstatedir /var/lib/{host} --rundir /run/{host} --logdir /var/log/{host}"
-        )
+        start_peer(machine, host)
     bricks = ", ".join(f"{host}:/bricks/{host}" for host in PEERS)
     machine.path("/root/here/pool.yaml").write_text(
         f"peers: [{', '.join(PEERS)}]\n"

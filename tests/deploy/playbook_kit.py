@@ -4,7 +4,6 @@ import io
 import re
 import subprocess
 import tarfile
-import zipfile
 from pathlib import Path
 
 import pytest
@@ -14,7 +13,7 @@ from bench.rig.namespaces import Host
 from gd2raft import __version__
 
 PEERS = 2
-INSTALL_S = 500.0  # The first package of a checkout downloads wheels for five Pythons.
+INSTALL_S = 500.0  # The first package of a checkout downloads Python.
 NEWER = f"{__version__}.1"
 NAMES = f"gd2raft-{__version__}", f"gd2raft-{NEWER}"
 GLUSTERD_INFO = "/var/lib/glusterd/glusterd.info"
@@ -69,34 +68,27 @@ def bundle(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def newer(bundle: Path, target: Path) -> Path:
-    """The same as version NEWER: another wheel of gd2raft is in it, and in its list."""
+    """Write a copy of the bundle in which gd2raft has the version NEWER."""
     with tarfile.open(bundle) as old, tarfile.open(target, "w") as new:
-        for member in old:
-            file = old.extractfile(member)
-            assert file is not None
-            data = file.read()
-            if re.search(r"/gd2raft-[^/]*\.whl$", member.name):
-                data = newer_wheel(data)
-            elif member.name.endswith("/wheels.txt"):
-                data = data.replace(NAMES[0].encode(), NAMES[1].encode())
-            member.name, member.size = member.name.replace(*NAMES), len(data)
-            member.pax_headers = {}  # a long name is in there too, and would win
-            new.addfile(member, io.BytesIO(data))
+        _copy_as_newer(old, new)
     return target
 
 
-def newer_wheel(wheel: bytes) -> bytes:
-    made = io.BytesIO()
-    with zipfile.ZipFile(io.BytesIO(wheel)) as old, zipfile.ZipFile(made, "w") as new:
-        for entry in old.infolist():
-            data = old.read(entry)
-            if entry.filename == "gd2raft/__init__.py" or entry.filename.endswith(
-                (".dist-info/METADATA", ".dist-info/RECORD")
+def _copy_as_newer(old: tarfile.TarFile, new: tarfile.TarFile) -> None:
+    for member in old:
+        data = old.extractfile(member).read() if member.isfile() else b""
+        if member.name.endswith("/tree.tar.gz"):
+            made = io.BytesIO()
+            with (
+                tarfile.open(fileobj=io.BytesIO(data)) as old_tree,
+                tarfile.open(fileobj=made, mode="w:gz", compresslevel=0) as new_tree,
             ):
-                data = data.replace(__version__.encode(), NEWER.encode())
-            entry.filename = entry.filename.replace(*NAMES)
-            new.writestr(entry, data)
-    return made.getvalue()
+                _copy_as_newer(old_tree, new_tree)
+            data = made.getvalue()
+        elif member.name.endswith(("/gd2raft/__init__.py", f"/{NAMES[0]}.dist-info/METADATA")):
+            data = data.replace(__version__.encode(), NEWER.encode())
+        member.name, member.size = member.name.replace(*NAMES), len(data)
+        new.addfile(member, io.BytesIO(data))
 
 
 def changes(output: str, hosts: int = PEERS + 1) -> dict[str, tuple[int, int]]:

@@ -4,16 +4,14 @@ import json
 import re
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from deploy_machines import ROOT
 from kit.waiting import until
+from old_packages import old_package
 from package_kit import BRICKS, WAIT_S, run
-from playbook_kit import INSTALL_S
-from releases import NoHistory, Release
 from systemd_machine import HERE, SystemdMachine, systemd_machine, why_not
 
 from gd2raft.gluster.glusterd_guard import MARKER
@@ -52,25 +50,6 @@ def packages(tmp_path_factory: pytest.TempPathFactory) -> Path:
     versions = subprocess.check_output(installed, text=True).split()
     run("env", "-C", directory, "apt-get", "download", *versions)
     return directory
-
-
-@pytest.fixture(scope="module")
-def old_package(packages: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Release 1.2.0's package, built by that release's own scripts."""
-    release, checkout = Release("1.2.0"), tmp_path_factory.mktemp("old")
-    try:
-        release.sources(tmp_path_factory.mktemp("sources"))  # This fetches its commit if necessary.
-    except NoHistory as error:
-        pytest.skip(str(error))
-    run("git", "clone", "--quiet", "--shared", "--no-checkout", ROOT, checkout)
-    run("git", "-C", checkout, "checkout", (release.folder / "commit").read_text().strip())
-    (checkout / ".dev").mkdir()
-    shutil.copytree(ROOT / ".dev/wheels", checkout / ".dev/wheels")
-    file = packages / "old.deb"
-    builder = checkout / "docs/deploy/package/debian.py"
-    words = ["env", "DPKG_DEB_COMPRESSOR_TYPE=none", sys.executable, builder, file]
-    subprocess.run(words, check=True, timeout=INSTALL_S)
-    return file
 
 
 def create_volume(machine: SystemdMachine) -> None:
@@ -284,13 +263,14 @@ def test_the_guard_outlasts_a_purge_of_glusterfs_and_a_new_installation_of_gd2ra
 
 @pytest.mark.long
 @ORIGINS
-def test_an_upgrade_converts_a_server_of_release_1_2_0_without_stopping_anything(
-    machine: SystemdMachine, packages: Path, old_package: Path, taken_over: bool
+def test_an_upgrade_converts_a_server_of_release_1_2_0_without_stopping_bricks_or_mounts(
+    machine: SystemdMachine, packages: Path, taken_over: bool
 ) -> None:
-    set_up(machine, packages, old_package.name, taken_over)
+    shutil.copyfile(old_package("1.2.0"), machine.path(HERE) / "old.deb")
+    set_up(machine, packages, "old.deb", taken_over)
     assert "gd2raft-as-glusterd" in machine.done("readlink /etc/systemd/system/glusterd.service")
     processes = machine.done(PROCESSES)
-    machine.done("dpkg --install now.deb")
+    machine.done("systemctl stop gd2raft && dpkg --install now.deb && systemctl start gd2raft")
     assert machine.done("find /etc -name '*by-gd2raft' -o -lname '*as-glusterd*'") == ""
     machine.done(f"test -f {VOLFILE} && systemctl enable --now glusterd")
     assert machine.done(PROCESSES) == processes

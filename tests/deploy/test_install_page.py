@@ -85,7 +85,7 @@ def bricks(machine: SystemdMachine) -> str:
 
 
 @pytest.mark.real
-@pytest.mark.timeout(600)  # Each of two installations compiles all packages.
+@pytest.mark.timeout(600)
 def test_the_pages_commands_install_upgrade_and_remove_and_systemd_behaves_as_documented(
     machine: SystemdMachine,
 ) -> None:
@@ -105,6 +105,9 @@ def test_the_pages_commands_install_upgrade_and_remove_and_systemd_behaves_as_do
     assert output[-1].startswith("healthy: 1 peer, 1 volume (1 started)"), output[-1]
     assert machine.done("gd2 --version") == f"gd2 {NEWER}" and bricks(machine) == brick
 
+    assert machine.done("ls -d /opt/gd2raft/lib/*/*/gd2raft-*").endswith(f"-{NEWER}.dist-info")
+    assert machine.done("find /opt/gd2raft -name 'gd2raft-*-info' | wc -l") == "1"
+
     machine.done("gd2 -y volume stop v1 && gd2 -y volume delete v1")
     typed(machine, REMOVAL, "")
     left = {path for path in written(machine) - before if not path.startswith((*STATE, *ELSEWHERE))}
@@ -113,21 +116,13 @@ def test_the_pages_commands_install_upgrade_and_remove_and_systemd_behaves_as_do
 
 @pytest.mark.real
 @pytest.mark.long
-def test_the_installer_finds_its_python_or_names_the_version(machine: SystemdMachine) -> None:
+def test_the_installer_changes_nothing_if_the_bundle_cannot_work(machine: SystemdMachine) -> None:
     machine.done(f"tar -xf gd2raft-{__version__}.tar --strip-components=1")
-    version = machine.done("cat python-version.txt")
-    machine.done(
-        f"ln -sf /bin/false /usr/bin/python3 && mv /usr/bin/python{version} /usr/bin/moved"
-    )
-    missing = machine.type("./install")
-    assert missing.code == 1 and f"apt-get install python{version}-venv" in missing.out
-    wrong = machine.type("PYTHON=/usr/bin/python3 ./install")
-    assert wrong.code == 1 and f"needs Python {version}" in wrong.out
+    other = machine.type("setarch linux32 ./install")
+    assert other.code == 1 and "this bundle is for" in other.out
+    damaged = machine.type("truncate --size=-1M tree.tar.gz && ./install")
+    assert damaged.code == 1 and "is damaged" in damaged.out
     assert not machine.path("/opt/gd2raft").exists()
-
-    machine.done("PIP_NO_COMPILE=1 PYTHON=/usr/bin/moved ./install && gd2 --version")
-    machine.done(f"mv /usr/bin/moved /usr/bin/python{version}")
-    assert "recreating /opt/gd2raft" in machine.done("PIP_NO_COMPILE=1 ./install && gd2 --version")
 
 
 def written(machine: SystemdMachine) -> set[str]:

@@ -17,9 +17,10 @@ from gd2raft.config import HELP
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "docs/deploy/package"))
 
-import bundle  # noqa: E402
+import building  # noqa: E402
 import documents  # noqa: E402
 import manual  # noqa: E402
+import wheels  # noqa: E402
 
 FILES = manual.files()
 PAGES = {path: text for path, text in FILES.items() if path.startswith("man/")}
@@ -109,32 +110,26 @@ def test_tab_completes_commands_and_their_arguments(
 
 @pytest.mark.fast
 def test_the_bundle_has_the_daemons_dependencies_and_no_development_tools() -> None:
-    names = bundle.needed((3, 11), extra="")
+    names = wheels.needed(extra="")
     assert {"aiohttp", "pysyncobj", "click", "yarl"} <= names
     assert not {"pytest", "ruff", "hatchling", "hypothesis"} & names
-    entries = [line for line in bundle.locked(names).splitlines() if not line.startswith(" ")]
+    entries = [line for line in wheels.locked(names).splitlines() if not line.startswith(" ")]
     assert sorted(re.split("==", line)[0] for line in entries) == sorted(names)
 
 
 @pytest.mark.system  # The first tier does not install the CSI driver's dependencies.
-def test_each_python_gets_its_own_dependencies_whichever_one_builds() -> None:
-    assert "typing-extensions" in bundle.needed((3, 11)) - bundle.needed((3, 14))
-    assert "\ntyping-extensions==" in bundle.bundled_requirements()
-
-
-@pytest.mark.system
-def test_the_build_fails_if_the_lock_file_lacks_a_dependency_of_one_python(
+def test_the_build_fails_if_the_lock_file_lacks_a_dependency(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lacking = tmp_path / "requirements.lock"
-    lacking.write_text(bundle.LOCK.read_text().replace("\ntyping-extensions==", "\nother=="))
-    monkeypatch.setattr(bundle, "LOCK", lacking)
-    with pytest.raises(SystemExit, match=r"with Python 3\.11, \S+ needs typing.extensions"):
-        bundle.bundled_requirements()
+    lacking.write_text(wheels.LOCK.read_text().replace("\nyarl==", "\nother=="))
+    monkeypatch.setattr(wheels, "LOCK", lacking)
+    with pytest.raises(SystemExit, match="aiohttp needs yarl"):
+        wheels.bundled_requirements()
 
 
 def test_the_wheel_has_all_package_files_and_the_system_files(tmp_path: Path) -> None:
-    with zipfile.ZipFile(bundle.own_wheel(tmp_path / "wheel")) as wheel:
+    with zipfile.ZipFile(wheels.own_wheel(tmp_path / "wheel")) as wheel:
         names = set(wheel.namelist())
     listing = ["git", "ls-files", "gd2raft", "cli/gd2cli", "volgen/gd2volgen"]
     files = subprocess.check_output(listing, cwd=ROOT, text=True).splitlines()
@@ -147,13 +142,13 @@ def test_the_wheel_has_all_package_files_and_the_system_files(tmp_path: Path) ->
 @pytest.mark.fast
 def test_two_bundles_are_not_built_concurrently(tmp_path: Path) -> None:
     lock = tmp_path / "new" / "lock"
-    with bundle.alone(lock):
+    with building.alone(lock):
         with (
-            pytest.raises(SystemExit, match=f"another one has held {lock} for 0 s"),
-            bundle.alone(lock, wait_s=0.2),
+            pytest.raises(SystemExit, match=f"another build has held {lock} for 0 s"),
+            building.alone(lock, wait_s=0.2),
         ):
             pass
-        second = threading.Thread(target=lambda: bundle.alone(lock).__enter__())
+        second = threading.Thread(target=lambda: building.alone(lock).__enter__())
         second.start()
         second.join(0.3)
         assert second.is_alive(), "it waits"

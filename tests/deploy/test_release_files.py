@@ -3,6 +3,7 @@
 import ast
 import json
 import os
+import platform
 import re
 import shutil
 import socket
@@ -23,17 +24,20 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "docs/deploy/package"))
 
 import bill_of_materials  # noqa: E402
-import bundle  # noqa: E402
+import building  # noqa: E402
 import checksums  # noqa: E402
 import documents  # noqa: E402
+import file_tree  # noqa: E402
+import wheels  # noqa: E402
 
 INSTALLED = set(documents.files())
 DEADLINE_S = 280.0
+PYTHON, OPENSSL = "https://github.com/python/cpython.git", "https://github.com/openssl/openssl.git"
 
 
 def locked() -> dict[str, str]:
     """Return the bundled versions. This needs packages that the first tier does not install."""
-    return dict(re.findall(r"^([\w.-]+)==(\S+)", bundle.bundled_requirements(), re.M))
+    return dict(re.findall(r"^([\w.-]+)==(\S+)", wheels.bundled_requirements(), re.M))
 
 
 def run(*words: str | Path, cwd: Path = ROOT, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -98,18 +102,26 @@ def test_the_signed_checksums_cover_the_packages_and_the_list_of_libraries(
     for file in (package, tmp_path / "gd2raft_0.9.0_amd64.deb"):
         file.write_text(file.name)
     verify = ("gpg", "--verify", checksums.SIGNATURE, checksums.SUMS)
-    with bundle.alone():
-        wheels = bundle.dependencies()
-    listing, listed = checksums.write(tmp_path, wheels, keyring)
+    with building.alone():
+        tree = file_tree.foundation(file_tree.PACKAGE_HOME, platform.machine())
+    document = (tree / file_tree.BILL_OF_MATERIALS).read_bytes()
+    listing, listed = checksums.write(tmp_path, document, keyring)
     assert listed == package.name
     libraries = json.loads((tmp_path / listing).read_text())["components"]
-    assert {each["name"]: each["version"] for each in libraries} == locked()
+    versions = {each["name"]: each["version"] for each in libraries}
+    assert versions.items() >= locked().items() and "pip" in versions
+    script = (
+        "import platform, ssl; print(platform.python_version(), ssl.OPENSSL_VERSION.split()[1])"
+    )
+    carried = run(tree / "bin/python3", "-B", "-c", script).stdout.split()
+    assert [versions["python"], versions["openssl"]] == carried
+    assert "GPL" not in json.dumps([each["licenses"] for each in libraries])
     assert run(*verify, cwd=tmp_path).returncode == 0
     assert run("sha256sum", "--check", checksums.SUMS, cwd=tmp_path).returncode == 0
     package.write_text("changed")
     assert run("sha256sum", "--check", checksums.SUMS, cwd=tmp_path).returncode == 1
 
-    checksums.write(tmp_path, wheels)
+    checksums.write(tmp_path, document)
     assert not (tmp_path / checksums.SIGNATURE).exists(), "the old signature is removed"
     refused = run(ROOT / "dev", "package", "--sign", "nobody")
     assert refused.returncode == 1 and "has no secret key nobody" in refused.stderr
@@ -125,7 +137,10 @@ class Database(BaseHTTPRequestHandler):
         self.asked[query["package"]["name"]] = query["version"]
         ranges = [{"type": "ECOSYSTEM", "events": [{"introduced": "0"}, {"fixed": "99.0"}]}]
         fault = {"id": "TEST-1", "affected": [{"package": query["package"], "ranges": ranges}]}
-        affected = self.path == "/vulnerable" and query["package"]["name"] == "jinja2"
+        name, tag = query["package"]["name"], query["version"]
+        affected = self.path == "/vulnerable" and name in ("jinja2", OPENSSL)
+        if tag in ("v3.11.0", "openssl-3.0.0"):
+            affected = self.path != "/only-pypi"
         body = json.dumps({"vulns": [fault]} if affected else {})
         self.send_response(503 if self.path == "/failing" else 200)
         self.end_headers()
@@ -150,11 +165,19 @@ def audit(url: str) -> subprocess.CompletedProcess[str]:
 @pytest.mark.system
 def test_the_audit_tells_clean_and_vulnerable_and_unchecked_apart(database: str) -> None:
     clean = audit(f"{database}/clean")
-    assert clean.returncode == 0 and f"affect 0 of {len(locked())}" in clean.stdout, clean.stderr
+    assert clean.returncode == 0 and f"affect 0 of {len(locked()) + 2}" in clean.stdout, (
+        clean.stderr
+    )
+    assert Database.asked.pop(PYTHON).startswith("v3.15.")
+    openssl = Database.asked.pop(OPENSSL).removeprefix("openssl-")
+    assert f" openssl {openssl} " in (ROOT / "docs/deploy/package/python.lock").read_text()
     assert Database.asked == locked()
+    partial = audit(f"{database}/only-pypi")
+    assert partial.returncode == 3 and "OPENSSL WERE NOT CHECKED" in partial.stderr
     found = audit(f"{database}/vulnerable")
     assert found.returncode == 1
     assert f"jinja2 {locked()['jinja2']}: TEST-1, fixed in 99.0" in found.stdout
+    assert f"openssl {openssl}: TEST-1" in found.stdout
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         refusing = f"http://127.0.0.1:{closed.getsockname()[1]}/"
@@ -180,7 +203,7 @@ def test_two_checkouts_build_the_same_debian_package(tmp_path: Path) -> None:
     assert run("dpkg-deb", "--extract", "first.deb", "first", cwd=tmp_path).returncode == 0
     record = "bench/results/long-tests.jsonl"
     shutil.copyfile(tmp_path / "first/usr/share/doc/gd2raft" / record, copy / record)
-    shutil.copytree(bundle.DOWNLOADS, copy / ".dev/downloads")
+    shutil.copytree(wheels.DOWNLOADS, copy / ".dev/downloads")
     build = 'umask 077 && exec "$0" docs/deploy/package/debian.py ../second.deb'
     repository = run("git", "rev-parse", "--absolute-git-dir").stdout.strip()
     second = run("sh", "-c", build, sys.executable, cwd=copy, GIT_DIR=repository, TZ="XXX-9")

@@ -69,7 +69,7 @@ def test_the_rpm_has_the_files_of_the_debian_package(package: Path, tmp_path: Pa
 
 
 def test_the_installed_rpm_serves_a_replicated_volume(machine: SystemdMachine) -> None:
-    # As on RHEL 9, /usr/bin/python3 cannot run the daemon.
+    # The daemon does not use the system's Python.
     machine.done("ln -sf /bin/false /usr/bin/python3")
     main_job(machine, "rpm --install now.rpm && systemctl enable --now gd2raft")
     assert machine.done("rpm --verify gd2raft") == ""

@@ -398,7 +398,7 @@ def test_a_tmpfs_without_extended_attributes_is_not_used(
         ("check", "", "dev"),
         ("docs", "", ""),
         ("package", "binutils git rpm", "csi"),
-        ("bundle", "", "csi"),
+        ("bundle", "binutils git", "csi"),
     ],
 )
 def test_each_command_installs_only_what_it_needs(module, monkeypatch, command, packages, extra):

@@ -1,4 +1,4 @@
-"""Lists the bundled Python libraries in the CycloneDX format, for vulnerability scanners.
+"""Lists the carried Python and the bundled libraries in the CycloneDX format, for vulnerability scanners.
 
 The list has no time and no serial number, so that the packages that contain it stay reproducible.
 """
@@ -11,10 +11,35 @@ from email.parser import BytesHeaderParser
 from importlib.metadata import version
 from pathlib import Path
 
-import bundle
+from carried_python import Package
 from packaging.licenses import InvalidLicenseExpression, canonicalize_license_expression
+from wheels import normal
 
 Component = dict[str, object]
+CPE_NAMES = {
+    "bzip2": "bzip:bzip2",
+    "libexpat": "libexpat_project:libexpat",
+    "libffi": "libffi_project:libffi",
+    "liblzma": "tukaani:xz",
+    "libsqlite": "sqlite:sqlite",
+    "libzlib": "zlib:zlib",
+    "openssl": "openssl:openssl",
+    "python": "python:python",
+    "zstd": "facebook:zstandard",
+}
+"""Scanners match native code by vendor and product, because databases do not list conda packages."""
+
+
+def native_component(package: Package) -> Component:
+    """Describe the interpreter or one of its shared libraries."""
+    url = f"pkg:conda/{package.name}@{package.version}"
+    url += f"?build={package.build}&channel=conda-forge&subdir={package.subdir}"
+    found: Component = {"type": "library", "name": package.name, "version": package.version}
+    found |= {"bom-ref": url, "purl": url, "licenses": [{"expression": package.license}]}
+    found["hashes"] = [{"alg": "SHA-256", "content": package.sha256}]
+    if package.name in CPE_NAMES:
+        found["cpe"] = f"cpe:2.3:a:{CPE_NAMES[package.name]}:{package.version}:*:*:*:*:*:*:*"
+    return found
 
 
 def component(wheel: Path) -> Component:
@@ -22,7 +47,7 @@ def component(wheel: Path) -> Component:
     with zipfile.ZipFile(wheel) as archive:
         name = min((n for n in archive.namelist() if n.endswith(".dist-info/METADATA")), key=len)
         metadata = BytesHeaderParser().parsebytes(archive.read(name))
-    name = bundle.normal(metadata["Name"])
+    name = normal(metadata["Name"])
     url = f"pkg:pypi/{name}@{metadata['Version']}"
     found: Component = {"type": "library", "name": name, "version": metadata["Version"]}
     return found | {"bom-ref": url, "purl": url, "licenses": licences(metadata)}
@@ -38,14 +63,15 @@ def licences(metadata: Message) -> list[Component]:
     return [{"license": {"name": name}} for name in names or text.splitlines()[:1]]
 
 
-def document(wheels: list[Path]) -> bytes:
-    """Return the list for a package that bundles `wheels`."""
+def document(wheels: list[Path], native: list[Package]) -> bytes:
+    """Return the list for a package that contains these wheels and conda packages."""
+    components = [*map(component, wheels), *map(native_component, native)]
     own = {"type": "application", "name": "gd2raft", "version": version("gd2raft")}
     listing = {
         "bomFormat": "CycloneDX",
         "specVersion": "1.5",
         "version": 1,
         "metadata": {"component": {**own, "licenses": [{"expression": "Apache-2.0"}]}},
-        "components": sorted(map(component, wheels), key=lambda each: str(each["name"])),
+        "components": sorted(components, key=lambda each: str(each["name"])),
     }
     return json.dumps(listing, indent=1).encode() + b"\n"

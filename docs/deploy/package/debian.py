@@ -1,26 +1,23 @@
-"""Builds dist/gd2raft_VERSION_ARCHITECTURE.deb. The one package works on every Debian and Ubuntu
-release whose Python version is in PYTHONS.
+"""Builds dist/gd2raft_VERSION_ARCHITECTURE.deb, one package for all releases of Debian and Ubuntu.
 
-    .venv/bin/python docs/deploy/package/debian.py [FILE]
+    .venv/bin/python docs/deploy/package/debian.py [--machine MACHINE] [FILE]
 
 file_tree.py lays out the files, and the maintainer scripts are in debian/. The build is reproducible.
 """
 
+import hashlib
 import os
 import re
-import shutil
 import subprocess
-import sys
-import tempfile
 from importlib.metadata import version
 from pathlib import Path
 
-import bundle
+import building
 import file_tree
-from bundle import PYTHONS
-from file_tree import committed, names, packed, write
+from file_tree import committed, packed, write
 
-PARTS = bundle.ROOT / "docs/deploy/package/debian"
+PARTS = building.HERE / "debian"
+ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 COMPRESSION = {"DPKG_DEB_COMPRESSOR_TYPE": "xz", "DPKG_DEB_COMPRESSOR_LEVEL": "2"}
 """Defaults for the variables of dpkg-deb(1), which the environment can override."""
 
@@ -34,75 +31,43 @@ def documentation(root: Path) -> None:
     write(root / "usr/share/lintian/overrides/gd2raft", (PARTS / "lintian-overrides").read_bytes())
 
 
-# ---- control files for dpkg
-
-
 def maintainer() -> str:
     return str(re.findall(r"^Maintainer: (.*)$", (PARTS / "control").read_text(), re.M)[0])
 
 
-def control(root: Path, wheels: list[Path]) -> None:
+def control(root: Path, machine: str) -> None:
+    files = sorted(path for path in root.rglob("*") if path.is_file(follow_symlinks=False))
     directory = root / "DEBIAN"
     directory.mkdir()
-    architecture = subprocess.run(
-        ["dpkg", "--print-architecture"], check=True, capture_output=True, text=True
-    ).stdout.strip()
-    files = sorted(
-        path for path in root.rglob("*") if path.is_file() and directory not in path.parents
+    text = building.filled(
+        "debian/control",
+        VERSION=version("gd2raft"),
+        ARCHITECTURE=ARCHITECTURES[machine],
+        SIZE=str(sum(path.stat().st_size for path in files) // 1024),
     )
-    told = {
-        "VERSION": version("gd2raft"),
-        "ARCHITECTURE": architecture,
-        "PYTHON_MIN": names(PYTHONS[0]),
-        "PYTHON_END": names((PYTHONS[-1][0], PYTHONS[-1][1] + 1)),
-        "LIBC": file_tree.libc_needed(wheels),
-        "SIZE": str(sum(path.lstat().st_size for path in files) // 1024),
-    }
-    text = (PARTS / "control").read_text()
-    for key, value in told.items():
-        text = text.replace(f"@{key}@", value)
     (directory / "control").write_text(text)
     conffiles = [path for path in files if path.is_relative_to(root / "etc")]
     (directory / "conffiles").write_text("".join(f"/{f.relative_to(root)}\n" for f in conffiles))
     for name in ("preinst", "postinst", "prerm", "postrm"):
-        (directory / name).write_bytes((PARTS / name).read_bytes())
+        (directory / name).write_text(building.filled(f"debian/{name}"))
         (directory / name).chmod(0o755)
-    (directory / "md5sums").write_text(md5sums(root, files))
+    sums = (f"{hashlib.md5(f.read_bytes()).hexdigest()}  {f.relative_to(root)}\n" for f in files)
+    (directory / "md5sums").write_text("".join(sums))
 
 
-def md5sums(root: Path, files: list[Path]) -> str:
-    import hashlib
-
-    return "".join(
-        f"{hashlib.md5(path.read_bytes()).hexdigest()}  {path.relative_to(root)}\n"
-        for path in files
-        if not path.is_symlink()
-    )
-
-
-def build(own: Path, here: list[Path], target: Path | None) -> Path:
-    with tempfile.TemporaryDirectory(prefix="gd2-deb-") as temporary:
-        root = Path(temporary) / "root"
-        root.mkdir()
-        file_tree.lay_out(root, own, here)
-        (root / "usr/share/zsh/site-functions").rename(root / "usr/share/zsh/vendor-completions")
-        documentation(root)
-        file_tree.tidy(root)
-        control(root, here)
-        made = Path(temporary) / "made"
-        made.mkdir()
-        words = ["dpkg-deb", "--root-owner-group", "--build", str(root), str(made)]
-        environment = {**COMPRESSION, **os.environ, "SOURCE_DATE_EPOCH": committed("%ct")}
-        subprocess.run(words, check=True, env=environment, stdout=subprocess.DEVNULL)
-        (file,) = made.iterdir()
-        return file_tree.publish(file, target)
-
-
-def main(words: list[str]) -> None:
-    if absent := [name for name in ("dpkg-deb", "strip") if shutil.which(name) is None]:
-        raise SystemExit(f"package: needs {' and '.join(absent)} (Debian: dpkg, binutils)")
-    file_tree.run_builder(build, words)
+def build(directory: Path, machine: str) -> Path:
+    root, made = directory / "root", directory / "made"
+    file_tree.lay_out_package(root, machine)
+    (root / "usr/share/zsh/site-functions").rename(root / "usr/share/zsh/vendor-completions")
+    documentation(root)
+    control(root, machine)
+    made.mkdir()
+    words = ["dpkg-deb", "--root-owner-group", "--build", str(root), str(made)]
+    environment = {**COMPRESSION, **os.environ, "SOURCE_DATE_EPOCH": committed("%ct")}
+    subprocess.run(words, check=True, env=environment, stdout=subprocess.DEVNULL)
+    (file,) = made.iterdir()
+    return file
 
 
 if __name__ == "__main__":
-    main(sys.argv[1:])
+    building.run(build)

@@ -1,175 +1,148 @@
-"""Lays out the files that the Debian package and the RPM have in common.
+"""Lays out the tree that the Debian package, the RPM and the bundle install.
 
-The packages include all Python dependencies in their locked versions, so they install offline.
-/usr/lib/gd2raft is a virtual environment like that of `python3 -m venv`, but it has site-packages
-for several Python versions. The system's Python therefore finds matching packages even after an
-upgrade. Files that are the same for several versions are stored once, in `shared`.
+The tree contains Python, the locked libraries and their bytecode, so it installs offline and needs no
+further step. Its home is /usr/lib/gd2raft in the packages, and /opt/gd2raft in the bundle.
 
-    /usr/lib/gd2raft/bin/                           python3, and the commands that /usr/bin links to
-    /usr/lib/gd2raft/shared/                        gd2raft, and packages for any Python
-    /usr/lib/gd2raft/lib/python3.N/site-packages/   packages compiled for Python 3.N
+    bin/                            python3, pip, and gd2raft's commands
+    lib/                            the interpreter's shared libraries, such as OpenSSL
+    lib/python3.N/site-packages/    gd2raft, its libraries, and any extensions
+    share/licenses/                 the licences of the interpreter and its shared libraries
+    share/gd2raft/root/             the units, the manual and the other files for /usr and /etc
+
+Everything but gd2raft itself is built once for each version of the lock files, and kept in .dev/trees.
 """
 
 import gzip
+import hashlib
 import io
 import os
 import platform
-import re
 import shutil
 import subprocess
-import sys
 import tempfile
 import zipfile
-from collections import Counter
-from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import bill_of_materials
-import bundle
+import carried_python
 import documents
-from bundle import PYTHONS
+import wheels
+from carried_python import SITE_PACKAGES
+from wheels import ROOT
 
-GLIBC_MINOR_MAX = 34
-"""RHEL 9 has glibc 2.34, the oldest among the supported systems. No wheel may need a later one."""
-HOME = Path("usr/lib/gd2raft")
-SHARED = HOME / "shared"
-PROGRAMS = {
+PACKAGE_HOME, BUNDLE_HOME = Path("/usr/lib/gd2raft"), Path("/opt/gd2raft")
+SYSTEM_FILES = "share/gd2raft/root"
+BILL_OF_MATERIALS = f"{SYSTEM_FILES}/{documents.INSTALLED}/libraries.cdx.json"
+COMMANDS = {
     "gd2": "gd2cli.main",
     "gd2raft": "gd2raft.main",
     "gd2raft-glusterd": "gd2raft.as_glusterd",
 }
-OWN_FILES = re.compile(r"gd2raft-[^/]*\.data/data/share/gd2raft/root/(.*[^/])")
-LIBC = re.compile(r"manylinux_2_(\d+)_")
+CACHE = ROOT / ".dev" / "trees"
+CACHED_TIME = 1_767_225_600
+"""The time of the cached files, 2026-01-01. Bytecode is valid only while its source keeps its time."""
 
 
-def names(python: tuple[int, int]) -> str:
-    return f"{python[0]}.{python[1]}"
+def lay_out(tree: Path, home: Path, machine: str) -> None:
+    """Create the directory `tree`, which is to be installed as `home`."""
+    with tempfile.TemporaryDirectory(prefix="gd2-wheel-") as directory:
+        own = wheels.own_wheel(Path(directory, "wheel"))
+        _unpack(own, tree / SITE_PACKAGES)
+    (data,) = (tree / SITE_PACKAGES).glob("gd2raft-*.data")
+    (data / "data/share").rename(tree / "share")
+    shutil.rmtree(data)
+    for name, module in COMMANDS.items():
+        _write_command(tree / "bin" / name, home, module)
+    _finish(tree, int(committed("%ct")))
+    cached = foundation(home, machine)
+    subprocess.run(["cp", "--archive", "--link", f"{cached}/.", tree], check=True)
 
 
-def platforms() -> list[str]:
-    """Return the wheel platforms for this processor, best first, whichever glibc runs here."""
-    machine = platform.machine()
-    current = [f"manylinux_2_{minor}_{machine}" for minor in range(GLIBC_MINOR_MAX, 4, -1)]
-    return [*current, *(f"manylinux{year}_{machine}" for year in (2014, 2010, 1))]
+def foundation(home: Path, machine: str) -> Path:
+    """Return the cached part of the tree. Its files are hard-linked, so never change them in place."""
+    here = Path(__file__).parent
+    inputs = [here / "python.lock", Path(__file__), Path(carried_python.__file__)]
+    inputs += [Path(wheels.__file__), Path(bill_of_materials.__file__), ROOT / "pyproject.toml"]
+    digest = hashlib.sha256(wheels.bundled_requirements().encode())
+    for file in inputs:
+        digest.update(file.read_bytes())
+    directory = CACHE / f"{machine}{str(home).replace('/', '-')}"
+    tree = directory / digest.hexdigest()[:16]
+    if tree.exists():
+        return tree
+    print(f"package: preparing Python and the libraries for {home} on {machine} (once)")
+    shutil.rmtree(directory, ignore_errors=True)
+    new = directory / "new"
+    carried_python.copy(machine, home, new)
+    libraries = [*wheels.dependencies(machine, directory / "wheels"), carried_python.pip_wheel(new)]
+    for wheel in libraries:
+        _unpack(wheel, new / SITE_PACKAGES)
+    _write_command(new / "bin/pip", home, "pip._internal.cli.main")
+    listing = bill_of_materials.document(libraries, carried_python.packages(machine, home))
+    write(new / BILL_OF_MATERIALS, listing)
+    _strip(new, machine)
+    _finish(new, CACHED_TIME)
+    shutil.rmtree(directory / "wheels")
+    return new.rename(tree)
 
 
-def is_universal(name: str) -> bool:
-    """Return whether a locked package has no files but its source and one wheel for every Python."""
-    return bundle.locked({name}).count("--hash=") <= 2
-
-
-def wheels_for(python: tuple[int, int], here: list[Path]) -> list[Path]:
-    """Return the wheels that this Python needs. The Python that runs has no influence on them.
-
-    The universal ones are taken from `here`. The others are downloaded once for each lock file.
-    """
-    needed = bundle.needed(python)
-    universal = set(filter(is_universal, needed))
-    same = [wheel for wheel in here if bundle.normal(wheel.name.split("-")[0]) in universal]
-    directory = here[0].parent.with_name(f"for-{names(python)}")
-    if not directory.exists():
-        print(f"package: fetching wheels for Python {names(python)} (once)", file=sys.stderr)
-        download(bundle.locked(needed - universal), python, directory)
-    return sorted([*same, *directory.glob("*.whl")])
-
-
-def download(requirements: str, python: tuple[int, int], directory: Path) -> None:
-    new = directory.with_name(f"{directory.name}.new")
-    shutil.rmtree(new, ignore_errors=True)
-    with tempfile.NamedTemporaryFile("w", suffix=".txt") as file:
-        file.write(requirements)
-        file.flush()
-        words = [sys.executable, "-m", "pip", "download", "--quiet", "--disable-pip-version-check"]
-        words += ["--no-deps", "--require-hashes", "--only-binary=:all:", "--dest", str(new)]
-        words += [f"--python-version={names(python)}", "--implementation=cp"]
-        words += [f"--abi=cp{python[0]}{python[1]}", "--abi=abi3", "--abi=none"]
-        words += [f"--platform={each}" for each in platforms()]
-        bundle.run([*words, "-r", file.name])
-    new.rename(directory)
-
-
-# ---- the tree of files
-
-
-def unpack(wheel: Path, target: Path) -> None:
-    """Unpack a wheel. None of our dependencies has data, scripts or translations that we need."""
+def _unpack(wheel: Path, target: Path) -> None:
+    """Unpack a wheel, without translations and pip's launchers for Windows."""
     with zipfile.ZipFile(wheel) as archive:
-        members = [name for name in archive.namelist() if ".data/" not in name.split("/")[0] + "/"]
-        archive.extractall(target, [name for name in members if not name.endswith(".mo")])
+        names = [name for name in archive.namelist() if not name.endswith((".mo", ".exe"))]
+        archive.extractall(target, names)
 
 
-def wheels_by_python(here: list[Path]) -> dict[tuple[int, int], list[Path]]:
-    """Return the wheels of every Python. Downloads mostly wait for the index, so they overlap."""
-    with ThreadPoolExecutor(len(PYTHONS)) as threads:
-        return dict(zip(PYTHONS, threads.map(lambda p: wheels_for(p, here), PYTHONS), strict=True))
+def _write_command(file: Path, home: Path, module: str) -> None:
+    text = f"#!{home}/bin/python3\nimport sys\n\nfrom {module} import main\n\nsys.exit(main())\n"
+    write(file, text.encode())
+    file.chmod(0o755)
 
 
-def to_share(sets: Iterable[list[Path]]) -> dict[str, Path]:
-    """Choose, by file name, each package's most used wheel, if several Pythons use it.
-
-    A Python that needs another wheel finds it first, in its own site-packages.
-    """
-    wheels = [wheel for each in sets for wheel in each]
-    uses = Counter(wheel.name for wheel in wheels)
-    by_package: dict[str, Path] = {}
-    for wheel in sorted(wheels, key=lambda wheel: (-uses[wheel.name], wheel.name)):
-        if uses[wheel.name] > 1:
-            by_package.setdefault(wheel.name.split("-")[0], wheel)
-    return {wheel.name: wheel for wheel in by_package.values()}
+def _strip(tree: Path, machine: str) -> None:
+    strip = "strip" if machine == platform.machine() else f"{machine}-linux-gnu-strip"
+    libraries = [path for path in tree.rglob("*.so*") if path.is_file() and not path.is_symlink()]
+    words: list[str | Path] = [strip, "--strip-unneeded", tree / carried_python.PROGRAM, *libraries]
+    subprocess.run(words, check=True)
 
 
-def lay_out(root: Path, own: Path, here: list[Path]) -> None:
-    sets = wheels_by_python(here)
-    shared = to_share(sets.values())
-    for wheel in (own, *shared.values()):
-        unpack(wheel, root / SHARED)
-    for python, wheels in sets.items():
-        packages = root / HOME / "lib" / f"python{names(python)}" / "site-packages"
-        packages.mkdir(parents=True)
-        (packages / "shared.pth").write_text(f"/{SHARED}\n")
-        for wheel in wheels:
-            if wheel.name not in shared:
-                unpack(wheel, packages)
-    (root / HOME / "pyvenv.cfg").write_text(
-        "home = /usr/bin\ninclude-system-site-packages = false\n"
-    )
-    programs(root)
-    files_of_the_machine(root, own)
-    write(root / documents.INSTALLED / "libraries.cdx.json", bill_of_materials.document(here))
+def _finish(tree: Path, time: int) -> None:
+    """Give all files fixed modes and that time, and compile them with the locked interpreter."""
+    for path in tree.rglob("*"):
+        if path.is_file() and not path.is_symlink():
+            path.chmod(0o755 if path.parent == tree / "bin" else 0o644)
+            os.utime(path, (time, time))
+    python = carried_python.installed(platform.machine()) / carried_python.PROGRAM
+    # The programs of geo-replication run in the system's Python, which cannot use this bytecode.
+    words: list[str | Path] = [python, "-m", "compileall", "-q"]
+    words += ["-x", "/georep/programs/", "-s", tree, tree / "lib"]
+    subprocess.run(words, check=True, env={"PYTHONHASHSEED": "0", "PYTHONNOUSERSITE": "1"})
+    for path in tree.rglob("*.pyc"):
+        os.utime(path, (time, time))
 
 
-def programs(root: Path) -> None:
-    directory = root / HOME / "bin"
-    directory.mkdir()
-    (directory / "python3").symlink_to("/usr/bin/python3")
+def lay_out_package(root: Path, machine: str) -> None:
+    """Lay out a package, in which the units and the manual are in their final places."""
+    tree = root / PACKAGE_HOME.relative_to("/")
+    lay_out(tree, PACKAGE_HOME, machine)
+    for file in (tree / SYSTEM_FILES).rglob("*"):
+        if file.is_dir():
+            continue
+        path = str(file.relative_to(tree / SYSTEM_FILES)).replace("usr/local/", "usr/")
+        data = file.read_bytes()
+        if not path.startswith(documents.INSTALLED):
+            data = data.replace(f"{BUNDLE_HOME}/bin/".encode(), f"{PACKAGE_HOME}/bin/".encode())
+        if path.startswith("usr/share/man/"):
+            path, data = f"{path}.gz", packed(data)
+        write(root / path, data)
+    shutil.rmtree((tree / SYSTEM_FILES).parent)
     (root / "usr/bin").mkdir()
-    for name, module in PROGRAMS.items():
-        text = (
-            f"#!/{HOME}/bin/python3\nimport sys\n\nfrom {module} import main\n\nsys.exit(main())\n"
-        )
-        (directory / name).write_text(text)
-        (directory / name).chmod(0o755)
+    for name in COMMANDS:
         (root / "usr/bin" / name).symlink_to(f"../lib/gd2raft/bin/{name}")
 
 
-def files_of_the_machine(root: Path, own: Path) -> None:
-    """Install the units, the manual, the man pages, shell completion and the logrotate file."""
-    with zipfile.ZipFile(own) as archive:
-        for member in archive.namelist():
-            if (found := OWN_FILES.fullmatch(member)) is None:
-                continue
-            path = found[1].replace("usr/local/", "usr/")
-            data = archive.read(member)
-            if not path.startswith(documents.INSTALLED):
-                data = data.replace(b"/opt/gd2raft/bin/", f"/{HOME}/bin/".encode())
-            if path.startswith("usr/share/man/"):
-                path, data = f"{path}.gz", packed(data)
-            write(root / path, data)
-
-
 def packed(data: bytes) -> bytes:
-    """Compress with the same header on every Python, which `gzip.compress` does not write."""
+    """Compress with a header that names neither a time nor a system."""
     result = io.BytesIO()
     with gzip.GzipFile(fileobj=result, mode="wb", mtime=0) as file:
         file.write(data)
@@ -182,46 +155,8 @@ def write(path: Path, data: bytes) -> None:
 
 
 def committed(form: str) -> str:
-    """Return the last commit's time, which files get so that older bytecode is seen as stale."""
+    """Return the last commit's time. The packers give it to every file that is newer."""
     words = ["git", "log", "-1", f"--format={form}"]
     return subprocess.run(
-        words, cwd=bundle.ROOT, check=True, capture_output=True, text=True
+        words, cwd=ROOT, check=True, capture_output=True, text=True
     ).stdout.strip()
-
-
-def tidy(root: Path) -> None:
-    """Make modes and times reproducible, and strip debugging symbols."""
-    time = int(committed("%ct"))
-    libraries = [path for path in root.rglob("*.so*") if path.is_file()]
-    subprocess.run(["strip", "--strip-unneeded", *libraries], check=True)
-    for path in [root, *root.rglob("*")]:
-        if not path.is_symlink():
-            program = path.is_dir() or (path.stat().st_mode & 0o100 and path.suffix != ".so")
-            path.chmod(0o755 if program else 0o644)
-        os.utime(path, (time, time), follow_symlinks=False)
-
-
-def libc_needed(wheels: list[Path]) -> str:
-    """Return the oldest version of glibc on which the wheels for every Python work."""
-    every = (wheel for each in wheels_by_python(wheels).values() for wheel in each)
-    return f"2.{max(min(map(int, LIBC.findall(wheel.name)), default=0) for wheel in every)}"
-
-
-def publish(file: Path, target: Path | None) -> Path:
-    """Copy a finished package atomically to `target`, or by default to dist/."""
-    target = target or bundle.ROOT / "dist" / file.name
-    target.parent.mkdir(parents=True, exist_ok=True)
-    new = target.with_suffix(".new")
-    shutil.copyfile(file, new)
-    return new.replace(target)
-
-
-def run_builder(build: Callable[[Path, list[Path], Path | None], Path], words: list[str]) -> None:
-    """Call `build` with our wheel, the wheels of the dependencies, and the file named in `words`."""
-    if len(words) > 1 or words[:1] == ["--help"]:
-        raise SystemExit("usage: ./dev package [FILE]")
-    os.umask(0o022)  # The modes of the control files must not depend on the builder.
-    with bundle.alone():
-        own = bundle.own_wheel(bundle.ROOT / ".dev" / "wheel")
-        made = build(own, bundle.dependencies(), Path(words[0]).absolute() if words else None)
-    print(f"package: {made} for Python {', '.join(map(names, PYTHONS))}")

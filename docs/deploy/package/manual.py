@@ -105,6 +105,7 @@ def daemon_page() -> str:
         "every peer, in place of glusterd(8). SIGTERM and SIGINT stop it. Bricks and self-heal "
         "daemons keep running, and the daemon adopts them when it starts again. `gd2raft stop-processes` "
         "stops them, and gd2raft-shutdown.service runs that command at shutdown.\n\n"
+        "`gd2raft check-extensions` names the extensions that must be reinstalled after an upgrade.\n\n"
         "`gd2raft container` takes the same flags and runs as process 1 of a container. It restarts "
         "the daemon after a crash, and SIGTERM stops the bricks too.\n\n"
         "Each configuration key can be set in FILE, which is in TOML format, or as a "

@@ -1,5 +1,5 @@
-# redhat.py defines the macros that begin with gd2_. The spec uses no macros of a distribution, so
-# that it also builds on Debian.
+# redhat.py defines gd2_tree, and fills in the names between at signs. The spec uses no macros of a
+# distribution, so that it also builds on Debian.
 %global home /usr/lib/gd2raft
 %global units gd2raft.service gd2raft-csi.service
 
@@ -12,48 +12,41 @@
 %global use_source_date_epoch_as_buildtime 1
 %global clamp_mtime_to_source_date_epoch 1
 
-# /usr/bin/python3 is too old on RHEL 9. Keep the current interpreter for as long as it exists,
-# because extension packages are installed for one version.
-%global choose_python %{expand:
-for python in %{gd2_pythons}; do
-    if [ ! -x %{home}/bin/python3 ] && [ -x /usr/bin/$python ]; then
-        ln -sf /usr/bin/$python %{home}/bin/python3
-    fi
-done}
-
 Name:           gd2raft
-Version:        %{gd2_version}
+Version:        @VERSION@
 Release:        1
 Summary:        Management daemon for GlusterFS that replaces glusterd
 License:        Apache-2.0
 URL:            https://www.gluster.org/
 # The bundled libraries must not satisfy the dependencies of other packages.
 AutoReqProv:    no
-Requires:       (%{gd2_any_python})
-Requires:       glibc >= %{gd2_libc}, libgcc, coreutils, findutils, util-linux, glusterfs-fuse
+# The daemon has its own Python, but geo-replication runs in the system's.
+Requires:       python3
+Requires:       glibc >= @LIBC@, libgcc, coreutils, findutils, util-linux, glusterfs-fuse
 # A Kubernetes node that is not a peer needs none of these.
 Recommends:     glusterfs-server >= 10, glusterfs-geo-replication
-Recommends:     logrotate, lvm2, openssh-clients, openssh-server, rsync, smartmontools, xfsprogs
+Recommends:     ca-certificates, logrotate, lvm2, openssh-clients, openssh-server, rsync, smartmontools, xfsprogs
 
 %description
 gd2raft keeps the configuration of a GlusterFS pool in a built-in replicated
 store, starts bricks and self-heal daemons, and serves volfiles to clients.
 You manage it with the gd2 command, a REST API or a web dashboard.
 
-The package includes third-party Python packages. The license of each is in
-its .dist-info directory.
+The package includes Python and third-party libraries. Their licenses are in
+/usr/lib/gd2raft/share/licenses and in their .dist-info directories.
 
 %install
-cp -a "%{gd2_tree}/." "%{buildroot}"
-# This link is only a placeholder for the one that the scripts create. rpmbuild wants it to be relative.
-ln -sf ../../../bin/python3 "%{buildroot}%{home}/bin/python3"
+cp -a --link "%{gd2_tree}/." "%{buildroot}"
 
 %pre
+@UPGRADE_FUNCTIONS@
 if [ -d /opt/gd2raft/share/gd2raft/root ]; then
     echo "gd2raft: a bundle is installed in /opt/gd2raft, and its units would override those of this package." >&2
     echo "gd2raft: Run 'systemctl disable --now gd2raft' and the bundle's 'install --remove' first. Bricks keep running, and the state is kept." >&2
     exit 1
 fi
+refuse_old_pool %{home} || exit 1
+save_old_modules %{home}
 
 %post
 if [ ! -e /etc/gd2raft/gd2raft.toml ]; then
@@ -67,22 +60,19 @@ fi
 
 %posttrans
 # This script runs after the files of an older version have been removed.
-%{choose_python}
-python=$(basename "$(readlink %{home}/bin/python3)")
-%{home}/bin/python3 -m compileall -q -j 0 %{home}/shared "%{home}/lib/$python" > /dev/null || :
+@UPGRADE_FUNCTIONS@
 %{home}/bin/gd2raft upgrade-guard || :
+units="%{units}"
+may_restart %{home} || units=gd2raft-csi.service
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload || :
-    for unit in %{units}; do
+    for unit in $units; do
         # Bricks and mounts keep running.
         if systemctl --quiet is-active $unit; then
             systemctl restart $unit || echo "gd2raft: $unit did not restart. To see why, run: journalctl -u $unit"
         fi
     done
 fi
-
-%triggerpostun -- python3 %{gd2_pythons}
-%{choose_python}
 
 %preun
 if [ "$1" = 0 ]; then
@@ -91,7 +81,8 @@ if [ "$1" = 0 ]; then
     %{home}/bin/gd2raft prepare-removal || :
     %{home}/bin/gd2raft remove-glusterd-files || :
 fi
-find %{home} -path '*/__pycache__*' -delete || :
+# The system's Python may have compiled the programs of geo-replication.
+find %{home} -path '*/georep/programs/__pycache__*' -delete || :
 
 %postun
 if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
@@ -99,13 +90,7 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 %files
 %config(noreplace) /etc/logrotate.d/gd2raft
 /usr/bin/*
-%dir %{home}
-%dir %{home}/bin
-%ghost %{home}/bin/python3
-%{home}/bin/gd2*
-%{home}/lib
-%{home}/pyvenv.cfg
-%{home}/shared
+%{home}
 /usr/lib/systemd/system/*
 /usr/share/bash-completion
 /usr/share/fish

@@ -1,16 +1,13 @@
 ---
 # The variables that you can set. meta/argument_specs.yml validates them.
 
-# The file that `./dev bundle` built, on the control machine. It contains gd2raft and its dependencies.
+# The file that `./dev bundle` built, on the control machine. It contains gd2raft, its libraries and Python.
 gd2raft_bundle: "{{ lookup('ansible.builtin.fileglob', playbook_dir ~ '/../../dist/gd2raft-*.tar') }}"
 
 # The system packages to install, and the maximum age of apt's package lists in seconds.
 gd2raft_packages: "{{ ['glusterfs-server', 'xfsprogs'] + gd2raft_family.client + gd2raft_family.bundle }}"
 gd2raft_client_packages: "{{ gd2raft_family.client + ['e2fsprogs'] }}"
 gd2raft_packages_age: 86400
-
-# On RHEL-like systems, the package of the Python version that built the bundle.
-gd2raft_rpm_python: python3.11
 
 # How the other peers, and clients, reach this peer: a name that all of them can look up, or an address.
 gd2raft_name: "{{ inventory_hostname }}"

@@ -12,7 +12,6 @@ argument_specs:
       gd2raft_brick_disk: {type: path, description: An empty disk to format and mount for bricks}
       gd2raft_brick_folder: {type: path, description: The directory that contains the bricks}
       gd2raft_packages: {type: list, elements: str, description: The system packages to install on a peer}
-      gd2raft_rpm_python: {type: str, description: The RPM of the Python version that built the bundle}
       gd2raft_packages_age: {type: int, description: The maximum age of the package lists in seconds}
   pool:
     short_description: Join the peers of the group into one pool

@@ -1,5 +1,5 @@
 ---
-# Installs into the existing virtual environment. A running daemon has its code in memory, and is restarted afterwards.
+# Replaces the files in gd2raft_home. A running daemon is restarted afterwards.
 - name: Create a directory for the bundle
   ansible.builtin.file:
     path: "{{ gd2raft_unpacked }}"
@@ -16,6 +16,8 @@
 
 - name: Run the bundle's install script
   ansible.builtin.command: "{{ gd2raft_unpacked }}/install"
+  # The script fails for a pool below feature level 11, and for extensions that must be reinstalled first.
+  # The play then stops without a restart, and the next run repeats these tasks.
   changed_when: true
 
 - name: Record which bundle is installed

@@ -12,7 +12,6 @@
   ansible.builtin.set_fact:
     gd2raft_peer_id: "{{ gd2raft_this_peer if gd2raft_own_status.rc == 0 else '' }}"
 
-# All daemons can take a zone out of service from feature level 10 (release 1.3.0) on.
 - name: List the zones of the peers
   ansible.builtin.command: "{{ gd2raft_gd2 }} --json peer list"
   register: gd2raft_zoned_peers
@@ -22,7 +21,6 @@
   when:
     - gd2raft_by_zone | bool
     - gd2raft_own_status.rc == 0
-    - (gd2raft_own_status.stdout | from_json).get('upgrade', {}).get('feature-level', 1) >= 10
 
 - name: Check which zones the pool can spare
   ansible.builtin.command:

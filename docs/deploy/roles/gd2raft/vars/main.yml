@@ -1,5 +1,5 @@
 ---
-# Do not change these paths. The systemd unit in the wheel refers to them.
+# Do not change these paths. The systemd unit in the bundle refers to them.
 gd2raft_home: /opt/gd2raft
 gd2raft_unpacked: /var/cache/gd2raft
 gd2raft_configuration: /etc/gd2raft
@@ -113,6 +113,6 @@ gd2raft_upgrade_obstacles: >-
 
 # The packages whose names depend on the system. Ansible validates the role's variables before packages.yml has detected the system.
 gd2raft_families:
-  Debian: {client: [glusterfs-client], bundle: [python3-venv, logrotate]}
-  RedHat: {client: [glusterfs-fuse], bundle: ["{{ gd2raft_rpm_python }}", diffutils, tar, logrotate]}
+  Debian: {client: [glusterfs-client], bundle: [logrotate]}
+  RedHat: {client: [glusterfs-fuse], bundle: [findutils, gzip, tar, logrotate]}
 gd2raft_family: "{{ gd2raft_families[ansible_facts.os_family | default('Debian')] | default(gd2raft_families.Debian) }}"
