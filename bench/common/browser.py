@@ -25,6 +25,7 @@ HEIGHT_MIN, HEIGHT_MAX = 600, 2000
 SHOWN_S = 60.0
 FIND = """const [css, text] = arguments;
   return [...document.querySelectorAll(css)].find((each) => each.innerText.includes(text))"""
+WARNED = "return document.querySelector('[open] .warned')?.innerText"
 
 
 @contextlib.contextmanager
@@ -83,11 +84,19 @@ class Page:
         wait_for(f"{css} with {text!r} is shown", shown, SHOWN_S, 0.2)
         return found[0]
 
+    def wait_for_dialog(self) -> None:
+        """Wait until no dialog is checking or sending a change, because its button is disabled."""
+        self.find("body:not(:has(dialog[aria-busy]))")
+
     def click(self, css: str, text: str = "") -> None:
+        self.find(css, text)
+        self.wait_for_dialog()
         self.find(css, text, lambda element: element.click())
 
     def type(self, name: str, text: str) -> None:
         """Paste all but the last character, because each keystroke redraws the page."""
+        self.find(f"[name={name}]")
+        self.wait_for_dialog()
         field = self.find(f"[name={name}]", then=lambda element: element.clear())
         self.run("arguments[0].focus()", field)
         self.browser.execute_cdp_cmd("Input.insertText", {"text": text[:-1]})
@@ -98,14 +107,16 @@ class Page:
 
         Returns the warnings that it showed, before the change and after it.
         """
+        self.find("dialog[open]")
+        self.wait_for_dialog()
         warnings: list[str] = []
         while True:
+            if shown := self.run(WARNED):
+                warnings.append(shown)
             self.click("dialog[open] .buttons button:last-child")
             self.find("body:not(:has(dialog)), [open] .warned, [open] .wrong")
-            shown = self.run("return document.querySelector('[open] .warned')?.innerText")
-            if not shown:
+            if not self.run(WARNED):
                 return warnings
-            warnings.append(shown)
 
     def resize(self, width: int, height: int = HEIGHT_MIN) -> None:
         size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}

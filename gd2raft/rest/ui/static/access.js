@@ -1,9 +1,10 @@
 // The page on which an administrator manages users and API tokens.
 
-import { all, ask, part } from "./api.js";
+import { all, del, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { clock } from "./format.js";
-import { act, action, card, choice, command, dialog, field, loading, status, table, wrapped } from "./parts.js";
+import { here } from "./me.js";
+import { action, card, choice, command, field, loading, notice, status, table, wrapped } from "./parts.js";
 
 const ROLES = { viewer: "can only read", operator: "can also change volumes, but not delete them", admin: "can do everything" };
 const DAY_S = 86_400;
@@ -37,29 +38,34 @@ const rights = ({ role = "viewer", volume = "" } = {}) => [
 ];
 
 const reveal = (title, secret) =>
-  dialog({ title, text: "Copy it now. It is not stored and cannot be shown again.", fields: [command(secret)], verb: "Done" });
-const reveal_secret = ({ data }) => reveal(`The secret of ${data.name}`, data.secret);
+  notice({ title, text: "Copy it now. It is not stored and cannot be shown again.", fields: [command(secret)], verb: "Done" });
+const reveal_secret = (user) => reveal(`The secret of ${user.name}`, user.secret);
 
 const add_user = () => ({
   title: "Add a user", verb: "Add", fields: [field("Name", "name"), rights()],
-  run: (typed) => act("/v1/users", typed).then(reveal_secret),
+  request: (typed) => post("/v1/users", typed), done: reveal_secret,
 });
+
+const renewal_text = (user) => (user.name === here().user
+  ? "Your old secret and your API tokens stop working. Copy the new secret, because you must log in again with it."
+  : "The old secret and the user's API tokens stop working.");
 
 function buttons(user) {
   const path = `/v1/users/${part(user.name)}`;
   return h("div", { class: "actions" },
-    action("Change", { title: `Change ${user.name}`, verb: "Save", fields: rights(user), run: (typed) => act(path, typed) }),
-    action("New secret", { title: `Renew the secret of ${user.name}`, verb: "Renew", danger: true, text: "The old secret and the user's API tokens stop working.", run: () => act(`${path}/renew`).then(reveal_secret) }),
-    action("Remove", { title: `Remove ${user.name}`, verb: "Remove", danger: true, confirm: user.name, text: "The user's secret and API tokens stop working.", run: () => ask("DELETE", path) }, "danger"));
+    action("Change", { title: `Change ${user.name}`, verb: "Save", fields: rights(user), request: (typed) => post(path, typed) }),
+    action("New secret", { title: `Renew the secret of ${user.name}`, verb: "Renew", danger: true, text: renewal_text(user), request: () => post(`${path}/renew`), done: reveal_secret }),
+    action("Remove", { title: `Remove ${user.name}`, verb: "Remove", danger: true, confirm: user.name, text: "The user's secret and API tokens stop working.", request: () => del(path) }, "danger"));
 }
 
 const add_token = () => ({
   title: "Create an API token", verb: "Create", text: "A program that sends the token has the rights of its user.",
   fields: [choice("User", "user", now.users.map(({ name }) => [name, name])), field("Description", "description", { required: false }), field("Days until it expires", "days", { type: "number", min: 1, value: "90" })],
-  run: ({ days, ...typed }) => act("/v1/tokens", { ...typed, lifetime: days * DAY_S }).then(({ data }) => reveal(`The token of ${data.user}`, data.token)),
+  request: ({ days, ...typed }) => post("/v1/tokens", { ...typed, lifetime: days * DAY_S }),
+  done: ({ user, token }) => reveal(`The token of ${user}`, token),
 });
 
 const revoke = (token) => ({
   title: `Revoke token ${token.id}`, verb: "Revoke", danger: true, text: "Programs that use this token lose access.",
-  run: () => ask("DELETE", `/v1/tokens/${part(token.id)}`),
+  request: () => del(`/v1/tokens/${part(token.id)}`),
 });

@@ -1,9 +1,9 @@
 // The page on which an administrator chooses who is notified of problems.
 
-import { ask, get, part } from "./api.js";
+import { del, get, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { count } from "./format.js";
-import { act, action, card, choice, dialog, field, loading, status, table, wrapped } from "./parts.js";
+import { action, card, choice, field, loading, notice, status, table, wrapped } from "./parts.js";
 
 const LEVELS = { error: "errors", warning: "warnings and errors", info: "all findings" };
 const HEARTBEAT = "/v1/alerts/heartbeat";
@@ -35,19 +35,19 @@ function state(receiver) {
 const add = () => ({
   title: "Add a receiver", verb: "Add", text: "Give an Apprise URL for mail, ntfy, Slack, Matrix or another service. It is never shown again.",
   fields: [field("URL", "url", { placeholder: "mailto://HOST?from=ADDRESS&to=ADDRESS" }), field("Name (optional)", "name", { required: false }), choice("Receives", "severity", Object.entries(LEVELS), "warning")],
-  run: (typed) => act("/v1/alerts/receivers", { ...typed, url: typed.url.trim() }),
+  request: (typed) => post("/v1/alerts/receivers", { ...typed, url: typed.url.trim() }),
 });
 
-const sent = () => dialog({ title: "The test message was sent", text: "Check that it has arrived.", verb: "Done" });
+const sent = () => notice({ title: "The test message was sent", text: "Check that it has arrived.", verb: "Done" });
 
 const buttons = ({ name }) => h("div", { class: "actions" },
-  action("Test", { title: `Send a test message to ${name}`, verb: "Send", run: () => act("/v1/alerts/test", { name }).then(sent) }),
-  action("Remove", { title: `Remove ${name}`, verb: "Remove", danger: true, text: "It receives no more alerts.", run: () => ask("DELETE", `/v1/alerts/receivers/${part(name)}`) }, "danger"));
+  action("Test", { title: `Send a test message to ${name}`, verb: "Send", request: () => post("/v1/alerts/test", { name }), done: sent }),
+  action("Remove", { title: `Remove ${name}`, verb: "Remove", danger: true, text: "It receives no more alerts.", request: () => del(`/v1/alerts/receivers/${part(name)}`) }, "danger"));
 
 const set_heartbeat = () => ({
-  title: "Set the heartbeat URL", verb: "Save", fields: [field("URL", "url", { type: "url" })], run: (typed) => act(HEARTBEAT, typed),
+  title: "Set the heartbeat URL", verb: "Save", fields: [field("URL", "url", { type: "url" })], request: (typed) => post(HEARTBEAT, typed),
 });
 
 const stop_heartbeat = () => ({
-  title: "Turn the heartbeat off", verb: "Turn off", danger: true, text: "The outside service will report the pool as down.", run: () => ask("DELETE", HEARTBEAT),
+  title: "Turn the heartbeat off", verb: "Turn off", danger: true, text: "The outside service will report the pool as down.", request: () => del(HEARTBEAT),
 });

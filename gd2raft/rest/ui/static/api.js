@@ -9,51 +9,50 @@ export class ApiError extends Error {
   }
 }
 
-// The dialog whose action is running. `confirm(warnings)` rejects unless the user accepts them.
-// `warn(warnings)` receives those that a change returned and that the user has not seen.
-let reviewer = null;
+// These describe a change without sending it. Only `dialog` in parts.js sends changes.
+export const post = (path, body = {}) => ({ method: "POST", path, body });
+export const del = (path, body) => ({ method: "DELETE", path, body });
 
-// Run a dialog's action, so that the warnings of every change that it sends reach that dialog.
-export async function reviewed(mine, action) {
-  reviewer = mine;
-  try {
-    await action();
-  } finally {
-    if (reviewer === mine) reviewer = null;
+// The daemon has changed nothing, because the change can cause harms that the user has not accepted.
+export class UnacceptedHarms extends Error {
+  constructor(harms) {
+    super(harms.join(" "));
+    this.harms = harms;
   }
 }
 
-export function ask(method, path, body) {
-  const is_change = method !== "GET" && path.startsWith("/v1/");
-  return is_change && reviewer ? change(reviewer, method, path, body) : send(method, path, body, {});
+// The only place that knows how the daemon is told about consent.
+const CONSENT = {
+  ask: { "X-Gluster-Open-Files": "ask", "X-Gluster-All-Harms": "true" },
+  accept: { "X-Gluster-Open-Files": "accept" },
+  harms_in: (error) => (["open-files", "needs-consent"].includes(error.code) ? error.message.split(". Also, ") : []),
+};
+
+// Ask the daemon what a change means. `storage` says what becomes of the files on bricks.
+export async function dry_run({ method, path, body }) {
+  const WARNING = "warning: ";
+  try {
+    const { storage, effects } = (await ask(method, `${path}?dry-run=true`, body, CONSENT.ask)).data;
+    return { storage, warnings: effects.filter((text) => text.startsWith(WARNING)).map((text) => text.slice(WARNING.length)) };
+  } catch (error) {
+    if (error.code === "no-preview") return { storage: [], warnings: [] }; // The daemon has no dry run for this change.
+    throw error;
+  }
 }
 
-async function change({ confirm, warn }, method, path, body) {
-  const seen = await predicted_warnings(method, path, body);
-  if (seen.length > 0) await confirm(seen);
+// Send a change whose `accepted` warnings the user has seen. Returns the answer's data and its other warnings.
+export async function send_change({ method, path, body }, accepted) {
   let answer;
   try {
-    answer = await send(method, path, body, { "X-Gluster-Open-Files": "ask", "X-Gluster-All-Harms": "true" });
+    answer = await ask(method, path, body, CONSENT.ask);
   } catch (error) {
-    if (error.code !== "open-files" && error.code !== "needs-consent") throw error;
-    // The harm may have arisen since the dry run.
-    const added = error.message.split(". Also, ").filter((harm) => !seen.some((warning) => warning.includes(harm)));
-    if (added.length > 0) {
-      seen.push(...added);
-      await confirm(seen);
-    }
-    answer = await send(method, path, body, { "X-Gluster-Open-Files": "accept" });
+    const harms = CONSENT.harms_in(error);
+    if (harms.length === 0) throw error;
+    const added = harms.filter((harm) => !accepted.some((warning) => warning.includes(harm)));
+    if (added.length > 0) throw new UnacceptedHarms(added);
+    answer = await ask(method, path, body, CONSENT.accept);
   }
-  warn(unseen(answer.warnings ?? "", seen));
-  return answer;
-}
-
-// A dry run that fails is ignored, because the change itself then reports the error.
-async function predicted_warnings(method, path, body) {
-  const WARNING = "warning: ";
-  const preview = await send(method, `${path}?dry-run=true`, body, { "X-Gluster-Open-Files": "ask" }).catch(() => null);
-  const effects = preview?.data?.effects ?? [];
-  return effects.filter((text) => text.startsWith(WARNING)).map((text) => text.slice(WARNING.length));
+  return { data: answer.data, warnings: unseen(answer.warnings ?? "", accepted) };
 }
 
 // The browser joins repeated headers with commas, so only a full stop before a comma surely ends a warning.
@@ -62,7 +61,7 @@ function unseen(header, seen) {
   return rest.split(/(?:, )?\n(?:, )?|(?<=\.), /).filter(Boolean);
 }
 
-async function send(method, path, body, headers) {
+export async function ask(method, path, body, headers = {}) {
   let answer;
   try {
     answer = await fetch(path, {
@@ -80,7 +79,7 @@ async function send(method, path, body, headers) {
     const error = data?.errors?.[0];
     throw new ApiError(answer.status, error?.message ?? `HTTP ${answer.status}`, error?.fields?.hint ?? "", error?.fields?.code);
   }
-  return { data, text, next: answer.headers.get("X-Gluster-Next-Cursor"), revision: answer.headers.get("X-Gluster-Revision"), stale: answer.headers.has("X-Gluster-Stale"), warnings: answer.headers.get("X-Gluster-Warning") };
+  return { data, text, etag: answer.headers.get("ETag"), next: answer.headers.get("X-Gluster-Next-Cursor"), revision: answer.headers.get("X-Gluster-Revision"), stale: answer.headers.has("X-Gluster-Stale"), warnings: answer.headers.get("X-Gluster-Warning") };
 }
 
 export const get = (path) => ask("GET", path);

@@ -1,10 +1,10 @@
 // The card of a volume's page that shows its latest check, and starts checks and repairs.
 
-import { part } from "./api.js";
+import { ask, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { ago, clock, count, size } from "./format.js";
 import { may } from "./me.js";
-import { act, action, bar, card, dialog, loading, prose, status, table, wrapped } from "./parts.js";
+import { action, bar, card, loading, prose, status, table, wrapped } from "./parts.js";
 
 const SHOWN = 10;
 const STATES = { consistent: ["ok", "consistent"], inconsistent: ["bad", "damaged"], incomplete: ["warn", "incomplete"], running: ["", "running"], "never-checked": ["", "never checked"] };
@@ -44,28 +44,23 @@ function summary(check) {
 
 function buttons(volume, check) {
   if (!may("operator")) return false;
-  if (check.result === "running") return action("Stop", { title: `Stop the ${check.action} of ${volume.name}`, verb: "Stop", text: "The problems that were found so far stay listed.", run: () => act(path(volume, "check/stop")) });
+  if (check.result === "running") return action("Stop", { title: `Stop the ${check.action} of ${volume.name}`, verb: "Stop", text: "The problems that were found so far stay listed.", request: () => post(path(volume, "check/stop")) });
   return [
-    action("Quick check", { title: `Check ${volume.name}`, verb: "Check", text: "This compares the names and attributes of all files, and changes nothing.", run: () => act(path(volume, "check")) }),
-    action("Deep check", { title: `Check the contents of ${volume.name}`, verb: "Check", text: "This reads all data at up to 64 MiB/s per brick, and changes nothing.", run: () => act(path(volume, "check"), { deep: true }) }),
-    may("admin") && check["repairable-count"] > 0 && h("button", { type: "button", onclick: () => repair(volume) }, "Repair"),
+    action("Quick check", { title: `Check ${volume.name}`, verb: "Check", text: "This compares the names and attributes of all files, and changes nothing.", request: () => post(path(volume, "check")) }),
+    action("Deep check", { title: `Check the contents of ${volume.name}`, verb: "Check", text: "This reads all data at up to 64 MiB/s per brick, and changes nothing.", request: () => post(path(volume, "check"), { deep: true }) }),
+    may("admin") && check["repairable-count"] > 0 && action("Repair", () => repair(volume)),
   ];
 }
 
 // Show every action of the plan. The daemon refuses the repair if the plan has changed meanwhile.
 async function repair(volume) {
-  const title = `Repair ${volume.name}`;
-  let plan;
-  try { plan = (await act(path(volume, "repair/plan"))).data; } catch (error) {
-    dialog({ title, text: `The plan could not be loaded: ${error.message}`, verb: "Try again", run: () => repair(volume) });
-    return;
-  }
+  const plan = (await ask("POST", path(volume, "repair/plan"), {})).data;
   const item = (file, texts = []) => h("li", {}, h("strong", {}, wrapped(file)), texts.map((text) => h("div", { class: "quiet" }, prose(text))));
   const list = (head, items) => items.length > 0 && [h("p", {}, head), h("ul", { class: "plan" }, items)];
   const lost = (deletes) => [...new Set(plan.actions.filter((each) => each["gives-up"] && each["may-delete"] === deletes).map((each) => each.path))].map((file) => item(file));
   const files = [...Map.groupBy(plan.actions, (each) => each.path)];
-  const box = dialog({
-    title, verb: "Repair", danger: plan["given-up"].length > 0,
+  return {
+    title: `Repair ${volume.name}`, verb: "Repair", danger: plan["given-up"].length > 0,
     text: `The repair performs ${count(plan.actions.length, "action")} and no others. What it replaces with a better copy is kept on its brick for ${plan["kept-days"]} days.`,
     fields: [
       // This list comes first, because the button stays visible while the end of a long plan does not.
@@ -75,7 +70,6 @@ async function repair(volume) {
       list("These problems stay open:", plan.open.slice(0, SHOWN).map((each) => item(each.path, [each.plan]))),
       plan.open.length > SHOWN && h("p", { class: "quiet" }, prose(`\`gd2 volume check ${volume.name} status\` also lists the other ${count(plan.open.length - SHOWN, "problem")}`)),
     ],
-    run: () => act(path(volume, "repair"), { "check-id": plan.check }),
-  });
-  box.scrollTop = 0; // Focusing the first button has scrolled a long plan.
+    request: () => post(path(volume, "repair"), { "check-id": plan.check }),
+  };
 }

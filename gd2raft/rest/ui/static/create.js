@@ -1,9 +1,9 @@
 // The dialog that creates a volume, either by size on devices or from directories on chosen disks.
 
-import { get, part } from "./api.js";
+import { get, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { by_name, bytesOf, size } from "./format.js";
-import { act, dialog, field } from "./parts.js";
+import { field } from "./parts.js";
 import { group_field } from "./volume_options.js";
 
 // `peers` is the number of peers that one set of bricks needs. The first layout that fits is the default.
@@ -11,8 +11,8 @@ const LAYOUTS = [
   { text: "Replica 3: three copies", peers: 3, body: { replica: 3 } },
   { text: "Replica 2 with an arbiter: two copies and a tiebreaker", peers: 3, body: { replica: 2, arbiter: 1 } },
   { text: "Replica 2: two copies, which can end in split-brain", peers: 2, body: { replica: 2 } },
-  { text: "Disperse 2 + 1: survives the loss of one peer", peers: 3, body: { disperse: 3, redundancy: 1 } },
-  { text: "Disperse 4 + 2: survives the loss of two peers", peers: 6, body: { disperse: 6, redundancy: 2 } },
+  { text: "Disperse 2 + 1: survives the loss of one peer", peers: 3, body: { disperse: 3, "disperse-redundancy": 1 } },
+  { text: "Disperse 4 + 2: survives the loss of two peers", peers: 6, body: { disperse: 6, "disperse-redundancy": 2 } },
   { text: "Distribute: no copies", peers: 1, body: {} },
 ];
 
@@ -30,8 +30,9 @@ export async function create() {
     group_field(["", "None"]),
   ]);
   const with_devices = peers.filter((p) => p.disks.some((d) => d.kind === "device" && d.available));
+  const name = field("Name", "name", { pattern: "[A-Za-z0-9_\\-]+", title: "Use only letters, digits, _ and -.", oninput: () => disks.rename() });
   const layout = h("select", { name: "layout", onchange: () => disks.suggest(LAYOUTS[layout.value].peers) });
-  const disks = disk_picker(peers, () => box.querySelector("[name=name]").value);
+  const disks = disk_picker(peers, () => name.querySelector("input").value);
   const by_size = h("fieldset", {}, field("Size", "size", { placeholder: "100 GiB" }),
     h("p", { class: "advice" }, `Available on devices: ${with_devices.map((p) => `${p.name} ${size(available(p))}`).join(", ")}.`));
   const choose = (sized) => {
@@ -41,27 +42,24 @@ export async function create() {
     layout.replaceChildren(...fitting.map((each) => h("option", { value: String(LAYOUTS.indexOf(each)) }, each.text)));
     layout.onchange();
   };
-  let created = null; // If the start fails, the next attempt skips the creation.
-  const box = dialog({
+  choose(with_devices.length > 0);
+  return {
     title: "Create a volume",
     verb: "Create and start",
     fields: [
-      field("Name", "name", { pattern: "[A-Za-z0-9_\\-]+", oninput: () => disks.rename() }),
+      name,
       with_devices.length > 0 && h("label", {}, "Bricks", h("select", { onchange: (e) => choose(e.target.selectedIndex === 0) },
         h("option", {}, "Place them on the pool's devices"), h("option", {}, "Choose directories"))),
       h("label", {}, "Layout", layout), group, by_size, disks.element,
     ],
-    run: async (typed) => {
+    request: (typed) => {
       const body = { name: typed.name, ...LAYOUTS[typed.layout].body, ...(typed.size ? { size: bytesOf(typed.size) } : named(typed.bricks, typed.force)) };
       if (typed.group) body.group = typed.group;
       if (typed.size && !body.size) throw new Error(`${typed.size} is not a valid size. Enter a size such as 100 GiB.`);
-      if (created !== JSON.stringify(body)) await act("/v1/volumes", body);
-      created = JSON.stringify(body);
-      await act(`/v1/volumes/${part(typed.name)}/start`);
-      location.hash = `#/volumes/${part(typed.name)}`;
+      return [post("/v1/volumes", body), post(`/v1/volumes/${part(typed.name)}/start`)];
     },
-  });
-  choose(with_devices.length > 0);
+    done: (_, typed) => { location.hash = `#/volumes/${part(typed.name)}`; },
+  };
 }
 
 const available = (peer) => peer.disks.filter((d) => d.kind === "device").reduce((sum, d) => sum + d.available, 0);

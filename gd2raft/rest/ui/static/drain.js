@@ -1,10 +1,10 @@
 // Drains: the dialogs that preview and start one, and the card that shows the progress.
 
-import { ask, get, part } from "./api.js";
+import { del, get, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { ago, count, size } from "./format.js";
 import { may } from "./me.js";
-import { act, action, bar, card, choice, dialog, field, prose, status, table, volume_link } from "./parts.js";
+import { action, bar, card, choice, field, prose, status, table, volume_link } from "./parts.js";
 
 const ROWS = 10;
 const STAYS = 5;
@@ -33,14 +33,14 @@ function offline_note(peer) {
   return h("p", {}, `${peer.name} ${since}. Its bricks are copied in full, so wait instead if it can return soon.`);
 }
 
-// Show what the drain would do, and ask. `selection` has either `peers` or `zone`.
+// Describe the dialog that shows what the drain would do. `selection` has either `peers` or `zone`.
 async function preview(selection, name) {
   const found = (await get(`/v1/drain/preview?${query_of(selection)}`)).data;
   const rows = found.moves.slice(0, ROWS).map((move) => ({ key: move.brick, cells: [move.volume, host_of(move.brick), [host_of(move.target), move.note && h("div", { class: "quiet" }, prose(move.note))]] }));
   const bytes = found.moves.every((move) => move.size) ? ` (${size(found["moving-size"])})` : "";
   const amount = `This moves ${count(found.moving, "brick")}${bytes}.`;
   const fit = total(found.staying) ? "" : " All bricks fit.";
-  dialog({
+  return {
     title: `Drain ${name}`, verb: "Drain", danger: true,
     text: found.moving ? amount + (found.fits ? fit : " Not all bricks fit.") : "No brick moves automatically.",
     fields: [
@@ -49,15 +49,15 @@ async function preview(selection, name) {
       more(found.moving - ROWS),
       stays(found),
     ],
-    run: () => act("/v1/drain", selection),
-  });
+    request: () => post("/v1/drain", selection),
+  };
 }
 
 export const drain_peer = (peer) => action("Drain", {
   title: `Drain ${peer.name}`, verb: "Preview",
   text: "A drain moves the peer's bricks to other peers, so that you can detach it. The preview changes nothing.",
   fields: target_field(),
-  run: ({ to }) => preview(with_target({ peers: [peer.id] }, to), peer.name),
+  next: ({ to }) => preview(with_target({ peers: [peer.id] }, to), peer.name),
 });
 
 export const drain_peers = (zones) => action("Drain peers", {
@@ -68,7 +68,7 @@ export const drain_peers = (zones) => action("Drain peers", {
     zones.length > 0 && choice("Or a whole zone", "zone", [["", "–"], ...zones.map((zone) => [zone, zone])], ""),
     target_field(),
   ],
-  run: ({ peers, zone, to }) => {
+  next: ({ peers, zone, to }) => {
     if (Boolean(zone) === Boolean(names_in(peers).length)) throw new Error("Name either some peers or a zone.");
     return zone ? preview(with_target({ zone }, to), `zone ${zone}`) : preview(with_target({ peers: names_in(peers) }, to), names_in(peers).join(", "));
   },
@@ -85,8 +85,9 @@ function detach(drained, everyone) {
   const title = is_zone ? `Detach zone ${zone}` : `Detach ${name}`;
   return action(title, {
     title, verb: "Detach", danger: true, confirm: name,
-    text: `This removes ${count(leaving.length, "peer")} from the pool, and changes the pool's secret.`,
-    run: () => ask("DELETE", path, { force: leaving.some((peer) => !peer.online) }),
+    text: `This removes ${count(leaving.length, "peer")} from the pool, and changes the pool's secret. That ends the dashboard's sessions, so you must log in again.`,
+    request: () => del(path, { force: leaving.some((peer) => !peer.online) }),
+    done: () => { location.hash = "#/peers"; },
   }, "primary");
 }
 
@@ -97,18 +98,18 @@ function buttons(drain, everyone) {
     in_use.length > 0 && action("Accept warnings", {
       title: "Move bricks despite their warnings", verb: "Accept", danger: true, text: OPEN_FILES,
       fields: field("Volumes, separated by commas", "volumes", { placeholder: in_use.slice(0, 3).join(", ") }),
-      run: ({ volumes }) => act("/v1/drain", { peers, accept: names_in(volumes) }),
+      request: ({ volumes }) => post("/v1/drain", { peers, accept: names_in(volumes) }),
     }),
     drain.staying["mount-point"] > 0 && peers.length === 1 && action("Accept a mount point", {
       title: "Accept another mount point", verb: "Accept", danger: true,
       text: "New bricks may then be created on that file system of the new peer. Mount the right disk instead if it is only missing.",
       fields: field("Mount point", "path", { placeholder: "/data" }),
-      run: ({ path }) => act("/v1/drain", { peers, "mount-points": [path.trim()] }),
+      request: ({ path }) => post("/v1/drain", { peers, "mount-points": [path.trim()] }),
     }),
     action("Cancel the drain", {
       title: "Cancel the drain", verb: "Cancel the drain",
       text: `The drain of ${count(peers.length, "peer")} ends. No further brick moves, and none moves back.`,
-      run: () => act("/v1/drain/cancel", { peers }),
+      request: () => post("/v1/drain/cancel", { peers }),
     }),
     drain.state === "done" && detach(drain.peers, everyone),
   ];

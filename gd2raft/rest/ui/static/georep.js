@@ -1,10 +1,10 @@
 // The card of a volume's page that shows its geo-replication sessions, or its role as a secondary.
 
-import { ask, part } from "./api.js";
+import { del, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { duration, sentence } from "./format.js";
 import { may } from "./me.js";
-import { act, action, card, command, field, prose, status, table, when, wrapped } from "./parts.js";
+import { action, card, command, field, prose, status, table, when, wrapped } from "./parts.js";
 
 const COLOURS = { Active: "ok", Passive: "ok", Started: "ok", Initializing: "busy", Faulty: "bad", Stalled: "bad", Unknown: "warn", Paused: "warn" };
 const ROLES = {
@@ -43,8 +43,8 @@ const lag = (seconds) => (seconds === null ? "–" : seconds === 0 ? "up to date
 
 function one(volume, session) {
   const path = `/v1/geo-replication/${part(volume.name)}/${part(session.secondary)}`, state = session.monitor_status;
-  const step = (word) => action(sentence(`${word} `).trim(), { title: sentence(`${word} the session to ${session.secondary}`), verb: sentence(`${word} `).trim(), text: MEANINGS[word], run: () => act(`${path}/${word}`) });
-  const remove = { title: `Delete the session to ${session.secondary}`, verb: "Delete", danger: true, confirm: volume.name, text: "The secondary keeps its files, and receives no further changes.", run: () => ask("DELETE", path) };
+  const step = (word) => action(sentence(`${word} `).trim(), { title: sentence(`${word} the session to ${session.secondary}`), verb: sentence(`${word} `).trim(), text: MEANINGS[word], request: () => post(`${path}/${word}`) });
+  const remove = { title: `Delete the session to ${session.secondary}`, verb: "Delete", danger: true, confirm: volume.name, text: "The secondary keeps its files, and receives no further changes.", request: () => del(path) };
   const rows = session.workers.map((w) => ({
     key: w.master_brick,
     cells: [
@@ -64,5 +64,5 @@ const create = (volume) => ({
   title: `Copy ${volume.name} to another site`, verb: "Create and start",
   text: "On a peer of the other pool, create and start an empty volume. Then run this command there, and paste the token that it prints:",
   fields: [command("gd2 georep invite VOLUME"), h("p"), field("Token", "token")],
-  run: ({ token }) => act(`/v1/geo-replication/${part(volume.name)}`, { token: token.trim().split(/\s+/).at(-1), start: true }),
+  request: ({ token }) => post(`/v1/geo-replication/${part(volume.name)}`, { token: token.trim().split(/\s+/).at(-1), start: true }),
 });

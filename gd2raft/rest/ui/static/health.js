@@ -1,12 +1,12 @@
 // Health findings grouped by cause, and the page that explains a code, lists its findings and mutes it.
 
-import { ask, get } from "./api.js";
+import { del, get, post } from "./api.js";
 import { h } from "./dom.js";
 import { clock, count, duration, sentence } from "./format.js";
 import { all_findings, live } from "./live.js";
 import { manual_link } from "./manual.js";
 import { may } from "./me.js";
-import { act, action, card, linked, loading, pager, prose, status, table } from "./parts.js";
+import { action, card, linked, loading, pager, prose, status, table } from "./parts.js";
 import { remedy } from "./remedies.js";
 
 const IN_A_GROUP = 3;
@@ -124,16 +124,16 @@ function of_code(code, found, redraw) {
 
 const acknowledging = ({ code }, notices) => ({
   title: `Acknowledge ${code}`, verb: "Acknowledge", text: "These notices will appear only on this page. A new or changed one is shown again.",
-  run: () => act(`/v1/health/mutes/${code}`, { notices: notices.map((f) => f.what) }),
+  request: () => post(`/v1/health/mutes/${code}`, { notices: notices.map((f) => f.what) }),
 });
 
 function muting(code, mute) {
   const path = `/v1/health/mutes/${code.code}`;
-  if (mute) return { title: `Unmute ${code.code}`, verb: "Unmute", run: () => ask("DELETE", path) };
+  if (mute) return { title: `Unmute ${code.code}`, verb: "Unmute", request: () => del(path) };
   return {
     title: `Mute ${code.code}`, verb: "Mute",
     text: code["always-counts"] ? "These findings will be hidden, but the pool stays unhealthy while clients may be affected." : "These findings will not affect the pool's health or raise alerts.",
     fields: [h("label", {}, "For", h("select", { name: "time" }, Object.keys(MUTES).map((time) => h("option", {}, time))))],
-    run: ({ time }) => act(path, { seconds: MUTES[time] }),
+    request: ({ time }) => post(path, { seconds: MUTES[time] }),
   };
 }

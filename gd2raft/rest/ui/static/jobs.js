@@ -1,10 +1,10 @@
 // The page that shows rebalance and remove-brick jobs with their progress.
 
-import { all, part } from "./api.js";
+import { all, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { count, duration, size } from "./format.js";
 import { may } from "./me.js";
-import { act, bar, command, dialog, loading, status, table, volume_link, when } from "./parts.js";
+import { action, bar, command, loading, status, table, volume_link, when } from "./parts.js";
 
 const COLOURS = { failed: "bad", unknown: "warn", completed: "ok", committed: "ok", stopped: "" };
 let jobs = null;
@@ -33,11 +33,11 @@ function progress(job) {
 }
 
 const stop_button = (job) =>
-  h("button", { type: "button", onclick: () => dialog({
+  action(`Stop ${job.kind}`, {
     title: `Stop the ${job.kind} of ${job.volume}`, verb: "Stop",
     text: "Files that have already moved stay where they are, and the volume keeps all its bricks. Clients are not interrupted.",
-    run: () => act(`/v1/volumes/${part(job.volume)}/${job.kind}/stop`),
-  }) }, `Stop ${job.kind}`);
+    request: () => post(`/v1/volumes/${part(job.volume)}/${job.kind}/stop`),
+  });
 
 const status_command = (job) => ["gd2 volume", job.kind, job.volume, ...job.bricks.map((b) => `'${b.replaceAll("'", "'\\''")}'`), "status"].join(" ");
 

@@ -1,10 +1,10 @@
 // The card of a volume's page that lists what repairs have kept, and restores and purges it.
 
-import { part } from "./api.js";
+import { part, post } from "./api.js";
 import { h } from "./dom.js";
 import { clock, count, size } from "./format.js";
 import { may } from "./me.js";
-import { act, action, bar, card, field, prose, status, table, when, wrapped } from "./parts.js";
+import { action, bar, card, field, prose, status, table, when, wrapped } from "./parts.js";
 
 const SHOWN = 20;
 const path = (volume, more = "") => `/v1/volumes/${part(volume.name)}/kept${more}`;
@@ -49,12 +49,12 @@ function buttons(volume, kept, item) {
       title: `Restore ${item.path}`, verb: "Restore",
       text: "Nothing is overwritten. If the path is taken, the copy gets a new name beside it.",
       fields: [field("Another path (optional)", "to", { required: false, pattern: "/.*", placeholder: item.path })],
-      run: ({ to }) => act(path(volume, "/restore"), { id: item.id, to }),
+      request: ({ to }) => post(path(volume, "/restore"), { id: item.id, to }),
     }),
     action("Purge", {
       title: `Purge the kept copy of ${item.path}`, verb: "Purge", danger: true, confirm: item.last && volume.name,
       text: `This permanently deletes it, and frees ${size(item.size)}.${item.last ? " It may be the last copy of this file." : ""}`,
-      run: () => purge(volume, { ids: [item.id] }),
+      ...purge(volume, { ids: [item.id] }),
     }),
   ];
 }
@@ -67,11 +67,13 @@ function purge_all(volume, kept) {
     text: `This permanently deletes ${count(kept.count, "item")}, and frees ${size(kept.size)}. ${last ? "These may be the last copies of their files:" : "None is the last copy of a file."}`,
     fields: last ? [h("ul", {}, kept["last-paths"].map((each) => h("li", {}, wrapped(each))), more > 0 && h("li", {}, `and ${more} more`))] : [],
     // Send what the dialog has shown, because a repair may keep more in the meantime.
-    run: () => purge(volume, kept.count === kept.items.length ? { ids: kept.items.map((item) => item.id) } : { all: true, "keep-last": !last }),
+    ...purge(volume, kept.count === kept.items.length ? { ids: kept.items.map((item) => item.id) } : { all: true, "keep-last": !last }),
   };
 }
 
-async function purge(volume, body) {
-  const { data } = await act(path(volume, "/purge"), body);
-  if (data.incomplete.length) throw new Error(`the purge is incomplete: ${data.incomplete.join("; ")}`);
-}
+const purge = (volume, body) => ({
+  request: () => post(path(volume, "/purge"), body),
+  done: ({ incomplete }) => {
+    if (incomplete.length) throw new Error(`the purge is incomplete: ${incomplete.join("; ")}`);
+  },
+});

@@ -32,12 +32,14 @@ export function begin(show) {
 }
 
 // Every page has `show`. It has `load` if it needs more data than health, and `every_ms` if its
-// figures change without events.
+// figures change without events. The page of one object has `subject`, which returns its name and path.
 export function follow(shown) {
   page = { load: one_at_a_time(() => load(shown)), shown };
   live.page_problem = null;
   look();
 }
+
+export const page_subject = () => page.shown.subject?.();
 
 export function look() {
   looked = pinged = Date.now();
@@ -53,10 +55,16 @@ export function load_page() {
 
 function tick() {
   const now = Date.now();
-  if (looked - peers_changed < SPREAD_MS) look();
+  if (live.problem?.status === 401) return_to_login();
+  else if (looked - peers_changed < SPREAD_MS) look();
   else if (now - looked >= (live.problem || live.stale ? PING_MS / 2 : live.health?.healthy ? AT_REST_MS : UNWELL_MS)) look();
   else if (now - page.loaded >= (page.shown.every_ms?.() ?? Infinity)) load_page();
   else if (now - pinged >= PING_MS) ping();
+}
+
+// An open dialog may show the new secret that has ended this session, so wait until the user has closed it.
+function return_to_login() {
+  if (!document.querySelector("dialog")) location.reload();
 }
 
 async function ping() {
@@ -74,7 +82,6 @@ const load_health = one_at_a_time(async () => {
     const answer = await get("/v1/health");
     Object.assign(live, { health: answer.data, stale: answer.stale, problem: null, heard: Date.now() });
   } catch (error) {
-    if (error.status === 401) location.reload();
     live.problem = error;
   }
   draw();

@@ -2,6 +2,7 @@
 
 import { ask } from "./api.js";
 import { h } from "./dom.js";
+import { sentence } from "./format.js";
 
 // Do not ask for the secret if others on the network could read it.
 function toHttps() {
@@ -21,10 +22,10 @@ export function login(done) {
       event.preventDefault();
       const { user, secret } = Object.fromEntries(new FormData(event.target));
       try {
-        done((await ask("POST", "/ui/session", { user, secret })).data);
+        done((await ask("POST", "/ui/session", { user: user.trim(), secret })).data);
       } catch (error) {
         outcome.className = "outcome wrong";
-        outcome.textContent = error.status === 401 ? "The user name or the secret is incorrect." : error.message;
+        outcome.textContent = error.status === 401 ? "The user name or the secret is incorrect." : [error.message, error.hint].filter(Boolean).map(sentence).join(". ");
       }
     },
   },

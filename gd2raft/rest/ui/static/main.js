@@ -13,7 +13,7 @@ import { login } from "./login.js";
 import * as manual from "./manual.js";
 import { here, log_in_as, may } from "./me.js";
 import * as overview from "./overview.js";
-import { loading, prose } from "./parts.js";
+import { close_dialogs, loading, prose } from "./parts.js";
 import * as peer from "./peer.js";
 import * as peers from "./peers.js";
 import * as shares from "./shares.js";
@@ -100,6 +100,7 @@ function start(session) {
 }
 
 function navigate() {
+  close_dialogs();
   shown = route();
   follow(shown.page);
   draw();

@@ -1,10 +1,10 @@
 // Components that several pages share.
 
-import { ask, part, reviewed } from "./api.js";
+import { dry_run, get, part, send_change, UnacceptedHarms } from "./api.js";
 import { h } from "./dom.js";
 import { ago, clock, percent, sentence, size } from "./format.js";
 import { form_hint } from "./hints.js";
-import { look } from "./live.js";
+import { look, page_subject } from "./live.js";
 
 export const status = (kind, text) => h("span", { class: `status ${kind}` }, text);
 
@@ -49,8 +49,19 @@ export const field = (label, name, attributes) =>
 export const choice = (label, name, options, chosen) =>
   h("label", {}, label, h("select", { name }, options.map(([value, text]) => h("option", { value, selected: value === chosen }, text))));
 
-// A button that opens a dialog.
-export const action = (text, wish, kind = "") => h("button", { type: "button", class: kind, onclick: () => dialog(wish) }, text);
+// A button that opens a dialog. `wish` describes the dialog, or is a function that loads that description.
+export const action = (text, wish, kind = "", label = null) =>
+  h("button", { type: "button", class: kind, "aria-label": label, onclick: () => (typeof wish === "function" ? load_dialog(text, wish) : dialog(wish)) }, text);
+
+async function load_dialog(title, load) {
+  const page = location.hash;
+  try {
+    const wish = await load();
+    if (location.hash === page && !document.querySelector("dialog[open]")) dialog(wish);
+  } catch (error) {
+    if (location.hash === page) notice({ title, fields: h("div", { class: "outcome wrong" }, explained(error, false)), verb: "Close" });
+  }
+}
 
 export const loading = () => h("p", { class: "empty" }, "Loading …");
 
@@ -122,90 +133,169 @@ export function events(list, empty = "No recent events.", dated = when) {
 export const newest_first = (list) => [...list].reverse().sort((a, b) => Date.parse(b.timestamp) - Date.parse(a.timestamp));
 export const events_of = (list, volume) => folded(newest_first(list.filter((e) => e.volume === volume))).slice(0, 10);
 
-class Withdrawn extends Error {}
+const paragraphs = (texts) => texts.map((text) => h("p", {}, prose(text)));
 
-const warning_list = (warnings) => warnings.map((text) => h("p", {}, prose(text)));
+function explained(error, has_force) {
+  const hint = error.hint && form_hint(error.hint, has_force);
+  return [h("p", {}, sentence(error.message)), hint ? h("p", { class: "advice" }, prose(hint)) : ""];
+}
 
-const show_warnings = (warnings) =>
-  dialog({ title: "Done, with warnings", fields: h("div", { class: "outcome warned" }, warning_list(warnings)), verb: "Close" });
+// A dialog with closedby="none" stays open on Escape and when the page changes.
+const is_held = (box) => box.getAttribute("closedby") === "none";
 
-// Open a dialog that runs an action and shows its warnings and errors. `confirm` is a name that the
-// user must type. A dialog without `run` only informs.
-export function dialog({ title, text, fields = [], confirm, verb, danger = false, run }) {
-  const outcome = h("div", { class: "outcome", role: "alert" });
-  const button = h("button", { class: danger ? "danger" : "primary", disabled: Boolean(confirm) }, verb);
-  const typed = confirm && h("label", {}, `Type ${confirm} to confirm`,
-    h("input", { name: "confirm", autocomplete: "off", spellcheck: "false", oninput: (e) => { button.disabled = e.target.value !== confirm; } }));
-  let question = null; // Settles the user's answer while warnings are shown.
-  let edited = false; // Whether the form has changed since it was submitted.
+export const close_dialogs = () => document.querySelectorAll("dialog").forEach((box) => is_held(box) || box.close());
 
-  function show(kind, ...content) {
-    outcome.className = `outcome ${kind}`;
-    outcome.replaceChildren(...content);
-    button.textContent = kind === "warned" ? `${verb} anyway` : verb;
-    button.disabled = kind === "working" || Boolean(confirm && form.elements.confirm.value !== confirm);
-    if (kind === "working" || kind === "") return;
-    if (!box.contains(document.activeElement)) button.focus(); // Disabling it took the focus away.
-    box.scrollTop = box.scrollHeight;
-  }
-
-  async function ask_user(warnings) {
-    if (!box.open || edited) throw new Withdrawn();
-    show("warned", ...warning_list(warnings));
-    button.previousSibling.focus(); // Cancel has the focus, so that a second Enter confirms nothing.
-    try {
-      await new Promise((resolve, reject) => { question = { resolve, reject }; });
-    } finally {
-      question = null;
-    }
-    show("working", "Working …");
-  }
-
-  async function submit() {
-    const later = [];
-    const values = Object.fromEntries(new FormData(form));
-    edited = false;
-    show("working", "Working …");
-    try {
-      await reviewed({ confirm: ask_user, warn: (warnings) => later.push(...warnings) }, () => run?.(values));
-      box.close();
-      look();
-    } catch (error) {
-      const hint = error.hint && form_hint(error.hint, Boolean(form.elements.force));
-      if (error instanceof Withdrawn) show("");
-      else show("wrong", h("p", {}, sentence(error.message)), hint ? h("p", { class: "advice" }, prose(hint)) : "");
-    }
-    if (later.length > 0) show_warnings([...new Set(later)]);
-  }
-
-  // The warnings and the error that are shown apply only to the values that were submitted.
-  function oninput() {
-    edited = true;
-    question?.reject(new Withdrawn());
-    if (outcome.matches(".wrong")) show("");
-  }
-
-  function onsubmit(event) {
-    event.preventDefault();
-    if (question) question.resolve();
-    else submit();
-  }
-
-  function onclose() {
-    question?.reject(new Withdrawn());
-    box.remove();
-  }
-
-  const form = h("form", { method: "dialog", oninput, onsubmit },
-    h("h2", {}, title), text && h("p", {}, text), fields, typed, outcome,
-    h("div", { class: "buttons" }, run && h("button", { type: "button", onclick: () => box.close() }, "Cancel"), button));
-  const box = h("dialog", { onclose, "aria-label": title }, form);
+function open_box(title, form, closed = () => {}) {
+  const oncancel = (event) => { if (is_held(box)) event.preventDefault(); };
+  const box = h("dialog", { "aria-label": title, oncancel, onclose: () => { box.remove(); closed(); } }, form);
   document.body.append(box);
   box.showModal();
+  box.scrollTop = 0; // Focusing the first button has scrolled a long dialog.
   return box;
 }
 
-export const act = (path, body = {}) => ask("POST", path, body);
+// Show something that cannot be shown again. It stays until the user presses its button.
+export function notice({ title, text, fields, verb }) {
+  const form = h("form", { method: "dialog" },
+    h("h2", {}, title), text && h("p", {}, text), fields, h("div", { class: "buttons" }, h("button", { class: "primary" }, verb)));
+  open_box(title, form).setAttribute("closedby", "none");
+}
+
+const NOTHING = { storage: [], warnings: [] };
+
+// On a busy volume, each dry run names other open files, so comparing warnings would ask forever.
+// Once the user has confirmed some, `send_change` finds the harms that are not among them.
+const has_news = (preview, shown) =>
+  preview.storage.join() !== shown.storage.join() || (preview.warnings.length > 0 && shown.warnings.length === 0);
+
+// Open the dialog through which every change runs. It sends a change only after a dry run that has
+// succeeded, and accepts only the harms that the user has confirmed.
+//
+// `request(values)` returns the change for the form's values, or a list of changes to make in order.
+// `done(data, values)` receives the last answer. `confirm` is a name that the user must type.
+// A form that only leads to another dialog has `next(values)`, which returns that dialog's description.
+function dialog({ title, text, fields = [], confirm, verb, danger = false, request, done, next }) {
+  const inputs = h("fieldset", {}, fields);
+  const has_inputs = inputs.querySelector("[name]") !== null;
+  const outcome = h("div", { class: "outcome", role: "alert" });
+  const cancel = h("button", { type: "button", onclick: () => box.close() }, "Cancel");
+  // The second click of a double click must not answer a question that the first one has raised.
+  const button = h("button", { onclick: (event) => { if (event.detail > 1) event.preventDefault(); } });
+  const typed = confirm && h("input", { name: "confirm", autocomplete: "off", spellcheck: "false" });
+
+  const subject = page_subject();
+  const load_version = async () => subject && (await get(subject.path)).etag;
+  let version = load_version().catch(() => null); // The version of the page's object that the user confirms.
+  let shown = NOTHING; // The dry run that the user confirms. It is null if the button only checks.
+  let pending = null; // The changes that are still to be made for the submitted values.
+  let attempt = 0; // Editing the form withdraws the attempt that is being checked.
+  const later = new Set(); // The warnings that only the changes themselves have returned.
+
+  function update_button() {
+    const only_checks = shown === null && !box.hasAttribute("aria-busy");
+    button.textContent = only_checks ? "Check again" : shown?.warnings.length ? `${verb} anyway` : verb;
+    button.className = danger && !only_checks ? "danger" : "primary";
+    button.disabled = box.hasAttribute("aria-busy") || Boolean(typed && !only_checks && typed.value !== confirm);
+  }
+
+  // A change that was sent cannot be called back, so the dialog stays until the outcome is known.
+  function show(kind, ...content) {
+    const is_sent = kind === "working";
+    outcome.className = `outcome ${kind}`;
+    outcome.replaceChildren(...content);
+    box.setAttribute("closedby", is_sent ? "none" : "closerequest");
+    if (is_sent || kind === "checking") box.setAttribute("aria-busy", "true");
+    else box.removeAttribute("aria-busy");
+    cancel.disabled = inputs.disabled = is_sent;
+    update_button();
+    if (kind === "warned" || kind === "wrong") box.scrollTop = box.scrollHeight;
+  }
+
+  function show_preview(preview, remarks = []) {
+    const texts = [...remarks, ...preview.storage.map((effect) => `This ${effect}`), ...preview.warnings];
+    shown = preview;
+    show(texts.length > 0 ? "warned" : "", ...paragraphs(texts));
+  }
+
+  function ask_user(preview, remarks) {
+    show_preview(preview, remarks);
+    cancel.focus(); // A second Enter must not confirm what the user has not read.
+  }
+
+  function show_error(error) {
+    shown = has_inputs ? NOTHING : null;
+    show("wrong", ...explained(error, Boolean(form.elements.force)));
+    if (!box.contains(document.activeElement)) button.focus(); // Disabling it took the focus away.
+  }
+
+  // Make the pending changes. Returns early if the user must be asked or has withdrawn.
+  async function make_changes(values, is_withdrawn) {
+    const changes = pending ?? [await request(values)].flat();
+    if (is_withdrawn()) return;
+    pending = changes;
+    let answer = null;
+    while (changes.length > 0) {
+      const preview = await dry_run(changes[0]);
+      const [confirmed, current] = [await version, await load_version()];
+      if (is_withdrawn()) return;
+      version = current;
+      if (current !== confirmed) return ask_user(preview, [`${subject.name} has changed since this dialog opened. Confirm again if this is still what you want`]);
+      if (shown === null) return show_preview(preview);
+      if (has_news(preview, shown)) return ask_user(preview);
+      show("working", "Working …");
+      answer = await send_change(changes[0], shown.warnings);
+      answer.warnings.forEach((warning) => later.add(warning));
+      changes.shift();
+      shown = NOTHING;
+    }
+    pending = null;
+    done?.(answer?.data, values);
+    box.close();
+    look();
+  }
+
+  async function open_next(values, is_withdrawn) {
+    const wish = await next(values);
+    if (is_withdrawn()) return;
+    box.close();
+    dialog(wish);
+  }
+
+  async function submit() {
+    const mine = ++attempt;
+    const is_withdrawn = () => mine !== attempt || !box.open;
+    const values = Object.fromEntries(new FormData(form));
+    show("checking", "Checking …");
+    try {
+      await (next ? open_next : make_changes)(values, is_withdrawn);
+    } catch (error) {
+      if (is_withdrawn()) return;
+      if (error instanceof UnacceptedHarms) ask_user({ ...shown, warnings: [...shown.warnings, ...error.harms] });
+      else show_error(error);
+    }
+  }
+
+  // A dry run, its warnings and an error apply only to the values that were submitted.
+  function oninput(event) {
+    if (event.target === typed) return update_button();
+    attempt++;
+    pending = null;
+    show_preview(NOTHING);
+  }
+
+  function report_later_warnings() {
+    if (later.size > 0) notice({ title: "Done, with warnings", fields: h("div", { class: "outcome warned" }, paragraphs([...later])), verb: "Close" });
+  }
+
+  const form = h("form", { method: "dialog", oninput, onsubmit: (event) => { event.preventDefault(); submit(); } },
+    h("h2", {}, title), text && h("p", {}, text), inputs, outcome,
+    typed && h("label", {}, `Type ${confirm} to confirm`, typed),
+    h("div", { class: "buttons" }, cancel, button));
+  const box = open_box(title, form, report_later_warnings);
+  if (has_inputs) return show_preview(NOTHING);
+  shown = null; // Without inputs the change is known already, so the dialog opens with its dry run.
+  submit();
+}
 
 export function pager(found, page, shown, go) {
   const pages = Math.max(1, Math.ceil(found.length / shown));

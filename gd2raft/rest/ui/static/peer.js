@@ -1,13 +1,13 @@
 // The page of one peer: its role, version, maintenance, disks and bricks.
 
-import { all, get, part } from "./api.js";
+import { all, get, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { drain_card, drain_peer, load_drain } from "./drain.js";
 import { bytesOf, count, sentence, size } from "./format.js";
 import { findings } from "./health.js";
 import { all_findings } from "./live.js";
 import { may } from "./me.js";
-import { act, action, card, field, figure, loading, space, status, table, volume_link, when, wrapped } from "./parts.js";
+import { action, card, field, figure, loading, space, status, table, volume_link, when, wrapped } from "./parts.js";
 
 const ROLES = { leader: "decides every change", voter: "can become the leader", learner: "keeps a copy of the configuration" };
 const MAINTENANCE = { none: "in service", entering: "entering", active: "in maintenance", healing: "healing" };
@@ -17,14 +17,15 @@ let now = {};
 export const open = (wanted) => { if (id !== wanted) now = {}; id = wanted; };
 export const title = () => now.peer?.name;
 export const every_ms = () => (now.maintenance?.pending.length || now.peer?.draining ? 3000 : 30_000);
-const path = (more = "") => `/v1/peers/${part(id)}${more}`;
+const path = (peer, more = "") => `/v1/peers/${part(peer.id)}${more}`;
+export const subject = () => ({ name: "This peer", path: path({ id }) });
 
 export async function load(redraw) {
   const mine = now;
-  const peer = (mine.peer = (await get(path())).data);
+  const peer = (mine.peer = (await get(subject().path)).data);
   const parts = {
     member: get("/v1/cluster/status").then((r) => r.data.peers.find((p) => p.id === peer.id)),
-    maintenance: get(path("/maintenance")).then((r) => r.data),
+    maintenance: get(path(peer, "/maintenance")).then((r) => r.data),
     capacity: get(`/v1/capacity?peer=${peer.id}`).then((r) => r.data.peers[0]),
     readings: get(`/v1/disks?peer=${peer.id}`).then((r) => r.data[0]),
     volumes: all("/v1/volumes"),
@@ -83,9 +84,9 @@ const reading_table = (readings) =>
 const add_disk = (peer) => ({
   title: `Add a disk to ${peer.name}`, verb: "Add", text: "The pool creates bricks on it for volumes that are created by size. A disk must be empty, and becomes an LVM volume group.",
   fields: [field("Disk or directory", "device", { pattern: "/.+", placeholder: "/dev/sdb" }), field("Space to use, for a directory only", "limit", { required: false, placeholder: "all free space" })],
-  run: ({ device, limit }) => {
+  request: ({ device, limit }) => {
     if (limit && !bytesOf(limit)) throw new Error(`${limit} is not a valid size. Enter a size such as 100 GiB.`);
-    return act(`/v1/devices/${part(peer.id)}`, { device, provisioner: /^\/dev\/(?!shm\/)/.test(device) ? "lvm" : "loop", size: limit ? bytesOf(limit) : 0 });
+    return post(`/v1/devices/${part(peer.id)}`, { device, provisioner: /^\/dev\/(?!shm\/)/.test(device) ? "lvm" : "loop", size: limit ? bytesOf(limit) : 0 });
   },
 });
 
@@ -105,5 +106,5 @@ function brick_table(peer, volumes, found) {
 
 const actions = (peer) =>
   may("operator", true) && h("div", { class: "actions" }, may("admin", true) && !peer.draining && drain_peer(peer), peer["in-maintenance"]
-    ? action("Exit maintenance", { title: `Bring ${peer.name} back`, verb: "Exit maintenance", text: "Its bricks start again, and self-heal copies what they have missed.", run: () => act(path("/maintenance/exit")) }, "primary")
-    : action("Enter maintenance", { title: `Take ${peer.name} out of service`, verb: "Enter maintenance", text: "Its bricks stop, so that you can reboot or repair it. This is refused if a volume would go offline.", run: () => act(path("/maintenance/enter")) }));
+    ? action("Exit maintenance", { title: `Bring ${peer.name} back`, verb: "Exit maintenance", text: "Its bricks start again, and self-heal copies what they have missed.", request: () => post(path(peer, "/maintenance/exit")) }, "primary")
+    : action("Enter maintenance", { title: `Take ${peer.name} out of service`, verb: "Enter maintenance", text: "Its bricks stop, so that you can reboot or repair it. This is refused if a volume would go offline.", request: () => post(path(peer, "/maintenance/enter")) }));

@@ -1,12 +1,12 @@
 // The peers page. One square per peer, grouped by zone, fits a thousand peers. A searchable list follows.
 
-import { all, get } from "./api.js";
+import { all, get, post } from "./api.js";
 import { h } from "./dom.js";
 import { drain_card, drain_peers, load_drain } from "./drain.js";
 import { by_name, count, part_of } from "./format.js";
 import { all_findings, live } from "./live.js";
 import { may } from "./me.js";
-import { act, action, command, field, loading, pager, status, table } from "./parts.js";
+import { action, command, field, loading, pager, status, table } from "./parts.js";
 import { state_of } from "./peer.js";
 import { load_zones, zone_card } from "./zones.js";
 
@@ -34,7 +34,7 @@ export async function load() {
 export const add_peer = () => ({
   title: "Add a peer", verb: "Add", text: "gd2raft must already run on that machine, and it must have no volumes and belong to no other pool.",
   fields: [field("Host name or address", "address", { placeholder: "node2" }), field("Zone, such as its rack (optional)", "zone", { required: false })],
-  run: ({ address, zone }) => act("/v1/peers", { addresses: [address.trim()], zone: zone.trim() }),
+  request: ({ address, zone }) => post("/v1/peers", { addresses: [address.trim()], zone: zone.trim() }),
 });
 
 function role_of(peer) {

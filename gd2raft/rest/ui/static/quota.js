@@ -1,10 +1,10 @@
 // The card of a volume's page that shows and changes its directory quotas.
 
-import { ask, part } from "./api.js";
+import { del, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { part_of, size } from "./format.js";
 import { may } from "./me.js";
-import { act, action, bar, card, field, loading, table, wrapped } from "./parts.js";
+import { action, bar, card, field, loading, table, wrapped } from "./parts.js";
 
 const enabled = (volume) => volume.options["features.quota"] === "on";
 const path = (volume, more = "") => `/v1/quota/${part(volume.name)}${more}`;
@@ -14,7 +14,7 @@ export const sources = (volume) => ({ limits: enabled(volume) && volume.state ==
 export function show(volume, { limits }) {
   if (volume.state !== "Started") return false;
   if (!enabled(volume)) {
-    const enable = { title: `Enable quotas on ${volume.name}`, verb: "Enable", text: "GlusterFS then counts the size of every directory. The first count reads the whole volume, and writes become somewhat slower.", run: () => act(path(volume)) };
+    const enable = { title: `Enable quotas on ${volume.name}`, verb: "Enable", text: "GlusterFS then counts the size of every directory. The first count reads the whole volume, and writes become somewhat slower.", request: () => post(path(volume)) };
     return card(["Quotas", may("operator") && action("Enable quotas", enable)], h("p", { class: "empty" }, "Directories have no size limits."));
   }
   const rows = (limits || []).map((limit) => ({
@@ -32,10 +32,10 @@ const objects = ({ objects: limit, files, directories }) => (limit ? part_of((fi
 
 const buttons = (volume, limit) => h("div", { class: "actions" },
   action("Change", limit_form(volume, limit.path)),
-  limit.usage && action("Remove", { title: `Remove the size limit of ${limit.path}`, verb: "Remove", text: "The directory and its files stay as they are.", run: () => ask("DELETE", path(volume, "/limit"), { path: limit.path }) }));
+  limit.usage && action("Remove", { title: `Remove the size limit of ${limit.path}`, verb: "Remove", text: "The directory and its files stay as they are.", request: () => del(path(volume, "/limit"), { path: limit.path }) }));
 
 const limit_form = (volume, directory = "") => ({
   title: `Limit a directory of ${volume.name}`, verb: "Set the limit",
   fields: [field("Directory, from the root of the volume", "path", { value: directory, readonly: Boolean(directory), placeholder: "/projects" }), field("Size", "size", { placeholder: "100 GiB" })],
-  run: (typed) => act(path(volume, "/limit"), { path: typed.path, size: typed.size.replaceAll(" ", "") }),
+  request: (typed) => post(path(volume, "/limit"), { path: typed.path, size: typed.size.replaceAll(" ", "") }),
 });

@@ -1,8 +1,8 @@
 // The dialogs of the Shares page.
 
-import { ask, part } from "./api.js";
+import { del, part, post } from "./api.js";
 import { h } from "./dom.js";
-import { act, choice, field } from "./parts.js";
+import { choice, field } from "./parts.js";
 
 const LISTS = { users: "Users", readers: "Readers, who cannot write", writers: "Writers, who can write even if they are also readers", networks: "Networks (all if empty)" };
 const SWITCHES = {
@@ -17,7 +17,7 @@ const path = (kind, { name }) => `/v1/smb/${kind}/${part(name)}`;
 const items = (text) => text.split(/[\s,]+/).filter(Boolean);
 const list = (label, name, values = []) => field(label, name, { required: false, value: values.join(", ") });
 
-const removal = (kind, thing, text) => ({ title: `Remove ${thing.name}`, verb: "Remove", danger: true, text, run: () => ask("DELETE", path(kind, thing)) });
+const removal = (kind, thing, text) => ({ title: `Remove ${thing.name}`, verb: "Remove", danger: true, text, request: () => del(path(kind, thing)) });
 
 export const set_up = () => ({
   title: "Set up SMB", verb: "Set up",
@@ -25,7 +25,7 @@ export const set_up = () => ({
   fields: [field("Floating addresses, which must be unused in the clients' network", "addresses", { placeholder: "192.0.2.50/24" }),
     list("Serving peers (all if empty)", "peers"), field("Network interface (optional)", "interface", { required: false }),
     h("label", { class: "check" }, h("input", { type: "checkbox", name: "force" }), "Force: accept fewer than three peers, and an address for which another machine answers")],
-  run: (typed) => act("/v1/smb/setup", { addresses: items(typed.addresses), peers: items(typed.peers), interface: typed.interface.trim(), force: "force" in typed }),
+  request: (typed) => post("/v1/smb/setup", { addresses: items(typed.addresses), peers: items(typed.peers), interface: typed.interface.trim(), force: "force" in typed }),
 });
 
 const share_fields = (share) => [
@@ -45,11 +45,11 @@ export const add_share = ({ volumes }) => ({
   fields: [field("Name", "name"),
     choice("Volume", "volume", volumes.filter((v) => v.state === "Started" && v.name !== "gluster_shared_storage").map((v) => [v.name, v.name])),
     field("Directory, from the root of the volume", "path", { placeholder: "/office" }), share_fields({ streams: true })],
-  run: (typed) => act("/v1/smb/shares", share_body(typed)),
+  request: (typed) => post("/v1/smb/shares", share_body(typed)),
 });
 
 export const change_share = (share) => ({
-  title: `Change ${share.name}`, verb: "Save", text: ABOUT_LISTS, fields: share_fields(share), run: (typed) => act(path("shares", share), share_body(typed)),
+  title: `Change ${share.name}`, verb: "Save", text: ABOUT_LISTS, fields: share_fields(share), request: (typed) => post(path("shares", share), share_body(typed)),
 });
 
 export const remove_share = (share) => removal("shares", share, "Its clients are disconnected, and its settings are forgotten. Its files stay.");
@@ -62,11 +62,11 @@ function with_password({ repeated, ...body }) {
 }
 
 export const add_user = () => ({
-  title: "Add a share user", verb: "Add", fields: [field("Name", "name"), password_fields()], run: (typed) => act("/v1/smb/users", with_password(typed)),
+  title: "Add a share user", verb: "Add", fields: [field("Name", "name"), password_fields()], request: (typed) => post("/v1/smb/users", with_password(typed)),
 });
 
 export const set_password = (user) => ({
-  title: `Set the password of ${user.name}`, verb: "Save", fields: password_fields(), run: (typed) => act(`${path("users", user)}/password`, with_password(typed)),
+  title: `Set the password of ${user.name}`, verb: "Save", fields: password_fields(), request: (typed) => post(`${path("users", user)}/password`, with_password(typed)),
 });
 
 export const remove_user = (user) => removal("users", user, "The user is disconnected and leaves all groups. The user's files stay.");
@@ -74,12 +74,12 @@ export const remove_user = (user) => removal("users", user, "The user is disconn
 const members = (group) => list("Members, separated by commas", "members", group?.members);
 
 export const add_group = () => ({
-  title: "Add a group", verb: "Add", fields: [field("Name", "name"), members()], run: (typed) => act("/v1/smb/groups", { name: typed.name, members: items(typed.members) }),
+  title: "Add a group", verb: "Add", fields: [field("Name", "name"), members()], request: (typed) => post("/v1/smb/groups", { name: typed.name, members: items(typed.members) }),
 });
 
 export const change_group = (group) => ({
   title: `Change ${group.name}`, verb: "Save", text: "Users who join or leave the group are disconnected.", fields: [members(group)],
-  run: (typed) => act(path("groups", group), { members: items(typed.members) }),
+  request: (typed) => post(path("groups", group), { members: items(typed.members) }),
 });
 
 export const remove_group = (group) => removal("groups", group, "Its members are disconnected, and lose the access that they had through the group.");

@@ -1,10 +1,10 @@
 // The card of a volume's page that lists its snapshots and their schedule.
 
-import { ask, get, part } from "./api.js";
+import { del, get, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { clock, sentence } from "./format.js";
 import { may } from "./me.js";
-import { act, action, card, command, dialog, field, loading, status, table, when, wrapped } from "./parts.js";
+import { action, card, command, field, loading, prose, status, table, when, wrapped } from "./parts.js";
 
 const PERIODS = ["hourly", "daily", "weekly", "monthly"];
 const SHOWN = 10;
@@ -17,7 +17,7 @@ export function show(volume, { snapshots, schedule }) {
   const rows = (snapshots?.[0]?.snaps ?? []).toReversed().map((s) => ({
     key: s.id,
     cells: [
-      [h("strong", {}, wrapped(s.name)), h("div", { class: "quiet" }, s.description), s.active && command(`mount -t glusterfs ${volume.subvols[0].bricks[0].host}:/snaps/${s.name}/${volume.name} /mnt`)],
+      [h("strong", {}, wrapped(s.name)), h("div", { class: "quiet" }, s.description), s.active && command(mount_command(volume, s))],
       [status(s.active ? "ok" : "", s.active ? "active" : "inactive"), s["missing-bricks"].length > 0 && status("warn", "lacks a brick"), Boolean(s.warning) && status("warn", "may be corrupt")],
       when(s["created-at"]),
       ...(may("operator") ? [buttons(volume, s)] : []),
@@ -30,37 +30,43 @@ export function show(volume, { snapshots, schedule }) {
     rows.length > SHOWN && h("details", {}, h("summary", {}, `${rows.length - SHOWN} older`), list(rows.slice(SHOWN))));
 }
 
+function mount_command(volume, s) {
+  const directory = `/mnt/${volume.name}@${s.name}`;
+  return `mkdir -p ${directory} && mount -t glusterfs ${volume.subvols[0].bricks[0].host}:/snaps/${s.name}/${volume.name} ${directory}`;
+}
+
 const create = (volume) => ({
   title: `Take a snapshot of ${volume.name}`, verb: "Take the snapshot", text: "Clients pause briefly while the bricks are copied.",
   fields: [field("Name", "snapname", { pattern: "[A-Za-z0-9_\\-]+" }), field("Description", "description", { required: false })],
-  run: (typed) => act("/v1/snapshots", { volname: volume.name, ...typed }),
+  request: (typed) => post("/v1/snapshots", { volname: volume.name, ...typed }),
 });
 
 const plan = (volume, schedule) => ({
   title: `Schedule snapshots of ${volume.name}`, verb: "Save",
   text: "Enter how many snapshots of each period to keep. Older scheduled snapshots are deleted. With 0 everywhere, the schedule is removed.",
   fields: PERIODS.map((p) => field(sentence(`${p} snapshots`), p, { type: "number", min: 0, value: String(schedule?.[p] ?? 0) })),
-  run: (typed) => (PERIODS.some((p) => Number(typed[p]))
-    ? act(schedule_path(volume), Object.fromEntries(PERIODS.map((p) => [p, Number(typed[p])])))
-    : schedule && ask("DELETE", schedule_path(volume))),
+  request: (typed) => (PERIODS.some((p) => Number(typed[p]))
+    ? post(schedule_path(volume), Object.fromEntries(PERIODS.map((p) => [p, Number(typed[p])])))
+    : schedule ? del(schedule_path(volume)) : []),
 });
 
 const buttons = (volume, s) => h("div", { class: "actions" },
   s.active
-    ? action("Deactivate", { title: `Deactivate ${s.name}`, verb: "Deactivate", text: "Its data is kept, but its mounts stop working.", run: () => act(path(s, "/deactivate")) })
-    : action("Activate", { title: `Activate ${s.name}`, verb: "Activate", text: "Clients can then mount the snapshot read-only.", run: () => act(path(s, "/activate")) }),
+    ? action("Deactivate", { title: `Deactivate ${s.name}`, verb: "Deactivate", text: "Its data is kept, but its mounts stop working.", request: () => post(path(s, "/deactivate")) })
+    : action("Activate", { title: `Activate ${s.name}`, verb: "Activate", text: "Clients can then mount the snapshot read-only.", request: () => post(path(s, "/activate")) }),
   may("operator", true) && action("Clone", { title: `Clone ${s.name}`, verb: "Clone", text: "This creates a writable volume with the snapshot's contents.", fields: [field("Name of the new volume", "clonename")],
-    run: async (typed) => { await act(path(s, "/clone"), typed); location.hash = `#/volumes/${part(typed.clonename)}`; } }),
-  may("admin") && h("button", { type: "button", onclick: () => restore(volume, s) }, "Restore"),
-  may("admin") && action("Delete", { title: `Delete ${s.name}`, verb: "Delete", danger: true, confirm: volume.name, text: "The snapshot cannot be brought back. The volume is not changed.", run: () => ask("DELETE", path(s)) }, "danger"));
+    request: (typed) => post(path(s, "/clone"), typed), done: (_, typed) => { location.hash = `#/volumes/${part(typed.clonename)}`; } }),
+  may("admin") && action("Restore", () => restore(volume, s)),
+  may("admin") && action("Delete", { title: `Delete ${s.name}`, verb: "Delete", danger: true, confirm: volume.name, text: "The snapshot cannot be brought back. The volume is not changed.", request: () => del(path(s)) }, "danger"));
 
+// Stopping the volume does not help if the snapshot cannot be restored at all, so say that first.
 async function restore(volume, s) {
-  const preview = await get(path(s, "/restore")).then((r) => r.data, () => ({ effects: [] }));
-  const notes = [preview.obstacle, preview["volume-started"] && "Stop the volume first.", ...preview.effects].filter(Boolean);
-  dialog({
+  const { obstacle, effects } = (await get(path(s, "/restore"))).data;
+  if (obstacle) throw new Error(`snapshot ${s.name} cannot be restored in place: ${obstacle}`);
+  return {
     title: `Restore ${volume.name} to ${s.name}`, verb: "Restore", danger: true, confirm: volume.name,
     text: "All changes since the snapshot are lost, unless a later snapshot has them.",
-    fields: notes.map((note) => h("p", { class: "advice" }, sentence(note))),
-    run: () => act(path(s, "/restore")),
-  });
+    fields: effects.map((effect) => h("p", { class: "advice" }, prose(effect))),
+    request: () => post(path(s, "/restore")),
+  };
 }

@@ -1,6 +1,6 @@
 // The page of one volume: its bricks, pending heals, clients and load, and the cards of its features.
 
-import { ask, get, part } from "./api.js";
+import { del, get, part, post } from "./api.js";
 import { load_charts } from "./chart.js";
 import { forced, named } from "./create.js";
 import * as diagnose from "./diagnose.js";
@@ -13,7 +13,7 @@ import { live } from "./live.js";
 import * as check from "./check.js";
 import * as kept from "./kept.js";
 import { may } from "./me.js";
-import { act, action as button, dialog, events, events_of, field, figure, loading, pager, space, status, table, wrapped } from "./parts.js";
+import { action as button, events, events_of, field, figure, loading, pager, space, status, table, wrapped } from "./parts.js";
 import { refill_card } from "./refills.js";
 import * as quota from "./quota.js";
 import * as snapshots from "./snapshots.js";
@@ -24,11 +24,12 @@ import { findings_of, shape, state_of } from "./volumes.js";
 const FEATURES = [diagnose, check, kept, snapshots, georep, quota];
 const BRICKS_SHOWN = 30;
 const EACH_BRICK_MS = 200; // Each refresh queries the peers of all bricks several times.
-let name = "";
+let opened = "";
 let now = {};
 
-export const open = (wanted) => { if (name !== wanted) now = {}; name = wanted; };
-const path = (more = "") => `/v1/volumes/${part(name)}${more}`;
+export const open = (wanted) => { if (opened !== wanted) now = {}; opened = wanted; };
+const path = (volume, more = "") => `/v1/volumes/${part(volume.name)}${more}`;
+export const subject = () => ({ name: `Volume ${opened}`, path: path({ name: opened }) });
 
 const running = () => (now.jobs || []).filter(runs);
 const is_working = () => running().length || now.refills?.length || now.check?.result === "running" || now.kept?.restore?.state === "running";
@@ -37,16 +38,16 @@ export const every_ms = () => Math.max(is_working() ? 5000 : 15_000, EACH_BRICK_
 // Show each part as soon as it arrives, so that a hung brick does not hide the others.
 export async function load(redraw) {
   const mine = now;
-  const volume = (mine.volume = (await get(path())).data);
+  const volume = (mine.volume = (await get(subject().path)).data);
   const started = volume.state === "Started";
   const parts = {
-    bricks: path("/bricks"),
-    refills: started && `/v1/refills?volume=${part(name)}`,
-    jobs: started && `/v1/jobs?volume=${part(name)}`,
-    whole: started && path("/status"),
-    heals: started && volume.subvols[0].type !== "Distribute" && path("/heal-count"),
-    clients: started && path("/status/clients"),
-    history: started && `/ui/history/${part(name)}`,
+    bricks: path(volume, "/bricks"),
+    refills: started && `/v1/refills?volume=${part(volume.name)}`,
+    jobs: started && `/v1/jobs?volume=${part(volume.name)}`,
+    whole: started && path(volume, "/status"),
+    heals: started && volume.subvols[0].type !== "Distribute" && path(volume, "/heal-count"),
+    clients: started && path(volume, "/status/clients"),
+    history: started && `/ui/history/${part(volume.name)}`,
     ...Object.assign({}, ...FEATURES.map((feature) => feature.sources(volume))),
   };
   await Promise.all(Object.entries(parts).map(async ([key, wish]) => {
@@ -62,7 +63,7 @@ export function show(redraw) {
   const started = volume.state === "Started";
   return [
     h("div", { class: "row" }, h("p", { class: "back" }, h("a", { href: "#/volumes" }, "All volumes")), actions(volume)),
-    h("div", { class: "row head" }, h("h1", {}, wrapped(name)), status(...state_of(volume))),
+    h("div", { class: "row head" }, h("h1", {}, wrapped(volume.name)), status(...state_of(volume))),
     h("section", { class: "tiles" },
       figure("Type", volume.type.toLowerCase(), shape(volume)),
       figure("Space", whole?.size?.capacity ? size(whole.size.free) + " free" : "–", whole && space(whole.size)),
@@ -73,10 +74,10 @@ export function show(redraw) {
     running().length > 0 && h("section", { class: "card" }, h("h2", {}, "Running"), job_table(running())),
     h("section", { class: "card" }, h("h2", {}, "Bricks"), bricks === undefined ? loading() : brick_table(volume, bricks || [], heals || [], redraw)),
     started && mounting(volume),
-    started && h("section", { class: "card" }, h("h2", {}, "The last hour"), busy(history)),
+    started && h("section", { class: "card" }, h("h2", {}, "The last hour"), busy(volume, history)),
     FEATURES.map((feature) => feature.show(volume, now, redraw)),
     options(volume),
-    h("section", { class: "card" }, h("h2", {}, "What has changed"), events(events_of(live.events, name))),
+    h("section", { class: "card" }, h("h2", {}, "What has changed"), events(events_of(live.events, volume.name))),
   ];
 }
 
@@ -110,28 +111,28 @@ function brick_table(volume, bricks, heals, redraw) {
       space(b.size),
       waiting.get(b.info.id)?.toLocaleString("en") ?? "–",
       b.port ? h("span", { class: "whole" }, b.port) : "–",
-      ...(replaceable ? [h("div", { class: "actions" }, button("Replace", replace(b.info)))] : []),
+      ...(replaceable ? [h("div", { class: "actions" }, button("Replace", replace(volume, b.info)))] : []),
     ],
   }));
   return [table(["Brick", "State", ...(several ? ["Set"] : []), "Space", "To heal", "Port", ...(replaceable ? [""] : [])], rows, "The peers of this volume are not responding."), shown.buttons];
 }
 
-const replace = (old) => ({
-  title: `Replace ${old.host}:${old.path}`, verb: "Replace", danger: true, confirm: name,
+const replace = (volume, old) => ({
+  title: `Replace ${old.host}:${old.path}`, verb: "Replace", danger: true, confirm: volume.name,
   text: "The brick leaves the volume, and self-heal fills the new one from the other copies. Until then the volume has one copy less.",
   fields: [field("New brick", "brick", { pattern: ".+:/.+", placeholder: `${old.host}:/bricks/new` }), forced()],
-  run: ({ brick, force }) => {
+  request: ({ brick, force }) => {
     const at = brick.indexOf(":/");
-    return act(path("/replacebrick"), { "src-peerid": old["peer-id"], "src-brickpath": old.path, "dst-peerid": brick.slice(0, at).trim(), "dst-brickpath": brick.slice(at + 1).trim(), force: Boolean(force), flags: { "create-brick-dir": true } });
+    return post(path(volume, "/replacebrick"), { "src-peerid": old["peer-id"], "src-brickpath": old.path, "dst-peerid": brick.slice(0, at).trim(), "dst-brickpath": brick.slice(at + 1).trim(), force: Boolean(force), flags: { "create-brick-dir": true } });
   },
 });
 
-function busy(history) {
+function busy(volume, history) {
   if (history === undefined) return loading();
   if (!history) return h("p", { class: "empty" }, "The figures could not be loaded.");
   if (!history.profiled)
     return [h("p", {}, "Start profiling to record this volume's throughput and latency. The last hour of figures is kept."),
-      may("operator") && h("button", { type: "button", onclick: () => dialog({ title: `Profile ${name}`, text: "The bricks will count calls and measure their latency.", verb: "Start", run: () => act(path("/profile/start")) }) }, "Start profiling")];
+      may("operator") && button("Start profiling", { title: `Profile ${volume.name}`, text: "The bricks will count calls and measure their latency.", verb: "Start", request: () => post(path(volume, "/profile/start")) })];
   if (history.samples.length < 2) return h("p", { class: "empty" }, "No figures yet. Running bricks report the first ones within a minute.");
   return [h("div", { class: "charts" }, load_charts(history.samples)),
     history.missing > 0 && h("p", { class: "note more" }, `No figures from ${count(history.missing, "brick")} at present: throughput may be higher than shown.`)];
@@ -140,32 +141,29 @@ function busy(history) {
 function actions(volume) {
   if (!may("operator")) return false;
   const started = volume.state === "Started";
-  const simple = (title, text, verb, more, body) => ({ title, text, verb, run: () => act(path(more), body) });
+  const simple = (title, text, verb, more, body) => ({ title, text, verb, request: () => post(path(volume, more), body) });
   return h("div", { class: "actions" },
-    !started && button("Start", simple(`Start ${name}`, "This starts the volume's bricks, so that clients can mount it.", "Start", "/start"), "primary"),
-    started && volume.subvols[0].type !== "Distribute" && button("Heal", simple(`Heal ${name}`, "Self-heal starts now instead of at its next scheduled run.", "Heal", "/heal")),
-    started && volume["distribute-count"] > 1 && !running().length && button("Rebalance", simple(`Rebalance ${name}`, "This moves existing files between the sets. It helps if one set keeps filling while another has room. Stop the programs that change files first, because GlusterFS can lose their changes.", "Rebalance", "/rebalance/start")),
+    !started && button("Start", simple(`Start ${volume.name}`, "This starts the volume's bricks, so that clients can mount it.", "Start", "/start"), "primary"),
+    started && volume.subvols[0].type !== "Distribute" && button("Heal", simple(`Heal ${volume.name}`, "Self-heal starts now instead of at its next scheduled run.", "Heal", "/heal")),
+    started && volume["distribute-count"] > 1 && !running().length && button("Rebalance", simple(`Rebalance ${volume.name}`, "This moves existing files between the sets. It helps if one set keeps filling while another has room. Stop the programs that change files first, because GlusterFS can lose their changes.", "Rebalance", "/rebalance/start")),
     may("operator", true) && button("Grow", grow(volume)),
-    started && button("Stop", { title: `Stop ${name}`, text: "All clients lose access to the volume until it is started again.", verb: "Stop", danger: true, confirm: name, run: () => act(path("/stop")) }),
-    !started && may("admin") && h("button", { type: "button", class: "danger", onclick: () => ask_to_delete(name, path()) }, "Delete"));
+    started && button("Stop", { title: `Stop ${volume.name}`, text: "All clients lose access to the volume until it is started again.", verb: "Stop", danger: true, confirm: volume.name, request: () => post(path(volume, "/stop")) }),
+    !started && may("admin") && button("Delete", remove(volume), "danger"));
 }
 
-// Only the daemon knows whether the files stay on the bricks.
-async function ask_to_delete(name, path) {
-  const storage = await ask("DELETE", `${path}?dry-run=true`).then((answer) => answer.data.storage ?? [], () => []);
-  dialog({
-    title: `Delete ${name}`, verb: "Delete", danger: true, confirm: name,
-    text: ["The volume is removed from the pool.", ...storage.map((text) => `This ${text}.`)].join(" "),
-    run: async () => { await ask("DELETE", path); location.hash = "#/volumes"; },
-  });
-}
+// Only the daemon knows whether the files stay on the bricks, so the dry run adds that to the text.
+const remove = (volume) => ({
+  title: `Delete ${volume.name}`, verb: "Delete", danger: true, confirm: volume.name, text: "The volume is removed from the pool.",
+  request: () => del(path(volume)),
+  done: () => { location.hash = "#/volumes"; },
+});
 
 const GROWN = "New files use the new space without a rebalance. Existing files stay where they are. If the volume is sharded, rebalance it before an old brick is 90 % full.";
 
 const grow = (volume) =>
   volume.capacity
-    ? { title: `Grow ${name}`, verb: "Grow", text: GROWN, fields: [h("label", {}, "By", h("input", { name: "size", required: true, placeholder: "100 GiB" }))],
-        run: ({ size: text }) => { if (!bytesOf(text)) throw new Error(`${text} is not a valid size. Enter a size such as 100 GiB.`); return act(path("/expand"), { size: bytesOf(text) }); } }
-    : { title: `Grow ${name}`, verb: "Add bricks", text: `Add bricks in complete sets of ${count(volume.subvols[0].type === "Distribute" ? 1 : volume.subvols[0].bricks.length, "brick")}. ${GROWN}`,
+    ? { title: `Grow ${volume.name}`, verb: "Grow", text: GROWN, fields: [h("label", {}, "By", h("input", { name: "size", required: true, placeholder: "100 GiB" }))],
+        request: ({ size: text }) => { if (!bytesOf(text)) throw new Error(`${text} is not a valid size. Enter a size such as 100 GiB.`); return post(path(volume, "/expand"), { size: bytesOf(text) }); } }
+    : { title: `Grow ${volume.name}`, verb: "Add bricks", text: `Add bricks in complete sets of ${count(volume.subvols[0].type === "Distribute" ? 1 : volume.subvols[0].bricks.length, "brick")}. ${GROWN}`,
         fields: [h("label", {}, "Bricks, one per line", h("textarea", { name: "bricks", rows: 3, required: true, spellcheck: "false", placeholder: "node4:/bricks/data" })), forced()],
-        run: ({ bricks, force }) => act(path("/expand"), named(bricks, force)) };
+        request: ({ bricks, force }) => post(path(volume, "/expand"), named(bricks, force)) };

@@ -1,9 +1,9 @@
 // The cards of a volume's page that show how to mount it, and that edit its options.
 
-import { ask, get, part } from "./api.js";
+import { del, get, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { may } from "./me.js";
-import { act, action, card, choice, command, dialog, field, table, wrapped } from "./parts.js";
+import { action, card, choice, command, field, table, wrapped } from "./parts.js";
 
 const BACKUP_SERVERS = 2;
 const CAUTIONS = new Map([["read-mostly", ": for web applications, not for databases"], ["fast-failover", ": a network break can release locks"]]);
@@ -20,12 +20,12 @@ export function mounting(volume) {
 export function options(volume) {
   const path = `/v1/volumes/${part(volume.name)}/options`;
   const buttons = (key, value) => h("div", { class: "actions" },
-    h("button", { type: "button", "aria-label": `Change ${key}`, onclick: () => edit(volume, path, key, value) }, "Change"),
-    action("Reset", { title: `Reset ${key}`, verb: "Reset", text: "The option returns to its default value.", run: () => ask("DELETE", path, { options: [key] }) }));
+    action("Change", () => edit(volume, path, key, value), "", `Change ${key}`),
+    action("Reset", { title: `Reset ${key}`, verb: "Reset", text: "The option returns to its default value.", request: () => del(path, { options: [key] }) }));
   const rows = Object.entries(volume.options).sort().map(([key, value]) => ({ key, cells: [h("code", {}, wrapped(key)), value, ...(may("operator") ? [buttons(key, value)] : [])] }));
   return card(["Options", may("operator") && [
-    h("button", { type: "button", onclick: () => edit(volume, path) }, "Set an option"),
-    h("button", { type: "button", onclick: () => apply_group(volume, path) }, "Apply a group")]],
+    action("Set an option", () => edit(volume, path)),
+    action("Apply a group", () => apply_group(volume, path))]],
     table(["Option", "Value", ...(may("operator") ? [""] : [])], rows, "All options have their default values."));
 }
 
@@ -35,12 +35,12 @@ export const group_field = (...first) => get("/v1/volumes/options-group").then(
   () => field("Option group", "group", { required: first.length === 0 }));
 
 async function apply_group(volume, path) {
-  dialog({
+  return {
     title: `Apply a group to ${volume.name}`, verb: "Apply",
     text: "A group sets several options for one kind of work. Afterwards, mount the volume again with the command that this page shows.",
     fields: [await group_field()],
-    run: (typed) => act(path, { group: typed.group.trim() }),
-  });
+    request: (typed) => post(path, { group: typed.group.trim() }),
+  };
 }
 
 async function edit(volume, path, key = "", value = "") {
@@ -51,13 +51,13 @@ async function edit(volume, path, key = "", value = "") {
     help.textContent = option ? [option.help, option.values.length && `Values: ${option.values.join(", ")}.`, option["default-value"] && `Default: ${option["default-value"]}.`].filter(Boolean).join(" ") : "";
   };
   explain(key);
-  dialog({
+  return {
     title: `Set an option of ${volume.name}`, verb: "Set",
     fields: [
       field("Option", "key", { value: key, readonly: Boolean(key), list: "options", oninput: (e) => explain(e.target.value) }),
       h("datalist", { id: "options" }, known.map((o) => h("option", { value: o.name }))),
       field("Value", "value", { value, autofocus: Boolean(key) }), help,
     ],
-    run: (typed) => act(path, { options: { [typed.key.trim()]: typed.value } }),
-  });
+    request: (typed) => post(path, { options: { [typed.key.trim()]: typed.value } }),
+  };
 }

@@ -7,7 +7,7 @@ import { by_name, count } from "./format.js";
 import { with_causes } from "./health.js";
 import { all_findings, live, load_page } from "./live.js";
 import { may } from "./me.js";
-import { loading, pager, space, status, table, volume_link } from "./parts.js";
+import { action, loading, pager, space, status, table, volume_link } from "./parts.js";
 
 const SHOWN = 25;
 let volumes = null;
@@ -55,7 +55,7 @@ export function show(redraw) {
   if (!volumes) return loading();
   const { rows: shown, buttons } = rows((to) => { page = to; redraw(); load_page(); });
   return [
-    h("div", { class: "row" }, h("h1", {}, "Volumes"), may("operator", true) && h("button", { type: "button", class: "primary", onclick: create }, "Create a volume")),
+    h("div", { class: "row" }, h("h1", {}, "Volumes"), may("operator", true) && action("Create a volume", create, "primary")),
     h("section", { class: "card" },
       volumes.length > SHOWN && h("label", { class: "search" }, `Find among ${count(volumes.length, "volume")}`, h("input", { type: "search", value: wanted, oninput: (e) => { wanted = e.target.value; page = 1; redraw(); load_page(); } })),
       volume_table(shown, (v) => sizes.get(v.name)?.size, wanted ? "No volume matches." : "There are no volumes yet."),

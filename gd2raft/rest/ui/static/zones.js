@@ -1,11 +1,11 @@
 // The table of zones on the peers page, with the maintenance of a whole zone.
 
-import { get, part } from "./api.js";
+import { get, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { by_name, part_of, size } from "./format.js";
 import { live } from "./live.js";
 import { may } from "./me.js";
-import { act, action, card, status, table, volume_link, wrapped } from "./parts.js";
+import { action, card, status, table, volume_link, wrapped } from "./parts.js";
 
 const NAMED_MAX = 3;
 
@@ -45,11 +45,11 @@ function maintenance(zone) {
   if (zone["in-maintenance"]) {
     return action("Exit", {
       title: `Bring zone ${zone.name} back`, verb: "Exit maintenance",
-      text: "The bricks of all its peers start again, and self-heal copies what they have missed.", run: () => act(`${path}/exit`),
+      text: "The bricks of all its peers start again, and self-heal copies what they have missed.", request: () => post(`${path}/exit`),
     }, "primary");
   }
   return action("Enter", {
     title: `Take zone ${zone.name} out of service`, verb: "Enter maintenance",
-    text: "The bricks of all its peers stop, so that you can reboot or repair them. This is refused if a volume would go offline.", run: () => act(`${path}/enter`),
+    text: "The bricks of all its peers stop, so that you can reboot or repair them. This is refused if a volume would go offline.", request: () => post(`${path}/enter`),
   });
 }

@@ -1,0 +1,219 @@
+"""The dashboard's dialogs do what they say, in a real browser on real daemons.
+
+GD2_PICTURES=DIRECTORY saves the dialogs there.
+"""
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from kit.disks import LoopDevices
+from kit.peer import Peer
+from kit.pool import MakePool
+
+from bench.common.browser import PHONE, WIDE, Page, open_page
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+
+SUBMIT = "dialog .buttons button:last-child"
+CANCEL = "dialog .buttons button:first-child"
+NO_DIALOG = "body:not(:has(dialog))"
+FITS = """const box = document.querySelector("dialog"), { left, right } = box.getBoundingClientRect();
+  return box.scrollWidth <= box.clientWidth && left >= 0 && right <= innerWidth"""
+SUBMIT_AND_CANCEL = """document.querySelector("dialog form").requestSubmit();
+  document.querySelector(arguments[0]).click()"""
+# The function `tick` of live.js, which returns to the login form, runs once a second.
+AFTER_THREE_TICKS = "setTimeout(arguments[0], 3000)"
+
+
+@pytest.fixture
+def page() -> Iterator[Page]:
+    with open_page() as opened:
+        yield opened
+        log = opened.browser.get_log("browser")
+        assert [line for line in log if line["source"] != "network"] == []
+
+
+def log_in(page: Page, peer: Peer) -> None:
+    page.log_in(peer.address, (peer.state / "auth").read_text().strip())
+
+
+def scene(page: Page, name: str) -> None:
+    for width in (PHONE, WIDE):
+        page.resize(width, 700)
+        assert page.run(FITS), (name, width)
+        if directory := os.environ.get("GD2_PICTURES"):
+            Path(directory, f"{name}-{width}.png").write_bytes(page.browser.get_screenshot_as_png())
+
+
+def states(peer: Peer) -> dict[str, str]:
+    return {name: volume["state"] for name, volume in peer.volumes().items()}
+
+
+def press_escape(page: Page) -> None:
+    for kind in ("rawKeyDown", "keyUp"):
+        key = {"type": kind, "key": "Escape", "code": "Escape", "windowsVirtualKeyCode": 27}
+        page.browser.execute_cdp_cmd("Input.dispatchKeyEvent", key)
+
+
+def delay_requests(page: Page, latency_ms: int) -> None:
+    page.browser.set_network_conditions(offline=False, latency=latency_ms, throughput=1 << 30)
+
+
+def test_delete_says_that_it_destroys_the_files_after_a_refusal_was_removed(
+    make_pool: MakePool, page: Page
+) -> None:
+    peer = make_pool(1, "namespaces").start()[0]
+    LoopDevices([peer]).create("v")
+    peer.must("POST", "/v1/volumes/v/start")
+    peer.must("POST", "/v1/snapshots", {"volname": "v", "snapname": "s"})
+    peer.must("POST", "/v1/volumes/v/stop")
+    log_in(page, peer)
+    page.click("td a", "v")
+    page.find("[data-key=Snapshots] td")
+    page.click(".row > .actions button", "Delete")
+    page.type("confirm", "v\n")
+    page.find("dialog .wrong", "snapshot")
+    scene(page, "delete-refused")
+
+    snapshot = peer.get("/v1/snapshots", volume="v")[0]["snaps"][0]
+    peer.must("DELETE", f"/v1/snapshots/{snapshot['id']}")
+    page.click(SUBMIT)
+    page.find(f"{NO_DIALOG}, dialog .warned")
+    assert states(peer) == {"v": "Stopped"}, "the dialog has not said yet that files are destroyed"
+    assert "with their files" in page.find("dialog .warned", "This destroys the bricks").text
+    scene(page, "delete-destroys")
+    page.click(SUBMIT, "Delete")
+    page.find(".empty", "no volumes")
+    assert states(peer) == {}
+
+
+def test_back_closes_a_dialog_and_no_other_volume_is_stopped(
+    make_pool: MakePool, page: Page
+) -> None:
+    pool = make_pool(1).start()
+    pool.made("data")
+    pool.made("scratch")
+    log_in(page, pool[0])
+    page.click("td a", "data")
+    page.click("a", "All volumes")
+    page.click("td a", "scratch")
+    page.click(".actions button", "Stop")
+    page.type("confirm", "scratch")
+    page.browser.back()
+    page.browser.back()
+    page.find("h1", "data")
+    assert page.run("return document.querySelector('dialog[open]')?.innerText") is None
+    assert states(pool[0]) == {"data": "Started", "scratch": "Started"}
+
+
+def test_cancel_works_until_the_change_is_sent_and_is_disabled_afterwards(
+    make_pool: MakePool, page: Page
+) -> None:
+    pool = make_pool(1).start()
+    pool.made("v")
+    log_in(page, pool[0])
+    page.click("td a", "v")
+    page.click(".actions button", "Stop")
+    page.type("confirm", "v")
+    page.run(SUBMIT_AND_CANCEL, CANCEL)
+    page.find(NO_DIALOG)
+
+    # A volume that the cancelled dialog had stopped would make this dialog's dry runs fail.
+    page.click(".actions button", "Stop")
+    page.type("confirm", "v")
+    assert states(pool[0]) == {"v": "Started"}
+    delay_requests(page, 3000)
+    page.click(SUBMIT, "Stop")
+    page.find("dialog .outcome", "Working")
+    assert not page.find(CANCEL).is_enabled()
+    press_escape(page)
+    press_escape(page)
+    page.browser.back()
+    assert page.run("return document.querySelector('dialog').open")
+    page.find(NO_DIALOG)
+    assert states(pool[0]) == {"v": "Stopped"}
+
+
+def test_a_dialog_asks_again_if_its_volume_was_replaced(make_pool: MakePool, page: Page) -> None:
+    pool = make_pool(1).start()
+    pool.made("v")
+    log_in(page, pool[0])
+    page.click("td a", "v")
+    page.click(".actions button", "Stop")
+    page.type("confirm", "v")
+    pool.remove("v")
+    other = {"name": "v", "bricks": [pool[0].brick("other")], "force": True}
+    pool[0].must("POST", "/v1/volumes", other)
+    pool[0].must("POST", "/v1/volumes/v/start")
+    page.click(SUBMIT, "Stop")
+    page.find("dialog .warned", "Volume v has changed")
+    assert states(pool[0]) == {"v": "Started"}
+    scene(page, "changed")
+    page.click(SUBMIT, "Stop")
+    page.find(NO_DIALOG)
+    assert states(pool[0]) == {"v": "Stopped"}
+
+
+def test_the_form_creates_both_dispersed_layouts(make_pool: MakePool, page: Page) -> None:
+    pool = make_pool(6).start().form()
+    log_in(page, pool[0])
+    for data, redundancy in ((2, 1), (4, 2)):
+        name, count = f"ec{data}", data + redundancy
+        page.click("nav a", "Volumes")
+        page.click("button", "Create a volume")
+        page.type("name", name)
+        page.click("[name=layout] option", f"Disperse {data} + {redundancy}")
+        page.type("bricks", "\n".join(peer.brick(name) for peer in pool.peers[:count]))
+        page.click("[name=force]")
+        scene(page, name)
+        page.submit()
+        page.find("h1", name)
+        volume = pool[0].volumes()[name]
+        found = volume["state"], volume["disperse-count"], volume["disperse-redundancy-count"]
+        assert found == ("Started", count, redundancy)
+
+
+def outlast_the_session(page: Page) -> None:
+    page.find("main .note.bad", "session is over")
+    page.browser.execute_async_script(AFTER_THREE_TICKS)
+
+
+def test_an_admin_who_renews_their_own_secret_can_log_in_with_it(
+    make_pool: MakePool, page: Page
+) -> None:
+    peer = make_pool(1).start()[0]
+    old = peer.must("POST", "/v1/users", {"name": "ann", "role": "admin"})["secret"]
+    page.log_in(peer.address, old, "ann")
+    page.click("nav a", "Access")
+    page.click("button", "New secret")
+    page.click(SUBMIT, "Renew")
+    outlast_the_session(page)
+    press_escape(page)
+    page.browser.back()
+    new = page.find("dialog[open] .command code").text
+    assert new != old
+    scene(page, "secret")
+    page.click(SUBMIT, "Done")
+    page.find("h1", "Log in")
+    page.log_in(peer.address, new, "ann ")
+    page.find("header button", "Log out ann")
+
+
+def test_the_end_of_the_session_leaves_an_open_dialog_and_its_warning(
+    make_pool: MakePool, page: Page
+) -> None:
+    pool = make_pool(1).start()
+    pool.made("v")
+    secret = pool[0].must("POST", "/v1/users", {"name": "ann", "role": "admin"})["secret"]
+    page.log_in(pool[0].address, secret, "ann")
+    page.click("td a", "v")
+    page.click("button", "Schedule")
+    page.type("daily", "2\n")
+    warning = page.find("dialog[aria-label='Done, with warnings'] .warned", "snapshot").text
+    pool[0].must("POST", "/v1/users/ann/renew")
+    outlast_the_session(page)
+    assert page.find("dialog[open] .warned").text == warning
+    page.click(SUBMIT, "Close")
+    page.find("h1", "Log in")
