@@ -3,6 +3,7 @@
 GD2_PICTURES=DIRECTORY saves the dialogs there.
 """
 
+import contextlib
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -27,12 +28,29 @@ SUBMIT_AND_CANCEL = """document.querySelector("dialog form").requestSubmit();
 AFTER_THREE_TICKS = "setTimeout(arguments[0], 3000)"
 
 
-@pytest.fixture
-def page() -> Iterator[Page]:
+@contextlib.contextmanager
+def page_without_script_errors() -> Iterator[Page]:
     with open_page() as opened:
         yield opened
         log = opened.browser.get_log("browser")
         assert [line for line in log if line["source"] != "network"] == []
+
+
+@pytest.fixture
+def page() -> Iterator[Page]:
+    with page_without_script_errors() as opened:
+        yield opened
+
+
+@pytest.fixture
+def with_snapshot(make_pool: MakePool) -> Iterator[tuple[Peer, Page]]:
+    """Provide a peer with the started volume `v` by size and its snapshot `s`, and a browser."""
+    peer = make_pool(1, "namespaces").start()[0]
+    LoopDevices([peer]).create("v")
+    peer.must("POST", "/v1/volumes/v/start")
+    peer.must("POST", "/v1/snapshots", {"volname": "v", "snapname": "s"})
+    with peer.machine.network(), page_without_script_errors() as opened:
+        yield peer, opened
 
 
 def log_in(page: Page, peer: Peer) -> None:
@@ -62,12 +80,9 @@ def delay_requests(page: Page, latency_ms: int) -> None:
 
 
 def test_delete_says_that_it_destroys_the_files_after_a_refusal_was_removed(
-    make_pool: MakePool, page: Page
+    with_snapshot: tuple[Peer, Page],
 ) -> None:
-    peer = make_pool(1, "namespaces").start()[0]
-    LoopDevices([peer]).create("v")
-    peer.must("POST", "/v1/volumes/v/start")
-    peer.must("POST", "/v1/snapshots", {"volname": "v", "snapname": "s"})
+    peer, page = with_snapshot
     peer.must("POST", "/v1/volumes/v/stop")
     log_in(page, peer)
     page.click("td a", "v")
@@ -87,6 +102,53 @@ def test_delete_says_that_it_destroys_the_files_after_a_refusal_was_removed(
     page.click(SUBMIT, "Delete")
     page.find(".empty", "no volumes")
     assert states(peer) == {}
+
+
+def test_restore_advises_stopping_the_volume_only_if_that_helps(
+    with_snapshot: tuple[Peer, Page],
+) -> None:
+    peer, page = with_snapshot
+    log_in(page, peer)
+    page.click("td a", "v")
+    page.click("td button", "Activate")
+    page.submit()
+    page.find("td .command", "mkdir -p /mnt/v@s")
+    page.click("td button", "Restore")
+    assert "stop" in page.find("dialog .wrong").text.lower()
+    peer.must("POST", "/v1/volumes/v/stop")
+    page.click(SUBMIT, "Check again")
+    page.type("confirm", "v")
+    page.submit()
+    page.find(NO_DIALOG)
+    assert "SNAPSHOT_RESTORED" in [event["name"] for event in peer.get("/v1/events")]
+
+    peer.must("POST", "/v1/volumes/v/start")
+    peer.must("POST", "/v1/snapshots", {"volname": "v", "snapname": "small"})
+    page.click(".actions button", "Grow")
+    page.type("size", "1 GiB")
+    page.submit()
+    page.find(NO_DIALOG)
+    page.click("[data-key=Snapshots] tbody tr:first-child button", "Restore")
+    assert "stop" not in page.find("dialog .wrong", "cannot be restored in place").text.lower()
+    scene(page, "restore-impossible")
+
+
+def test_the_operator_of_one_volume_is_offered_only_what_that_role_may_do(
+    make_pool: MakePool, page: Page
+) -> None:
+    pool = make_pool(1).start()
+    pool.made("v")
+    pool[0].must("POST", "/v1/quota/v")
+    user = pool[0].must("POST", "/v1/users", {"name": "ann", "role": "operator", "volume": "v"})
+    page.log_in(pool[0].address, user["secret"], "ann")
+    assert "Peers online" not in page.find(".tiles").text
+    page.click("td a", "v")
+    assert "Take a snapshot" not in page.find("[data-key=Snapshots]").text
+    page.click("button", "Disable quotas")
+    page.type("confirm", "v")
+    page.submit()
+    page.find("button", "Enable quotas")
+    assert pool[0].volumes()["v"]["options"].get("features.quota") != "on"
 
 
 def test_back_closes_a_dialog_and_no_other_volume_is_stopped(

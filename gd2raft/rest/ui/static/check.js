@@ -39,7 +39,7 @@ function summary(check) {
   const waiting = check.waiting ? ` It is waiting for ${check.waiting}.` : "";
   if (check.action === "repair") return `The repair has fixed ${count(check["repaired-count"], "problem")} and left ${check["problem-count"]}.${waiting}`;
   const scope = check.paths.length ? ` in ${check.paths.join(", ")}` : "";
-  return `The ${check.deep ? "deep" : "quick"} check has examined ${count(check.files, "file")}${check.size ? ` (${size(check.size)})` : ""}${scope} and found ${count(check["problem-count"], "problem")}.${waiting}`;
+  return `The ${check.deep ? "deep" : "quick"} check has examined ${count(check.files, "file")}${check.size ? ` (${size(check.size)})` : ""}${scope} and found ${count(check["problem-count"], "problem")}.${check.deep ? "" : " It does not read the contents of files."}${waiting}`;
 }
 
 function buttons(volume, check) {

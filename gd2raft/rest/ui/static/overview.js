@@ -50,7 +50,8 @@ export function show() {
   return [
     verdict(wrong, down),
     h("section", { class: "tiles", "aria-label": "At a glance" },
-      tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", may("viewer", true) && "#/peers", offline ? "warn" : ""),
+      // A user of one volume receives no findings about peers, and so cannot tell which are online.
+      may("viewer", true) && tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", "#/peers", offline ? "warn" : ""),
       tile("Volumes healthy", volumes ? part_of(started - impaired, volumes) : "0", others.join(", ") || (volumes ? "all serving" : "none yet"), "#/volumes", down || states.damaged ? "bad" : impaired ? "warn" : ""),
       capacity?.usable?.capacity > 0 && tile("Space for files", `${size(capacity.usable.free)} free`, space(capacity.usable), "#/volumes"),
       tile("Jobs running", String(running.length), running.length ? "moving data" : refills.length ? "self-heal is filling bricks" : "no data is being moved", "#/jobs")),

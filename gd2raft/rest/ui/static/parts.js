@@ -240,8 +240,8 @@ function dialog({ title, text, fields = [], confirm, verb, danger = false, reque
       if (is_withdrawn()) return;
       version = current;
       if (current !== confirmed) return ask_user(preview, [`${subject.name} has changed since this dialog opened. Confirm again if this is still what you want`]);
-      if (shown === null) return show_preview(preview);
-      if (has_news(preview, shown)) return ask_user(preview);
+      if (shown === null && attempt === 1) return show_preview(preview); // The dialog has just opened.
+      if (shown === null || has_news(preview, shown)) return ask_user(preview);
       show("working", "Working …");
       answer = await send_change(changes[0], shown.warnings);
       answer.warnings.forEach((warning) => later.add(warning));

@@ -21,9 +21,15 @@ export function show(volume, { limits }) {
     key: limit.gfid,
     cells: [h("strong", {}, wrapped(limit.path)), usage(limit), objects(limit), ...(may("operator") ? [buttons(volume, limit)] : [])],
   }));
-  return card(["Quotas", may("operator") && action("Add a limit", limit_form(volume))],
+  return card(["Quotas", may("operator") && [action("Add a limit", limit_form(volume)), action("Disable quotas", disable(volume), "danger")]],
     limits === undefined || limits === false ? loading() : table(["Directory", "Size", "Files and directories", ...(may("operator") ? [""] : [])], rows, limits ? "No directory has a limit yet." : "The limits could not be loaded."));
 }
+
+const disable = (volume) => ({
+  title: `Disable quotas on ${volume.name}`, verb: "Disable", danger: true, confirm: volume.name,
+  text: "All limits of this volume are deleted. The files stay as they are.",
+  request: () => del(path(volume)),
+});
 
 const usage = ({ usage: limit, "used-bytes": used }) =>
   !limit ? "–" : used === null ? `unknown, of ${size(limit.hard)}` : bar(Math.min(used, limit.hard), limit.hard, `${size(used)} of ${size(limit.hard)}`);

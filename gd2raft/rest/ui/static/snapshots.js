@@ -24,7 +24,7 @@ export function show(volume, { snapshots, schedule }) {
     ],
   }));
   const list = (shown) => table(["Snapshot", "State", "Taken", ...(may("operator") ? [""] : [])], shown, snapshots ? "This volume has no snapshots." : "The snapshots could not be loaded.");
-  return card(["Snapshots", may("operator") && [volume.state === "Started" && action("Take a snapshot", create(volume)), may("admin") && action("Schedule", plan(volume, schedule))]],
+  return card(["Snapshots", may("operator") && [may("operator", true) && volume.state === "Started" && action("Take a snapshot", create(volume)), may("admin") && action("Schedule", plan(volume, schedule))]],
     schedule && h("p", { class: "quiet" }, `The schedule keeps ${PERIODS.filter((p) => schedule[p]).map((p) => `${schedule[p]} ${p}`).join(", ")} snapshots. The next one is due on ${clock(schedule["next-run"])}.`),
     snapshots === undefined ? loading() : list(rows.slice(0, SHOWN)),
     rows.length > SHOWN && h("details", {}, h("summary", {}, `${rows.length - SHOWN} older`), list(rows.slice(SHOWN))));
@@ -51,9 +51,9 @@ const plan = (volume, schedule) => ({
 });
 
 const buttons = (volume, s) => h("div", { class: "actions" },
-  s.active
+  may("operator", true) && (s.active
     ? action("Deactivate", { title: `Deactivate ${s.name}`, verb: "Deactivate", text: "Its data is kept, but its mounts stop working.", request: () => post(path(s, "/deactivate")) })
-    : action("Activate", { title: `Activate ${s.name}`, verb: "Activate", text: "Clients can then mount the snapshot read-only.", request: () => post(path(s, "/activate")) }),
+    : action("Activate", { title: `Activate ${s.name}`, verb: "Activate", text: "Clients can then mount the snapshot read-only.", request: () => post(path(s, "/activate")) })),
   may("operator", true) && action("Clone", { title: `Clone ${s.name}`, verb: "Clone", text: "This creates a writable volume with the snapshot's contents.", fields: [field("Name of the new volume", "clonename")],
     request: (typed) => post(path(s, "/clone"), typed), done: (_, typed) => { location.hash = `#/volumes/${part(typed.clonename)}`; } }),
   may("admin") && action("Restore", () => restore(volume, s)),
