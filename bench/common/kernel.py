@@ -22,11 +22,11 @@ def available_mib() -> float:
     return int(next(line.split()[1] for line in lines if line.startswith("MemAvailable"))) / 1024
 
 
-def why_no_room(who: str, needed_mib: float, needed_pids: int, hint: str = "") -> str | None:
-    """Return a one-line reason not to start this much here. `hint` is the advice for low memory."""
+def why_no_room(who: str, needed_mib: float, needed_pids: int) -> str | None:
+    """Return a one-line reason not to start this much here."""
     available = available_mib()
     if needed_mib > 0.9 * available:
-        return f"{who} need about {needed_mib / 1024:.1f} GiB of memory, {available / 1024:.1f} are free{hint}"
+        return f"{who} need about {needed_mib / 1024:.1f} GiB of memory, {available / 1024:.1f} are free"
     pids = int(Path("/proc/sys/kernel/pid_max").read_text()) - sum(
         entry.isdigit() for entry in os.listdir("/proc")
     )

@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import Any
 
 from bench.common import kernel
-from bench.crowd import immortal, traces
+from bench.crowd import traces
 from bench.crowd.board import Board
 from bench.crowd.zygote import CLOSE_UNUSED
 from bench.rig.ours import CLIENT_PORT, RestFailed, decoded, request, settings
@@ -36,8 +36,8 @@ NETWORKS = ("127.27", "127.28", "127.29", "127.30")
 """A crowd has one of them to itself."""
 CLAIM_HOST, CLAIM_PORT = "255.254", 24009
 """NETWORK.255.254:24009 is bound as long as a crowd uses the network."""
-PEER_MIB, PEER_MIB_SHARED = 16.0, 9.0
-"""Estimated memory of a daemon, without and with shared objects (immortal.py)."""
+PEER_MIB = 9.0
+"""Estimated memory of a daemon that shares its objects (immortal.py)."""
 EACH_OTHER_MIB = 0.0035
 """Additional memory for each peer that a daemon knows."""
 NEIGHBOUR_MIB = 1.5
@@ -62,10 +62,10 @@ FANOTIFY = Path("/proc/sys/fs/fanotify/max_user_groups")
 Json = Any
 
 
-def needed_mib(size: int, *, shared: bool, per_process: int = 1) -> float:
+def needed_mib(size: int, *, per_process: int = 1) -> float:
     """Return the total memory that this many daemons may need."""
     processes = min(size, ALONE + (size - ALONE) / per_process)
-    own = processes * (PEER_MIB_SHARED if shared else PEER_MIB) + (size - processes) * NEIGHBOUR_MIB
+    own = processes * PEER_MIB + (size - processes) * NEIGHBOUR_MIB
     return own + EACH_OTHER_MIB * size**2
 
 
@@ -78,17 +78,10 @@ def why_not(size: int, per_process: int = 1) -> str | None:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
     except PermissionError:
         return "needs real-time priorities, which root doesn't have here (in a container: --cap-add SYS_NICE)"
-    shared = immortal.possible()
-    hint = (
-        ""
-        if shared
-        else f" (Python {'.'.join(map(str, immortal.SINCE))} or later needs less: daemons share more of their memory)"
-    )
     return kernel.why_no_room(
         f"{size} peers",
-        needed_mib(size, shared=shared, per_process=per_process),
+        needed_mib(size, per_process=per_process),
         size * PIDS_EACH,
-        hint,
     )
 
 

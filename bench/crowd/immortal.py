@@ -2,38 +2,27 @@
 
 Python does not count references to an immortal object, so its page stays shared. CPython has no API
 for this, so the mark is written into the lower half of the reference count, which is each object's
-first field. This needs Python 3.12. This file must not know what the process is.
+first field on the 64-bit, little-endian systems that we support.
+
+This file must not know what the process is.
 """
 
 import ctypes
 import gc
-import sys
 import types
 from typing import Any
 
-SINCE = (3, 12)
 ANY_MORE = 1 << 31
 """A reference count from this value on marks an immortal object."""
-MARK = 0xFFFFFFFF if sys.version_info < (3, 14) else 3 << 30
-"""Include/refcount.h of each version."""
-
-
-def possible() -> bool:
-    return (
-        sys.version_info >= SINCE
-        and sys.implementation.name == "cpython"
-        and sys.maxsize > 1 << 32
-        and sys.byteorder == "little"
-    )
+MARK = 3 << 30
+"""The initial count of an immortal object, from Include/refcount.h."""
 
 
 def make_all_immortal() -> int:
     """Make every object immortal that is reachable from the garbage collector.
 
-    Return their number, or 0 if this Python does not support it. They are never freed.
+    Return their number. They are never freed.
     """
-    if not possible():
-        return 0
     count = 0
     for place in _everything():
         references = ctypes.c_uint32.from_address(place)

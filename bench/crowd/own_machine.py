@@ -4,7 +4,6 @@ Daemons and hook scripts read the lists of processes and of mounts. If all peers
 a peer's cost would grow with the crowd.
 """
 
-import ctypes
 import os
 import subprocess
 from collections.abc import Sequence
@@ -49,8 +48,7 @@ def _boot(place: Path) -> int:
 
 def _enter(namespace: str) -> None:
     with open(namespace) as file:
-        if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), 0):
-            raise OSError(ctypes.get_errno(), f"cannot enter {namespace}")
+        os.setns(file)
 
 
 def _start_programs_at_ordinary_priority() -> None:

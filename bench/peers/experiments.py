@@ -16,7 +16,6 @@ from pathlib import Path
 from bench.common import arguments
 from bench.common.kernel import available_mib
 from bench.common.report import percentile
-from bench.crowd import immortal
 from bench.crowd.crowd import Crowd
 from bench.crowd.zygote import UNUSED_S
 from bench.peers import detach as peers_detach
@@ -228,7 +227,7 @@ class Experiments(Pool):
         each = self.crowd.pss_mib(self.alive())
         self.note(
             memory_gib=sum(each) / 1024, memory_mib_median=statistics.median(each), memory_mib_leader=self.crowd.pss_mib([self.leader()])[0],
-            memory_of_machine_gib=(self.free_before_mib - available_mib()) / 1024, shared_objects=immortal.possible(),
+            memory_of_machine_gib=(self.free_before_mib - available_mib()) / 1024,
         )  # fmt: skip
 
     # commands

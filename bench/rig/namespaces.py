@@ -17,7 +17,6 @@ This file must know neither GlusterFS's protocols nor our daemon.
 """
 
 import contextlib
-import ctypes
 import os
 import select
 import shutil
@@ -42,7 +41,6 @@ HOSTS_MAX = 250 * 250
 SETUP_DEADLINE_S = 20.0
 END_DEADLINE_S = 10.0
 POLL_S = 0.01
-CLONE_NEWNET = 0x40000000
 
 _UNSHARE = [
     "unshare",
@@ -511,23 +509,13 @@ def address_of(number: int) -> str:
 
 @contextlib.contextmanager
 def _network_of(pid: int) -> Iterator[None]:
-    """Move only this thread into the network namespace of `pid` for the context.
-
-    This calls setns(2) directly, because Python has it only from 3.12.
-    """
-    libc = ctypes.CDLL(None, use_errno=True)
-
-    def enter(fd: int) -> None:
-        if libc.setns(fd, CLONE_NEWNET):
-            number = ctypes.get_errno()
-            raise OSError(number, f"setns: {os.strerror(number)}")
-
+    """Move only this thread into the network namespace of `pid` for the context."""
     with open("/proc/thread-self/ns/net") as home, open(f"/proc/{pid}/ns/net") as there:
-        enter(there.fileno())
+        os.setns(there, os.CLONE_NEWNET)
         try:
             yield
         finally:
-            enter(home.fileno())
+            os.setns(home, os.CLONE_NEWNET)
 
 
 def _only_child(parent: subprocess.Popen[bytes]) -> int:

@@ -3,6 +3,7 @@
 This module performs no I/O.
 """
 
+import itertools
 import re
 from collections.abc import Sequence
 
@@ -170,7 +171,7 @@ def in_sets[T](bricks: Sequence[T], size: int) -> list[tuple[T, ...]]:
     >>> in_sets("abcd", 2)
     [('a', 'b'), ('c', 'd')]
     """
-    return [tuple(bricks[i : i + size]) for i in range(0, len(bricks), size)]
+    return list(itertools.batched(bricks, size, strict=False))
 
 
 def default_redundancy(disperse: int) -> int:

@@ -470,8 +470,6 @@ class Follower(Worker):
 
     async def _apply_next(self, connection: Connection) -> None:
         try:
-            # Avoid wait_for. In Python 3.11 it swallows a cancellation that arrives together with
-            # an entry, which makes close() wait forever.
             async with asyncio.timeout_at(self._next_look()) as self._patience:
                 entries = await self._queue.get()
         except TimeoutError:

@@ -6,6 +6,7 @@ asked repeats a query directly for every answer that is missing.
 """
 
 import asyncio
+import itertools
 from collections.abc import Awaitable, Callable, Mapping
 from collections.abc import Set as AbstractSet
 from typing import Any
@@ -54,8 +55,7 @@ async def ask_through(branches: Branches, question: Question, send: Send) -> dic
     for neighbour, below in branches.items():
         peers = sorted(unrouted & below)
         unrouted.difference_update(peers)
-        for first in range(0, len(peers), PEERS_PER_MESSAGE):
-            some = peers[first : first + PEERS_PER_MESSAGE]
+        for some in itertools.batched(peers, PEERS_PER_MESSAGE, strict=False):
             calls.append(_ask_below(neighbour, replace(question, peers=some), send))
     answers: dict[str, Answered] = {}
     for found in await asyncio.gather(*calls):

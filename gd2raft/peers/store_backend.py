@@ -113,7 +113,7 @@ def tls(config: Config) -> ssl.SSLContext | None:
         return None
     try:
         context = ssl.create_default_context(cafile=config.etcdcafile or None)
-        # Python 3.13 sets this flag, and then rejects a CA that a plain `openssl req -x509` made.
+        # This default flag rejects a CA that a plain `openssl req -x509` made.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if config.etcdcertfile:
             context.load_cert_chain(config.etcdcertfile, config.etcdkeyfile)

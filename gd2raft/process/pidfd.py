@@ -1,11 +1,7 @@
-"""Provides pidfd_open(2) and pidfd_send_signal(2), even on a Python built without them.
-
-conda-forge's Python is such a build.
-"""
+"""Makes the system calls for pidfds, which some builds of Python lack, such as conda-forge's."""
 
 import ctypes
 import os
-import signal
 
 P_PIDFD = 3
 """The id type for os.waitid(), from <linux/wait.h>."""
@@ -15,15 +11,12 @@ SEND_SIGNAL, OPEN, GET_FD = 424, 434, 438
 
 def pidfd_open(pid: int) -> int:
     """Open a pidfd. Raises OSError, with ESRCH if there is no such process."""
-    return os.pidfd_open(pid) if hasattr(os, "pidfd_open") else _call(OPEN, pid, 0)
+    return _call(OPEN, pid, 0)
 
 
 def pidfd_send_signal(pidfd: int, number: int) -> None:
     """Send a signal, or 0 to test for liveness. Raises ProcessLookupError after an exit."""
-    if hasattr(signal, "pidfd_send_signal"):
-        signal.pidfd_send_signal(pidfd, number)
-    else:
-        _call(SEND_SIGNAL, pidfd, number, None, 0)
+    _call(SEND_SIGNAL, pidfd, number, None, 0)
 
 
 def pidfd_getfd(pidfd: int, descriptor: int) -> int:

@@ -137,23 +137,12 @@ def _execute(
     files = files or [
         (os.POSIX_SPAWN_OPEN, number, os.devnull, os.O_RDWR, 0) for number in (0, 1, 2)
     ]
+    # Some builds of Python lack posix_spawn's `setsid`. setsid(1) execs the program, with its pid.
+    words = [find_program("setsid"), *words]
     try:
-        try:
-            return os.posix_spawn(
-                words[0],
-                words,
-                environment,
-                file_actions=files,
-                setsid=True,
-                setsigmask=(),
-                setsigdef=_SIGNALS,
-            )
-        # Python was built for an old C library, as on conda-forge. setsid(1) execs the program.
-        except NotImplementedError:
-            words = [find_program("setsid"), *words]
-            return os.posix_spawn(
-                words[0], words, environment, file_actions=files, setsigmask=(), setsigdef=_SIGNALS
-            )
+        return os.posix_spawn(
+            words[0], words, environment, file_actions=files, setsigmask=(), setsigdef=_SIGNALS
+        )
     except ValueError as error:
         raise Refusal(
             f"a path or argument of the process contains a NUL byte: {error}",

@@ -11,7 +11,6 @@ This module does not run the handshake and does not interpret methods.
 """
 
 import asyncio
-import contextlib
 import math
 from collections.abc import Callable
 from typing import Any
@@ -213,9 +212,7 @@ class Connection(asyncio.BufferedProtocol):
         """Close the connection immediately and discard unsent data."""
         self._shut(reason)
         if self._transport is not None:
-            # In Python 3.11, asyncio's TLS transport raises this if it is already closed.
-            with contextlib.suppress(AttributeError):
-                self._transport.abort()
+            self._transport.abort()
 
     def describe(self) -> str:
         return f"peer {self.peer.peer_id} at {self.remote}"

@@ -22,9 +22,6 @@ from bench.peers.sizes import combined
 from bench.rig import namespaces, theirs
 from bench.rig.sides import NotDone, wait_for
 from devtools import needs
-from devtools.base import Stop
-from devtools.preparation import CROWD_PYTHON, one_at_a_time
-from devtools.python_packages import find_python
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -112,7 +109,6 @@ def test_more_peers_than_the_machine_can_hold_are_refused_before_anything_is_sta
 ) -> None:
     assert "GiB" in (crowd.why_not(10_000_000) or "")
     monkeypatch.setattr(crowd, "PEER_MIB", 0.0)
-    monkeypatch.setattr(crowd, "PEER_MIB_SHARED", 0.0)
     monkeypatch.setattr(crowd, "EACH_OTHER_MIB", 0.0)
     assert "process ids" in (crowd.why_not(1_000_000) or "")
     assert crowd.why_not(1) is None
@@ -140,12 +136,7 @@ print(before, sum(size * free for size, free in holes.free_blocks().items()))
 @pytest.mark.real
 @long_only
 def test_objects_from_before_a_fork_are_not_reference_counted() -> None:
-    """This keeps a child from writing to them. It needs a Python that `bench peers` accepts."""
-    with one_at_a_time():
-        try:
-            python = find_python(CROWD_PYTHON)
-        except Stop as error:
-            pytest.skip(str(error))
+    """This keeps a child from writing to them."""
     program = """
 import json, sys
 from bench.crowd import immortal
@@ -164,7 +155,7 @@ several = [after] * 10
 print(counts == [*map(sys.getrefcount, before)], sys.getrefcount(after) - count, before[0].double(), json.dumps({"a": [1, None]}))
 """
     done = subprocess.run(
-        [python, "-c", program], cwd=ROOT, capture_output=True, text=True, timeout=60
+        [sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, timeout=60
     )
     count, output = done.stdout.splitlines()
     assert int(count) > 10_000 and output == 'True 10 43.0 {"a": [1, null]}', done.stderr

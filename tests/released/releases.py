@@ -78,7 +78,7 @@ class Release(NamedTuple):
     def unpack_state(self, target: Path) -> Path:
         """The state folders of its stored pool: target/1/state and so on."""
         with tarfile.open(self.folder / "state.tar.gz") as archive:
-            unpack(archive, target)
+            archive.extractall(target, filter="tar")
         return target
 
     def sources(self, target: Path) -> dict[str, str]:
@@ -98,14 +98,8 @@ class Release(NamedTuple):
                 f"({done.stderr.decode().strip()}): git fetch --unshallow"
             )
         with tarfile.open(fileobj=io.BytesIO(done.stdout)) as sources:
-            unpack(sources, target)
+            sources.extractall(target, filter="tar")
         return {"PYTHONPATH": ":".join(map(str, (target, target / "cli", target / "volgen")))}
-
-
-def unpack(archive: tarfile.TarFile, target: Path) -> None:
-    """Extract one of our own archives. Python 3.12 warns without a filter, and 3.11.2 has none."""
-    archive.extraction_filter = lambda member, _: member
-    archive.extractall(target)
 
 
 def git(*words: str) -> subprocess.CompletedProcess[bytes]:

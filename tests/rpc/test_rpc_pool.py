@@ -38,7 +38,7 @@ def free_address() -> str:
 @asynccontextmanager
 async def black_hole() -> AsyncIterator[str]:
     """Start a listener that accepts connections and never responds."""
-    held: list[asyncio.StreamWriter] = []  # Python 3.13 closes a writer that nothing refers to.
+    held: list[asyncio.StreamWriter] = []  # asyncio closes a writer that nothing refers to.
     server = await asyncio.start_server(lambda _, writer: held.append(writer), "127.14.0.8", 0)
     try:
         yield f"127.14.0.8:{server.sockets[0].getsockname()[1]}"

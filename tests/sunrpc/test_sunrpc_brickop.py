@@ -119,7 +119,7 @@ def test_an_invalid_response_is_a_failure_that_names_the_socket_and_operation(
 
 def test_a_process_that_never_responds_causes_a_timeout(tmp_path: Path) -> None:
     async def main() -> None:
-        held: list[asyncio.StreamWriter] = []  # Python 3.13 closes a writer that nothing refers to.
+        held: list[asyncio.StreamWriter] = []  # asyncio closes a writer that nothing refers to.
         listener = await asyncio.start_unix_server(lambda _, w: held.append(w), tmp_path / "s")
         with pytest.raises(BrickOpFailed, match=r"no answer within 0\.1 s"):
             await BrickOpClient(str(tmp_path / "s"), timeout_s=0.1).call(BrickOp.STATUS)

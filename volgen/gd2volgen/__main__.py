@@ -55,7 +55,7 @@ def _render(paths: Sequence[Path]) -> int:
     files = render.all_volfiles(_read(sources))
     directory.mkdir(parents=True, exist_ok=True)
     for name, text in files.items():
-        (directory / name).write_text(text, encoding="utf-8")
+        (directory / name).write_text(text)
     return 0
 
 

@@ -20,9 +20,7 @@ from gd2volgen.tables import option_table
 @cache
 def _template() -> jinja2.Template:
     """Compile the template, with undefined names as errors and without HTML escaping."""
-    source = (
-        resources.files("gd2volgen").joinpath("templates/volfile.j2").read_text(encoding="utf-8")
-    )
+    source = resources.files("gd2volgen").joinpath("templates/volfile.j2").read_text()
     environment = jinja2.Environment(
         undefined=jinja2.StrictUndefined,
         autoescape=False,

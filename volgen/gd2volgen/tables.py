@@ -59,7 +59,7 @@ class Target(NamedTuple):
 
 
 def _read(name: str) -> dict[str, object]:
-    return tomllib.loads(resources.files("gd2volgen").joinpath(name).read_text(encoding="utf-8"))
+    return tomllib.loads(resources.files("gd2volgen").joinpath(name).read_text())
 
 
 @cache

@@ -243,7 +243,7 @@ def _context(tls: Tls, _changed: tuple[int, ...]) -> ssl.SSLContext:
         )
     except (OSError, ValueError) as error:
         raise NeedsCacert(f"--cacert {tls.cacert}: {reason_of(error)}") from None
-    # Python 3.13 sets this flag, and then rejects a CA that a plain `openssl req -x509` made.
+    # This default flag rejects a CA that a plain `openssl req -x509` made.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if tls.pool_ca and not tls.cacert:
         with contextlib.suppress(OSError):

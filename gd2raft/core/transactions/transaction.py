@@ -21,7 +21,6 @@ arrives after the undo has begun.
 
 import enum
 from collections.abc import Iterable, Iterator, Mapping
-from types import MappingProxyType
 from typing import Any
 
 import msgspec
@@ -114,7 +113,7 @@ class TransactionMachine:
         reader: model.Reader,
         *,
         owner: str,
-        kinds: Mapping[str, StepKind[Any]] = MappingProxyType({}),
+        kinds: Mapping[str, StepKind[Any]] = frozendict(),
         replay: Replay | None = None,
     ) -> None:
         plan.check()

@@ -7,6 +7,7 @@ which subvolume the administrator has mounted, and a crash leaves no mount behin
 
 import contextlib
 import ctypes
+import fcntl
 import os
 import struct
 import uuid
@@ -19,7 +20,6 @@ from gd2raft.core.storage.disk_copies import Location
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, TimedOut, Words, run
 from gd2raft.devices.snapshots import btrfs_children
 from gd2raft.devices.snapshots.backend import Room, Unsuitable, Usage, check_room, room_in
-from gd2raft.devices.snapshots.ioctl import ioctl
 from gd2raft.durable_files import sync_file_system
 from gd2raft.mount_table import Mount
 from gd2raft.process import mount_commands
@@ -186,14 +186,14 @@ def _opened(directory: str | Path) -> Iterator[int]:
 def _in_parent(subvolume: Path, request: int, origin: int = 0) -> None:
     with _opened(subvolume.parent) as parent:
         arguments = struct.pack("q4088s", origin, os.fsencode(subvolume.name))
-        ioctl(parent, request, bytearray(arguments))
+        fcntl.ioctl(parent, request, bytearray(arguments))
 
 
 def uuid_of(directory: str) -> str:
     """Return the UUID of the directory's file system, or "" if it is not btrfs. This blocks."""
     with _opened(directory) as descriptor:
         try:
-            ioctl(descriptor, FS_INFO, found := bytearray(1024))
+            fcntl.ioctl(descriptor, FS_INFO, found := bytearray(1024))
         except OSError:
             return ""
     return str(uuid.UUID(bytes=bytes(found[16:32])))

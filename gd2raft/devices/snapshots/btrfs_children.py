@@ -1,11 +1,10 @@
 """Lists the subvolumes inside a btrfs subvolume, without reading its directories."""
 
+import fcntl
 import os
 import struct
 from collections.abc import Iterator
 from pathlib import Path
-
-from gd2raft.devices.snapshots.ioctl import ioctl
 
 TREE_SEARCH, INODE_LOOKUP = 0xD0009411, 0xD0009412
 """The ioctls of <linux/btrfs.h>."""
@@ -30,7 +29,7 @@ def of(subvolume: Path) -> list[str]:
 def _look_up(descriptor: int, tree: int, inode: int) -> tuple[int, str]:
     """Return a subvolume's id and the path of a directory in it. Tree 0 is that of `descriptor`."""
     buffer = bytearray(struct.pack("=QQ", tree, inode).ljust(BUFFER_BYTES, b"\0"))
-    ioctl(descriptor, INODE_LOOKUP, buffer)
+    fcntl.ioctl(descriptor, INODE_LOOKUP, buffer)
     path = bytes(buffer[16:]).partition(b"\0")[0]
     return struct.unpack_from("=Q", buffer)[0], os.fsdecode(path)
 
@@ -41,7 +40,7 @@ def _references(descriptor: int, tree: int) -> Iterator[tuple[int, str]]:
     while True:
         bounds = (tree, tree, child + 1, LAST, 0, LAST, ROOT_REFERENCE, ROOT_REFERENCE)
         buffer = bytearray(_KEY.pack(ROOT_TREE, *bounds, 1).ljust(BUFFER_BYTES, b"\0"))
-        ioctl(descriptor, TREE_SEARCH, buffer)
+        fcntl.ioctl(descriptor, TREE_SEARCH, buffer)
         if not _KEY.unpack_from(buffer)[-1]:
             return
         child = _HEADER.unpack_from(buffer, _KEY.size)[2]

@@ -1,12 +1,12 @@
 """Reads what the kernel knows about an active thin volume. Unlike `lvs`, this scans no disks."""
 
+import fcntl
 import re
 import struct
 from pathlib import Path
 from typing import NamedTuple
 
 from gd2raft.devices.lvm_watch import FULL_PERCENT
-from gd2raft.devices.snapshots.ioctl import ioctl
 from gd2raft.process.disk_calls import DISKS
 
 CONTROL = "/dev/mapper/control"
@@ -64,7 +64,7 @@ def _status(name: str) -> str:
     buffer = bytearray(BUFFER_BYTES)
     _HEADER.pack_into(buffer, 0, 4, BUFFER_BYTES, _HEADER.size, NO_FLUSH, name.encode())
     with open(CONTROL, "r+b", buffering=0) as control:
-        ioctl(control.fileno(), TABLE_STATUS, buffer)
+        fcntl.ioctl(control.fileno(), TABLE_STATUS, buffer)
     target = buffer[_HEADER.unpack_from(buffer)[2] :]
     start, length, kind = _TARGET.unpack_from(target)
     kind, details = (text.partition(b"\0")[0].decode() for text in (kind, target[_TARGET.size :]))

@@ -1,6 +1,7 @@
 """Lists a new brick beside the other bricks of its set, and marks what it lacks for self-heal."""
 
 import asyncio
+import itertools
 from collections import Counter
 from collections.abc import AsyncGenerator
 from functools import partial
@@ -86,8 +87,7 @@ class NewBrickWalk:
                 if states[path] is not State.EQUAL and self._own not in differing[path]:
                     self._lacking_directories.add(path)
         files = [path for path in differing if path not in directories and self._is_reachable(path)]
-        for first in range(0, len(files), FILES_AT_ONCE):
-            some = files[first : first + FILES_AT_ONCE]
+        for some in itertools.batched(files, FILES_AT_ONCE, strict=False):
             states.update(zip(some, await all_of(map(self._settle, some)), strict=True))
         disputed = {ROOT_GFID} if self._unreadable else set()
         for path, state in states.items():

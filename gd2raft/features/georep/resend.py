@@ -1,6 +1,7 @@
 """Asks the workers of a session to send files again, and waits until they have (programs/resend.py)."""
 
 import asyncio
+import itertools
 import json
 import os
 import uuid
@@ -62,8 +63,8 @@ async def _answer(context: FeatureContext, volume: model.Volume, request: Reques
 
 async def send(monitor: Monitor, paths: Sequence[str]) -> None:
     """Make the secondary's files equal these files of the primary, in order. Raises QueryFailed."""
-    for start in range(0, len(paths), BATCH_PATHS_MAX):
-        batch = [os.fsencode(path).hex() for path in paths[start : start + BATCH_PATHS_MAX]]
+    for some in itertools.batched(paths, BATCH_PATHS_MAX, strict=False):
+        batch = [os.fsencode(path).hex() for path in some]
         await _perform(monitor, paths=batch)
 
 

@@ -7,6 +7,7 @@ file system, each handle in .glusterfs is visited. A rename hides nothing from e
 import contextlib
 import ctypes
 import errno
+import fcntl
 import os
 import struct
 import time
@@ -29,7 +30,7 @@ _REQUEST = struct.Struct("=Q4xII44x")
 _INODE = struct.Struct("=Q40xq8xI124x")
 """struct xfs_bulkstat: the number, the change time and the generation."""
 _UNREACHABLE = (*GONE, errno.ESTALE, errno.ENODATA, errno.ENAMETOOLONG)
-_libc = ctypes.CDLL(None, use_errno=True)  # Unlike fcntl.ioctl, it releases Python's lock.
+_libc = ctypes.CDLL(None, use_errno=True)
 
 
 class Page(msgspec.Struct, frozen=True):
@@ -65,16 +66,16 @@ def _search_by_handle(brick: str, since: int, after: str) -> Iterator[Page]:
 
 
 def _search_by_inode(brick: str, since: int, first: int) -> Iterator[Page]:
-    buffer = ctypes.create_string_buffer(_REQUEST.size + INODES_AT_ONCE * _INODE.size)
+    buffer = bytearray(_REQUEST.size + INODES_AT_ONCE * _INODE.size)
     root = os.open(brick, os.O_RDONLY | os.O_DIRECTORY)
     try:
         while True:
             _REQUEST.pack_into(buffer, 0, first, INODES_AT_ONCE, 0)
-            _checked(_libc.ioctl(root, ctypes.c_ulong(XFS_IOC_BULKSTAT), buffer))
+            fcntl.ioctl(root, XFS_IOC_BULKSTAT, buffer)
             first, _, count = _REQUEST.unpack_from(buffer)
             if not count:
                 return
-            inodes = _INODE.iter_unpack(buffer.raw[_REQUEST.size :][: count * _INODE.size])
+            inodes = _INODE.iter_unpack(buffer[_REQUEST.size :][: count * _INODE.size])
             for inode, changed, generation in inodes:
                 if changed >= since:
                     gfid = _gfid(root, inode, generation)  # Other bricks may share the file system.

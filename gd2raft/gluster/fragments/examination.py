@@ -17,7 +17,7 @@ import asyncio
 import itertools
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from msgspec.structs import replace
 
@@ -93,8 +93,10 @@ class Examination:
                 if answer.changed.position:
                     positions[brick_index] = answer.changed.position
                 changed.update(answer.changed.gfids)
-            for gfids in _batches(changed.difference(self._doubtful), FILES_AT_ONCE):
-                found = await self._judge(gfids, crashed=crashed)
+            for gfids in itertools.batched(
+                changed.difference(self._doubtful), FILES_AT_ONCE, strict=False
+            ):
+                found = await self._judge(list(gfids), crashed=crashed)
                 if crashed:
                     await self._outdate([gfid for gfid in found if found[gfid] is Verdict.OUTDATE])
         return not positions
@@ -134,17 +136,17 @@ class Examination:
         return found
 
     async def _list(self, unmarked: set[str]) -> None:
-        for gfids in _batches(unmarked, FILES_AT_ONCE):
-            await self._ask(FragmentQuery(mark=gfids))
+        for gfids in itertools.batched(unmarked, FILES_AT_ONCE, strict=False):
+            await self._ask(FragmentQuery(mark=list(gfids)))
             self.listed += len(gfids)
 
     async def _compare(self) -> None:
         """Verify the doubtful fragments by parity, range by range, until the deadline."""
         deadline = loop_time() + COMPARE_S
-        for ranges in _batches(self._ranges(), RANGES_AT_ONCE):
+        for ranges in itertools.batched(self._ranges(), RANGES_AT_ONCE, strict=False):
             if loop_time() >= deadline:
                 return
-            answers = await self._ask(FragmentQuery(sums=ranges))
+            answers = await self._ask(FragmentQuery(sums=list(ranges)))
             stale = set()
             for number, (gfid, offset) in enumerate(ranges):
                 if self._compare_range(gfid, offset, number, answers):
@@ -221,9 +223,3 @@ class Examination:
             reports.read(self._context, self._path, query_for(own)), self._survivors.ask(query_for)
         )
         return others | {own: found}
-
-
-def _batches[T](items: Iterable[T], size: int) -> Iterator[list[T]]:
-    rest = iter(items)
-    while batch := list(itertools.islice(rest, size)):
-        yield batch

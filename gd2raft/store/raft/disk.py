@@ -12,6 +12,7 @@ import contextlib
 import errno
 import fcntl
 import functools
+import itertools
 import logging
 import os
 import time
@@ -318,8 +319,7 @@ def open_lock(directory: Path) -> int:
 
 
 def _write_all(descriptor: int, pieces: Sequence[bytes], offset: int) -> None:
-    for first in range(0, len(pieces), PIECES_MAX):
-        some = pieces[first : first + PIECES_MAX]
+    for some in itertools.batched(pieces, PIECES_MAX, strict=False):
         size, written = sum(map(len, some)), os.pwritev(descriptor, some, offset)
         while written < size:  # Short writes are rare, so copying is acceptable.
             written += os.pwrite(descriptor, b"".join(some)[written:], offset + written)

@@ -9,7 +9,6 @@ the pid, then the exit code. The program is killed when that socket closes.
 
 import atexit
 import contextlib
-import ctypes
 import faulthandler
 import gc
 import importlib
@@ -27,7 +26,6 @@ from typing import Any, NamedTuple, NoReturn
 
 REQUEST_BYTES_MAX = 1 << 18
 NAMESPACES = ("net", "uts", "mnt")  # mnt last: it changes what /proc shows
-LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def load_daemon() -> Callable[[], int]:
@@ -146,7 +144,7 @@ class Server:
                 self._waiting.register(descriptor, select.POLLIN)
             tell(answers, pid)
         if request["namespaces_of"]:
-            LIBC.setns(self._own_pids, 0)
+            os.setns(self._own_pids)
         os.close(out)
         os.close(err)
         return False
@@ -194,8 +192,7 @@ def call_itself(argv: list[str]) -> None:
 
 def enter(pid: int, kind: str) -> None:
     with open(f"/proc/{pid}/ns/{kind}") as namespace:
-        if LIBC.setns(namespace.fileno(), 0):
-            raise OSError(ctypes.get_errno(), f"setns: {kind} of process {pid}")
+        os.setns(namespace)
 
 
 class Becomes(BaseException):

@@ -1,7 +1,4 @@
-"""Processes are started and watched correctly by a Python built for an older system.
-
-The conda-forge build is one example.
-"""
+"""Processes are started and watched without the functions that some builds of Python lack."""
 
 import asyncio
 import os
@@ -9,7 +6,6 @@ import select
 import signal
 import subprocess
 from pathlib import Path
-from typing import Any
 
 import pytest
 from waiting import until
@@ -20,13 +16,7 @@ from gd2raft.process.pidfd import P_PIDFD, pidfd_open, pidfd_send_signal
 pytestmark = pytest.mark.fast
 
 
-@pytest.mark.parametrize("built_without", [False, True])
-def test_a_process_is_signalled_and_its_exit_is_reported(
-    built_without: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    if built_without:
-        monkeypatch.delattr(os, "pidfd_open", raising=False)
-        monkeypatch.delattr(signal, "pidfd_send_signal", raising=False)
+def test_a_process_is_signalled_and_its_exit_is_reported() -> None:
     with subprocess.Popen(["sleep", "60"]) as process:
         pidfd = pidfd_open(process.pid)
         try:
@@ -47,19 +37,7 @@ def test_a_process_is_signalled_and_its_exit_is_reported(
             process.kill()
 
 
-@pytest.mark.parametrize("built_without", [False, True])
-def test_a_program_gets_its_own_session(
-    built_without: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    whole = os.posix_spawn
-
-    def of_an_old_library(*words: Any, setsid: bool = False, **options: Any) -> int:
-        if setsid:
-            raise NotImplementedError("posix_spawn: setsid unavailable on this platform")
-        return whole(*words, **options)
-
-    if built_without:
-        monkeypatch.setattr(os, "posix_spawn", of_an_old_library)
+def test_a_program_gets_its_own_session() -> None:
     pid = spawn._execute(["/bin/sleep", "60"])
     try:
         asyncio.run(
