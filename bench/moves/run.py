@@ -10,6 +10,7 @@ import dataclasses
 import fnmatch
 import itertools
 import json
+import multiprocessing
 import os
 import secrets
 import shutil
@@ -82,7 +83,7 @@ def _lab(
     os.umask(0o022)
     # The clients fork first, so that they inherit no pipe of the rig.
     with (
-        Clients() as clients,
+        Clients(ctx=multiprocessing.get_context("fork")) as clients,
         _slow_flushes(directory, flush_ms),
         pools(directory, [PEERS, 1][:sites], disks.XFS_WITHOUT_WSYNC, daemon) as made,
     ):

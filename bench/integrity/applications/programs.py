@@ -4,6 +4,7 @@ A child of the workload's own process would flush all its files, and block while
 """
 
 import functools
+import multiprocessing
 import os
 import subprocess
 from multiprocessing.managers import BaseManager
@@ -48,6 +49,6 @@ _Process.register("Programs", Programs)
 @functools.cache
 def in_own_process() -> Programs:
     """The first call forks, so it must come before any thread starts or any file is opened."""
-    process = _Process()
+    process = _Process(ctx=multiprocessing.get_context("fork"))
     process.start()
     return cast(Programs, process.Programs())  # type: ignore[attr-defined]

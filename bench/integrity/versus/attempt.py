@@ -5,6 +5,7 @@ Usage: python -m bench.integrity.versus.attempt DIRECTORY DAEMON SEED FAULT TYPE
 
 import contextlib
 import json
+import multiprocessing
 import os
 import re
 import sys
@@ -46,7 +47,8 @@ def main(directory: str, daemon: str, seed: str, name: str, *types: str) -> None
     os.umask(0o022)
     fault = FAULTS[name]
     with (
-        Programs() as programs,  # It forks first, so that it inherits no pipe of the rig.
+        # It forks first, so that it inherits no pipe of the rig.
+        Programs(ctx=multiprocessing.get_context("fork")) as programs,
         contextlib.suppress(Ended),
         ended_by_signals(),
         pools(Path(directory), [PEERS], fault.file_system, daemon) as (pool,),
