@@ -1,4 +1,4 @@
-"""Makes glibc return freed memory to the system. With other C libraries this does nothing."""
+"""Makes glibc return freed memory to the system."""
 
 import asyncio
 import ctypes
@@ -8,7 +8,6 @@ KEPT_FREE_BYTES = 256 * 1024
 QUIET_S = 8.0
 
 _libc = ctypes.CDLL(None)
-_IS_GLIBC = hasattr(_libc, "mallopt") and hasattr(_libc, "malloc_trim")
 
 
 def limit_free_memory() -> None:
@@ -16,10 +15,9 @@ def limit_free_memory() -> None:
 
     By default, freeing one large block makes glibc keep that much forever, in each thread's arena.
     """
-    if _IS_GLIBC:
-        _libc.mallopt(M_ARENA_MAX, 1)
-        _libc.mallopt(M_TRIM_THRESHOLD, KEPT_FREE_BYTES)
-        _libc.mallopt(M_MMAP_THRESHOLD, KEPT_FREE_BYTES)
+    _libc.mallopt(M_ARENA_MAX, 1)
+    _libc.mallopt(M_TRIM_THRESHOLD, KEPT_FREE_BYTES)
+    _libc.mallopt(M_MMAP_THRESHOLD, KEPT_FREE_BYTES)
 
 
 class Trim:
@@ -35,5 +33,4 @@ class Trim:
         """Schedule a single trim for QUIET_S after the last call."""
         if self._timer is not None:
             self._timer.cancel()
-        if _IS_GLIBC:
-            self._timer = asyncio.get_running_loop().call_later(QUIET_S, _libc.malloc_trim, 0)
+        self._timer = asyncio.get_running_loop().call_later(QUIET_S, _libc.malloc_trim, 0)

@@ -9,8 +9,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
-lazy import psutil
 
+from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.volumes import free_space
 from gd2raft.process import ProcessManager
@@ -64,16 +64,12 @@ def disk_of(path: str) -> BrickFacts:
         known = space_of(path)
     except OSError:
         return BrickFacts()
-    mounts = [
-        p
-        for p in psutil.disk_partitions(all=True)
-        if path == p.mountpoint or path.startswith(p.mountpoint.rstrip("/") + "/")
-    ]
-    if not mounts:
-        return known
-    best = max(mounts, key=lambda p: len(p.mountpoint))
+    mount = mount_table.holding(mount_table.mounts(), path)
+    options = mount.options.split(",")
+    access = "ro" if "ro" in options else "rw"  # The mount and its file system can differ.
+    shown = ",".join([access, *(each for each in options if each not in ("ro", "rw"))])
     return msgspec.structs.replace(
-        known, fs_type=best.fstype, device=best.device, mount_opts=best.opts
+        known, fs_type=mount.fstype, device=mount.source, mount_opts=shown
     )
 
 

@@ -157,10 +157,10 @@ def _read_only_bricks(volumes: Sequence[model.Volume], peer_id: str) -> list[str
     ]
     if not paths:
         return []
-    with open("/proc/self/mounts", errors="replace") as table:
-        mounts = [line.split(" ") for line in table]
     suspects = tuple(
-        mount[1].rstrip("/") + "/" for mount in mounts if READ_ONLY & set(mount[3].split(","))
+        mount.point.rstrip("/") + "/"
+        for mount in mount_table.mounts()
+        if READ_ONLY & set(mount.options.split(","))
     )
     return [
         path

@@ -16,7 +16,8 @@ from pathlib import Path
 
 from structlog.typing import FilteringBoundLogger as Log
 
-from gd2raft.process import adoption, connections, members, procfs
+from gd2raft import connections
+from gd2raft.process import adoption, members, procfs
 from gd2raft.process.command_line import CommandLine, Launch, Places, key_of_signed_in, launch_of
 from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange

@@ -3,7 +3,6 @@
 Only the dialer of a connection may probe. The listener's probes would look like answers.
 """
 
-import math
 import socket
 import struct
 import time
@@ -35,25 +34,19 @@ class _Counters(NamedTuple):
         return self.bytes_acked, self.segs_in - self.data_segs_in
 
 
-def _counters(sock: socket.socket) -> _Counters | None:
-    """Return None if the system does not report them, as under QEMU's emulation of programs."""
+def _counters(sock: socket.socket) -> _Counters:
     info = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
-    if len(info) < _TCP_INFO.size:
-        return None
     return _Counters(*_TCP_INFO.unpack(info))
 
 
 def round_trip_s(sock: socket.socket) -> float:
     """Return the round trip that the kernel has measured, up to ROUND_TRIP_MAX_S. Raises OSError."""
-    if (counters := _counters(sock)) is None:
-        return ROUND_TRIP_MAX_S
-    return min(counters.rtt_us / 1_000_000, ROUND_TRIP_MAX_S)
+    return min(_counters(sock).rtt_us / 1_000_000, ROUND_TRIP_MAX_S)
 
 
 def has_delivered_data(sock: socket.socket) -> bool:
     """Return False if the other machine has acknowledged only the SYN. Raises OSError."""
-    counters = _counters(sock)
-    return counters is None or counters.bytes_acked > 1
+    return _counters(sock).bytes_acked > 1
 
 
 class TcpProbes:
@@ -74,8 +67,7 @@ class TcpProbes:
 
         The result can be too small by the time since the previous call, so call this regularly.
         """
-        if (counters := _counters(self._socket)) is None:
-            return math.inf
+        counters = _counters(self._socket)
         now = time.monotonic()
         if counters.answers != self._answers:
             self._answers = counters.answers

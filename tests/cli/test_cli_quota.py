@@ -84,7 +84,7 @@ def test_size_limits_and_object_limits_have_separate_tables(gd2, peer):
         "4.0",
         "MiB",
         "0",
-        "B",
+        "Bytes",
         "Yes",
         "Yes",
     ]

@@ -52,7 +52,7 @@ def test_an_empty_replica_is_filled_with_whole_files_and_shows_its_progress(pool
 
     found = refill_of(peer)
     assert (found["files"], found["files-done"], found["size"] // MIB) == (files, 0, 2)
-    assert f"waiting, 0 of {files} files, 0 B of 2.0 MiB" in peer.gd2("status").prose
+    assert f"waiting, 0 of {files} files, 0 Bytes of 2.0 MiB" in peer.gd2("status").prose
     assert "gd2raft_refill_done_bytes{" in peer.text("/metrics")
     until(lambda: WHOLE in volfile(pool[0], "shd/v"), "a source's daemon is tuned")
     assert WHOLE not in volfile(peer, "shd/v")

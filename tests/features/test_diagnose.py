@@ -6,13 +6,13 @@ import pytest
 from pool_kit import Pool, peer_id
 from snapshot_kit import do
 
+from gd2raft import connections
 from gd2raft.core.pool.housekeeping import is_housekeeping
 from gd2raft.features.diagnose import echo, health, records
 from gd2raft.features.diagnose.links import MBIT
 from gd2raft.features.diagnose.samples import BrickSample, Calls, Flow, LinkSample, Sample, Traffic
 from gd2raft.features.diagnose.verdict import Verdict, conclude
 from gd2raft.features.diagnose.watch import History
-from gd2raft.process import connections
 from gd2raft.queries.kind import UNSUPPORTED, Answered, Replies
 
 pytestmark = pytest.mark.fast

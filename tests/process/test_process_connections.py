@@ -6,7 +6,8 @@ import socket
 import pytest
 
 from bench.rig.namespaces import Rig
-from gd2raft.process import connections, procfs
+from gd2raft import connections
+from gd2raft.process import procfs
 
 pytestmark = pytest.mark.system
 

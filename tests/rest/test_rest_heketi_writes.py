@@ -508,7 +508,7 @@ def test_a_volume_is_cloned_and_the_clone_is_started(rest: Rest) -> None:
     assert (
         status == 500
         and message.startswith("Failed to allocate cloned volume: No space: ")
-        and "0 bytes are free, 2 GiB are needed" in message
+        and "0 Bytes are free, 2 GiB are needed" in message
     )
     assert refusal(ask(rest, "POST", f"/volumes/{made['id']}/clone", {"name": "a/b"}))[0] == 400
     assert refusal(ask(rest, "POST", f"/volumes/{UNKNOWN}/clone", {}))[0] == 404

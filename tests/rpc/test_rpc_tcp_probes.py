@@ -1,6 +1,5 @@
 """The kernel's probes count only round trips, on real TCP connections over the loopback device."""
 
-import math
 import socket
 import time
 from collections.abc import Iterator
@@ -8,7 +7,6 @@ from collections.abc import Iterator
 import pytest
 from packet_filters import drop_incoming
 
-from gd2raft.rpc import tcp_probes
 from gd2raft.rpc.tcp_probes import PROBE_EVERY_S, TcpProbes
 
 pytestmark = pytest.mark.fast
@@ -51,14 +49,3 @@ def test_a_machine_whose_program_does_nothing_answers_the_probes(ends: Ends) -> 
     while time.monotonic() - probes.unanswered_s() < began + PROBE_EVERY_S / 2:
         assert time.monotonic() < began + DEADLINE_S, "no probe was answered"
         time.sleep(0.05)
-
-
-def test_a_system_without_the_counters_proves_neither_a_loss_nor_an_answer() -> None:
-    class Emulated(socket.socket):
-        def getsockopt(self, *arguments):
-            return super().getsockopt(*arguments)[:4]
-
-    with Emulated() as sock:
-        assert tcp_probes.round_trip_s(sock) == tcp_probes.ROUND_TRIP_MAX_S
-        assert tcp_probes.has_delivered_data(sock)
-        assert TcpProbes(sock).unanswered_s() == math.inf

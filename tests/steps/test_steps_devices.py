@@ -212,7 +212,7 @@ def test_a_directory_is_measured_including_our_own_files_and_only_as_its_own_dev
 @pytest.mark.fast
 def test_a_directory_that_cannot_be_a_device_is_refused(directory: Path) -> None:
     for size, expected in (
-        (1 << 50, "1024 TiB is not possible .* only .* are free there"),
+        (1 << 50, "1 PiB is not possible .* only .* are free there"),
         (100 * MIB, "100 MiB is too small: the minimum is 1 GiB"),
         (10, "10 bytes is too small: the minimum is 1 GiB"),
     ):
@@ -220,7 +220,7 @@ def test_a_directory_that_cannot_be_a_device_is_refused(directory: Path) -> None
             set_up(directory, size=size)
         assert "omit the size" in caught.value.hint
     with pytest.raises(
-        ProvisionFailed, match="/proc can't be a device: 0 bytes are free there"
+        ProvisionFailed, match="/proc can't be a device: 0 Bytes are free there"
     ) as caught:
         set_up(Path("/proc"))
     assert "size" not in caught.value.hint, "none was given"

@@ -1,13 +1,12 @@
-"""Both ways of asking the kernel which user owns a local connection."""
+"""The kernel reports which user owns a local connection."""
 
 import os
 import socket
 
 import pytest
 
-from gd2raft.sunrpc import socket_owner
 from gd2raft.sunrpc.addresses import describe
-from gd2raft.sunrpc.socket_owner import by_sock_diag, by_table, user_of
+from gd2raft.sunrpc.socket_owner import user_of
 
 pytestmark = pytest.mark.fast
 NOBODY = 65534
@@ -31,7 +30,6 @@ def connected(host, user):
 def test_the_user_of_a_connection_is_found(host, user):
     client, info = connected(host, user)
     with client:
-        assert (by_sock_diag(info), by_table(info)) == (user, user)
         assert user_of(info) == user
 
 
@@ -44,12 +42,3 @@ def test_a_closed_connection_is_not_attributed_to_a_new_listener_on_its_port():
             1, "127.0.0.1", listener.getsockname()[1], "127.0.0.1", True, local_port=1
         )
         assert user_of(info) is None
-
-
-def test_the_user_is_found_on_a_system_without_sock_diag(monkeypatch):
-    monkeypatch.setattr(socket_owner, "_NETLINK_SOCK_DIAG", 31)  # This protocol is not assigned.
-    monkeypatch.setattr(socket_owner, "has_sock_diag", socket_owner.has_sock_diag.__wrapped__)
-    client, info = connected("127.0.0.1", os.geteuid())
-    with client:
-        assert by_sock_diag(info) is None
-        assert user_of(info) == os.geteuid()

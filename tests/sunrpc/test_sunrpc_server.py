@@ -12,7 +12,7 @@ from sunrpc_kit import DUMP, HANDSHAKE, PORTMAP, Client, getspec_args, opaque, r
 from waiting import until
 
 from gd2raft.core.addresses import canonical
-from gd2raft.sunrpc import server, socket_owner
+from gd2raft.sunrpc import server
 from gd2raft.sunrpc.addresses import is_local_address
 from gd2raft.sunrpc.backend import GetspecReply, GetspecRequest, Limits
 from gd2raft.sunrpc.oncrpc import encode_call
@@ -274,23 +274,6 @@ def test_connections_over_the_limit_are_refused_and_freed_slots_are_reused(
             assert all([await client.alive() for client in (*own, second, third)])
 
     asyncio.run(main())
-
-
-def test_a_client_that_gave_up_while_it_waited_is_not_searched_for(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    searches = []
-    monkeypatch.setattr(socket_owner, "by_table", searches.append)
-
-    async def main() -> None:
-        async with running() as h:
-            with socket.create_server(("127.0.0.1", 0)) as listener:
-                socket.create_connection(listener.getsockname()).close()
-                reader, writer = await asyncio.open_connection(sock=listener.accept()[0])
-            await h.server.serve(reader, writer)
-
-    asyncio.run(main())
-    assert searches == []
 
 
 def test_a_backend_exception_gives_an_error_reply_and_a_log_line() -> None:

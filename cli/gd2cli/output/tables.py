@@ -6,6 +6,8 @@ This module performs no I/O. The caller decides whether to use colour, and knows
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+lazy from humanize import naturalsize
+
 from gd2cli.output.wrapping import COLUMNS, clean, fitted
 from gd2cli.output.wrapping import width as width
 
@@ -144,11 +146,6 @@ def size(number: Any) -> str:
     """Format a number of bytes with a binary unit.
 
     >>> size(0), size(1536), size(5 << 30)
-    ('0 B', '1.5 KiB', '5.0 GiB')
+    ('0 Bytes', '1.5 KiB', '5.0 GiB')
     """
-    value = float(number) if isinstance(number, int | float) else 0.0
-    for unit in ("B", "KiB", "MiB", "GiB", "TiB"):
-        if value < 1024:
-            return f"{value:.0f} B" if unit == "B" else f"{value:.1f} {unit}"
-        value /= 1024
-    return f"{value:.1f} PiB"
+    return naturalsize(number if isinstance(number, int | float) else 0, binary=True)

@@ -18,6 +18,7 @@ from itertools import chain
 from typing import NamedTuple
 
 import msgspec
+from humanize import naturalsize
 
 from gd2raft.core.plan import Refused
 from gd2raft.core.storage.devices import LOOP_EXTENT, Device, State
@@ -239,14 +240,12 @@ def rounded_up(number: int, to: int) -> int:
 
 
 def shown(number: int) -> str:
+    """Format a number of bytes for a message.
+
+    >>> shown(GIB), shown(1536 * MIB), shown(1023 * MIB), shown(5)
+    ('1 GiB', '1.5 GiB', '1023 MiB', '5 Bytes')
     """
-    >>> shown(1536 * MIB), shown(5)
-    ('1.5 GiB', '5 bytes')
-    """
-    for unit, name in ((TIB, "TiB"), (GIB, "GiB"), (MIB, "MiB")):
-        if number >= unit:
-            return f"{number / unit:.2f}".rstrip("0").rstrip(".") + f" {name}"
-    return f"{number} bytes"
+    return naturalsize(number, binary=True, format="%.4g")
 
 
 def ring(candidates: Sequence[Candidate]) -> list[Candidate]:

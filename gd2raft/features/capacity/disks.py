@@ -1,11 +1,10 @@
 """Measures this peer's bricks and file systems. A disk that hangs is reported without sizes."""
 
 import asyncio
-import os
 
 import msgspec
-lazy import psutil
 
+from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.brick_status import DISK_TIMEOUT_S, space_of
@@ -63,19 +62,19 @@ async def _answer(context: FeatureContext, arguments: object) -> Measured:
 
 async def _file_systems(context: FeatureContext, bricks: list[model.Brick]) -> list[FileSystem]:
     """List each file system once, even if it is mounted in several places as btrfs often is."""
-    mounts = {m.mountpoint: m for m in await asyncio.to_thread(psutil.disk_partitions, True)}
+    table = await asyncio.to_thread(mount_table.mounts)
+    mounts = {mount.point: mount for mount in table}
     held: dict[str, list[model.Brick]] = {}
     for brick in bricks:
-        above = (point for point in mounts if f"{brick.path}/".startswith(os.path.join(point, "")))
-        held.setdefault(max(above, key=len, default=""), []).append(brick)
+        held.setdefault(mount_table.holding(table, brick.path).point, []).append(brick)
     by_source: dict[str, tuple[str, list[str]]] = {}
     for point, mount in sorted(mounts.items(), key=lambda item: len(item[0])):
         here = held.get(point, [])
-        usable = mount.fstype in BRICK_FILE_SYSTEMS and "ro" not in mount.opts.split(",")
+        usable = mount.fstype in BRICK_FILE_SYSTEMS and "ro" not in mount.options.split(",")
         if any(brick.device for brick in here):
             continue  # The pool made this file system, and it is counted with its device.
         if here or (usable and not f"{point}/".startswith(SYSTEM_DIRECTORIES)):
-            source = mount.device if mount.device.startswith("/") else point
+            source = mount.source if mount.source.startswith("/") else point
             by_source.setdefault(source, (point, []))[1].extend(brick.id for brick in here)
     spaces = await asyncio.gather(*(_space(context, point) for point, _ in by_source.values()))
     return [

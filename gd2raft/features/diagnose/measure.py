@@ -10,6 +10,7 @@ from typing import Annotated
 
 import msgspec
 
+from gd2raft.connections import Connection
 from gd2raft.core import addresses, model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.diagnose import counters, smb
@@ -20,7 +21,6 @@ from gd2raft.features.diagnose.samples import BrickSample, Calls, Flow, LinkSamp
 from gd2raft.features.diagnose.tcp import Connections
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.process import procfs
-from gd2raft.process.connections import Connection
 from gd2raft.sunrpc.brickop import StatusOf
 
 SECONDS_MIN, SECONDS, SECONDS_MAX = 3, 5, 15

@@ -4,9 +4,9 @@ import asyncio
 import time
 from collections.abc import Iterable
 
+from gd2raft import connections
+from gd2raft.connections import Connection, Counts
 from gd2raft.features.diagnose.samples import LinkSample, Traffic
-from gd2raft.process import connections
-from gd2raft.process.connections import Connection, Counts
 
 SEGMENTS_MIN = 20
 """After fewer segments, the kernel's round-trip time still describes the past."""

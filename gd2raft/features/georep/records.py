@@ -17,6 +17,7 @@ from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.model import Record
 from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.core.volumes.option_values import ValueRefused, seconds
 from gd2raft.core.volumes.schedules import Schedule
 
 PREFIX = f"{model.FEATURES}georep/"
@@ -354,7 +355,7 @@ def is_on(volume: model.Volume, option: str) -> bool:
 
 def rollover_s(volume: model.Volume) -> int:
     """Return the interval at which the volume's bricks close a changelog."""
-    text = volume.options.get(ROLLOVER, "")
-    digits = text.rstrip("abcdefghijklmnopqrstuvwxyz")
-    unit = {"m": 60, "h": 3600, "d": 86400, "w": 604800}.get(text[len(digits) :][:1], 1)
-    return int(digits) * unit if digits.isdigit() else GLUSTERFS_ROLLOVER_S
+    try:
+        return seconds(volume.options.get(ROLLOVER, ""))
+    except ValueRefused:
+        return GLUSTERFS_ROLLOVER_S

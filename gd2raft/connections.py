@@ -1,4 +1,4 @@
-"""Lists and resets the TCP sockets of other processes, as `ss --info` and `ss --kill` do.
+"""Lists, identifies and resets the TCP sockets of other processes, as `ss` does (sock_diag(7)).
 
 A killed process keeps its sockets until its last thread has left the kernel. That never happens
 while a thread waits for a hung disk, so its clients would keep waiting.
@@ -16,13 +16,15 @@ from typing import NamedTuple
 from gd2raft.core.addresses import canonical
 
 _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _SOCK_DESTROY = 4, 20, 21
-_REQUEST_DUMP, _REQUEST_ACK = 0x301, 0x005
+_REQUEST_ONE, _REQUEST_DUMP, _REQUEST_ACK = 0x001, 0x301, 0x005
 _NLMSG_ERROR, _NLMSG_DONE = 2, 3
 _ALL_STATES, _ESTABLISHED = 0xFFFFFFFF, 1
 _INET_DIAG_INFO = 2
 _HEADER = struct.Struct("=IHH8x")  # nlmsghdr
 _REQUEST = struct.Struct("=BBBxI48s")  # inet_diag_req_v2
 _SOCKET = struct.Struct("=4x48s16xI")  # From inet_diag_msg: the socket's id and its inode
+_OWNER = struct.Struct("=64xII")  # From inet_diag_msg: the uid and the inode
+_ANY_DEVICE_AND_COOKIE = bytes(4) + b"\xff" * 8  # The last fields of inet_diag_sockid
 _REPLY_S, _REPLY_BYTES = 5.0, 1 << 16
 _ENDS = struct.Struct("!HH16s16s")  # The first fields of inet_diag_sockid
 _ATTRIBUTE = struct.Struct("=HH")  # rtattr
@@ -87,6 +89,24 @@ def _connection(family: int, reply: bytes) -> Connection:
     silent_s = min(since_data_ms, since_ack_ms) / 1e3
     ends = local, port, remote, remote_port
     return Connection(inode, *ends, rtt_us / 1e6, least_us / 1e6, counts, silent_s)
+
+
+def owner(local: str, port: int, remote: str, remote_port: int) -> int | None:
+    """Return the uid of the socket with these ends, or None if no process has it. Raises OSError."""
+    source, destination = ipaddress.ip_address(local), ipaddress.ip_address(remote)
+    family = socket.AF_INET if source.version == 4 else socket.AF_INET6
+    wanted = _ENDS.pack(port, remote_port, source.packed, destination.packed)
+    wanted += _ANY_DEVICE_AND_COOKIE
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, _NETLINK_SOCK_DIAG) as kernel:
+        kernel.setblocking(False)  # The kernel replies before `send` returns.
+        reply = next(_request(kernel, _SOCK_DIAG_BY_FAMILY, _REQUEST_ONE, family, wanted), None)
+    if reply is None:
+        return None
+    user, inode = _OWNER.unpack_from(reply)
+    found, _ = _SOCKET.unpack_from(reply)
+    # If there is no such connection, the kernel returns the socket that listens on that port.
+    is_connection = _ENDS.unpack_from(found)[:2] == (port, remote_port)
+    return int(user) if inode and is_connection else None
 
 
 def reset(inodes: AbstractSet[int]) -> None:
