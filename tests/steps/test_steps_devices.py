@@ -214,7 +214,7 @@ def test_a_directory_that_cannot_be_a_device_is_refused(directory: Path) -> None
     for size, expected in (
         (1 << 50, "1 PiB is not possible .* only .* are free there"),
         (100 * MIB, "100 MiB is too small: the minimum is 1 GiB"),
-        (10, "10 bytes is too small: the minimum is 1 GiB"),
+        (10, "10 Bytes is too small: the minimum is 1 GiB"),
     ):
         with pytest.raises(ProvisionFailed, match=f"a device of {expected}$") as caught:
             set_up(directory, size=size)
