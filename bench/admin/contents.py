@@ -11,6 +11,7 @@ from bench.admin.state import State, is_started, type_of
 from bench.admin.writers import Mark, Mode, Writers
 from bench.integrity import bricks, limits
 from bench.integrity.cell import Cell, Rendezvous, WrongBytes
+from bench.integrity.limits import Limit
 from bench.integrity.pool import Finding, Pool
 from bench.integrity.tree import Tree
 from bench.rig.namespaces import RigError
@@ -45,7 +46,7 @@ class Promise(NamedTuple):
 
     writers: Writers
     recording: int
-    limits: tuple[limits.Limit, ...]
+    limits: tuple[Limit, ...]
     damaged: bool
     times_can_differ: bool
     had_outdated_fragments: bool

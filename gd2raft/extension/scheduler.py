@@ -5,6 +5,7 @@ feature's health check finds it. After a late success, the stored text only desc
 """
 
 import asyncio
+import builtins
 import time
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple
@@ -41,7 +42,7 @@ class ScheduledWork[S: Schedule](msgspec.Struct, frozen=True, kw_only=True):
     """Names the controller, for example "snapshot schedules"."""
     prefix: str
     """Every key with this prefix holds one schedule."""
-    type: type[S]
+    type: builtins.type[S]
     run: Callable[[FeatureContext, S, dict[str, float]], Awaitable[None]]
     """Does or starts the work for the periods that are due (see `schedules.due`).
 

@@ -11,7 +11,8 @@ import pytest
 pytestmark = pytest.mark.fast
 
 ROOT = Path(__file__).resolve().parents[2]
-DIRECTORIES = ("gd2raft", "cli", "volgen", "bench", "tests", ".ci")
+PRODUCT = ("gd2raft", "cli", "volgen")
+DIRECTORIES = (*PRODUCT, "bench", "tests", ".ci")
 TOP = {
     *DIRECTORIES,
     "docs",
@@ -40,6 +41,22 @@ def sources() -> list[Path]:
 def test_every_python_file_opens_with_its_purpose():
     silent = [str(p.relative_to(ROOT)) for p in sources() if not PURPOSE.match(p.read_text())]
     assert silent == []
+
+
+def test_no_field_hides_a_name_that_an_annotation_of_its_class_uses():
+    """Python evaluates annotations late, and looks for their names in the class first."""
+    hidden = []
+    for path in (path for name in PRODUCT for path in (ROOT / name).rglob("*.py")):
+        for node in ast.walk(ast.parse(path.read_text())):
+            if not isinstance(node, ast.ClassDef):
+                continue
+            fields = [each for each in node.body if isinstance(each, ast.AnnAssign)]
+            members = {ast.unparse(field.target) for field in fields}
+            members |= {each.name for each in node.body if hasattr(each, "name")}
+            used = (name for field in fields for name in ast.walk(field.annotation))
+            names = {name.id for name in used if isinstance(name, ast.Name)}
+            hidden += [f"{path.name}: {node.name}.{name}" for name in names & members]
+    assert hidden == []
 
 
 ONLY_LOOK = {

@@ -25,6 +25,7 @@ from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.core.wording import listed
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection, descriptors
+from gd2raft.gluster.descriptors import Descriptors
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.kind import Sender
@@ -47,7 +48,7 @@ class BrickUse(NamedTuple):
 
     path: str
     pid: int
-    descriptors: descriptors.Descriptors
+    descriptors: Descriptors
     connections: frozenset[str]
 
     def links(self, gfids: Iterable[str]) -> dict[str, str]:

@@ -13,7 +13,7 @@ from gd2raft.commands.sizing import bytes_of
 from gd2raft.core import model
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage import devices, disk_copies, heketi
-from gd2raft.core.storage.devices import hex_of
+from gd2raft.core.storage.devices import State, hex_of
 from gd2raft.core.volumes import multi_client
 
 KIB, GIB = 1 << 10, 1 << 30
@@ -63,7 +63,7 @@ class Device(Shape, frozen=True, kw_only=True):
     tags: dict[str, str]
     storage: Storage
     id: str
-    state: devices.State
+    state: State
     bricks: list[Brick]
 
 
@@ -82,7 +82,7 @@ class Node(Shape, frozen=True, kw_only=True):
     cluster: str
     tags: dict[str, str]
     id: str
-    state: devices.State
+    state: State
     devices: list[Device]
 
 
@@ -241,7 +241,7 @@ def node(view: model.View, peer: model.Peer, cluster_id: str) -> Node:
         cluster=hex_of(cluster_id),
         tags=peer.tags,
         id=hex_of(peer.id),
-        state=devices.State(peer.state),
+        state=State(peer.state),
         devices=[device(view, found) for found in devices.of_peer(view, peer.id)],
     )
 
