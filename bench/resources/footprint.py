@@ -52,20 +52,23 @@ def _installed_mib(package: Path, etcd: Path) -> list[float]:
 
 def _against_release(options: argparse.Namespace) -> int:
     """Return 1 if a measure has grown by more than the allowed ratio."""
-    found = release_footprint.compare(options.against)
+    found = release_footprint.compare(options.against, options.program)
     ratios = {name: ours / before for name, (ours, before) in found.items()}
     rows = [["", "now", options.against, "ratio"]]
     rows += [[name, *(f"{x:.3g}" for x in (*found[name], ratios[name]))] for name in found]
     report.show(rows)
     if options.write_docs:
+        program = " --program PROGRAM" if options.program else ""
         report.write_section(
             "footprint-release",
             f"Memory and start time compared with {options.against}",
             [
-                f"Each side runs three daemons in an empty pool. The goal is a ratio of at most {release_footprint.RATIO_MAX}."
+                "Each side runs three daemons. The pool is empty, except in the last row, where a replicated volume has been mounted and healed.",
+                f"The goal is a ratio of at most {release_footprint.RATIO_MAX}.",
+                f"The release runs with {'its own' if options.program else 'the same'} Python and libraries.",
             ],
             report.markdown(rows),
-            repeat=f"footprint --against {options.against}",
+            repeat=f"footprint --against {options.against}{program}",
         )
     if options.json:
         print(json.dumps({"name": "footprint", "against": options.against, "ratios": ratios}))
@@ -77,6 +80,9 @@ def main(words: list[str]) -> int:
     parser.add_argument("--package", type=Path, help="our .deb (default: built now)")
     parser.add_argument(
         "--against", metavar="RELEASE", help="compare with a release, such as 0.8.0, instead"
+    )
+    parser.add_argument(
+        "--program", type=Path, help="that release's installed gd2raft, with its own Python"
     )
     arguments.output(parser)
     options = parser.parse_args(words)

@@ -1,6 +1,7 @@
 """`bench footprint --against RELEASE`: compares start time and memory with an earlier release.
 
-Both sides run from compiled sources with the same Python and libraries, in alternating rounds.
+The sides run in alternating rounds. The release runs from compiled sources with this checkout's
+Python and libraries, unless `--program` names its installed daemon.
 """
 
 import functools
@@ -17,23 +18,35 @@ import psutil
 
 from bench.commit.commit_sides import SIZE, Ours
 from bench.common import report
+from bench.rig import machine
+from bench.rig.ours import binary
+from bench.rig.pool import GD2RAFT, Pool, pools
 from bench.rig.sides import NotDone, wait_for
 
 ROOT = report.DOCS.parent
 ROUNDS, STARTS, REST_S, POLL_S = 3, 3, 5.0, 0.01
 RATIO_MAX = 1.1
-MEASURES = ("memory at rest (RSS), MiB", "start until it answers, s", "CPU time of that start, s")
+FILES = 200
+MEASURES = (
+    "memory at rest (RSS), MiB",
+    "start until it answers, s",
+    "CPU time of that start, s",
+    "memory after the main job (RSS), MiB",
+)
 
 
-def compare(release: str) -> dict[str, tuple[float, float]]:
+def compare(release: str, installed: Path | None) -> dict[str, tuple[float, float]]:
     """Return the median of each measure for this checkout and for the release."""
     with tempfile.TemporaryDirectory(prefix="bench-release-") as name:
         directory = Path(name)
-        trees = (ROOT, _unpack(release, directory / "sources"))
+        earlier = [str(installed)] if installed else _program(_unpack(release, directory / "tree"))
         samples: tuple[list[tuple[float, ...]], ...] = ([], [])
+        programs = (_program(ROOT), earlier)
         for number in range(ROUNDS):
-            for side, tree in enumerate(trees):
-                samples[side].extend(_measure(tree, directory / f"{number}-{side}"))
+            for side, program in enumerate(programs):
+                after_job_mib = _memory_after_main_job(program)
+                for sample in _measure(program, directory / f"{number}-{side}"):
+                    samples[side].append((*sample, after_job_mib))
     ours, theirs = ([statistics.median(each) for each in zip(*s, strict=True)] for s in samples)
     return dict(zip(MEASURES, zip(ours, theirs, strict=True), strict=True))
 
@@ -53,12 +66,40 @@ def _unpack(release: str, target: Path) -> Path:
     return target
 
 
-def _measure(tree: Path, directory: Path) -> list[tuple[float, ...]]:
+def _program(tree: Path) -> list[str]:
+    """Compile the sources in `tree`, and return the command that runs their daemon."""
     sources = [str(tree / "gd2raft"), str(tree / "volgen")]
     subprocess.run([sys.executable, "-m", "compileall", "-q", *sources], check=True, timeout=300)
-    path = f"PYTHONPATH={tree}:{tree / 'volgen'}"
+    return ["env", f"PYTHONPATH={tree}:{tree / 'volgen'}", str(binary())]
+
+
+def _memory_after_main_job(program: list[str]) -> float:
+    """Return the median RSS of three daemons that have served a volume through a brick's crash."""
+    with pools(GD2RAFT, peers=[SIZE], program=program) as (pool,):
+        pool.volume("v")
+        mount = pool.mount("v")
+        host = pool.hosts[1]
+        bricks = [pid for pid, argv in host.processes().items() if argv[0].endswith("glusterfsd")]
+        machine.kill(host, bricks)
+        for number in range(FILES):
+            (mount / str(number)).write_bytes(bytes(4096))
+        pool.gd2("volume", "start", "v", "force")
+        pool.gd2("volume", "heal", "v", "--wait")
+        for at in range(SIZE):
+            pool.gd2("volume", "status", "v", at=at)
+            pool.gd2("health", at=at, check=False)
+        time.sleep(REST_S)
+        return statistics.median(_daemon_mib(pool, at) for at in range(SIZE))
+
+
+def _daemon_mib(pool: Pool, at: int) -> float:
+    pid = min(pool.daemon_pids(pool.hosts[at]))
+    return int(pool.run("ps", "--format=rss=", f"--pid={pid}", at=at).stdout) / 1024
+
+
+def _measure(program: list[str], directory: Path) -> list[tuple[float, ...]]:
     samples: list[tuple[float, ...]] = []
-    with Ours(directory, ["env", path, sys.executable, "-P", "-m", "gd2raft.main"]) as pool:
+    with Ours(directory, program) as pool:
         time.sleep(REST_S)
         mib = statistics.median(psutil.Process(pid).memory_info().rss for pid in pool.pids) / 2**20
         for _ in range(STARTS):

@@ -37,6 +37,8 @@ class Pool:
     command_s = COMMAND_S
     by_address = False
     """Whether the peers are probed by their addresses instead of their names."""
+    program: Sequence[str | Path] = (PROGRAMS / GD2RAFT,)
+    """The command that starts gd2raft."""
 
     def __init__(self, daemon: str, hosts: Sequence[Host], client: Host, rig: Rig) -> None:
         self.daemon = daemon
@@ -97,7 +99,7 @@ class Pool:
 
     def start_daemon(self, at: int) -> None:
         """Start the daemon without waiting for it."""
-        command = [PROGRAMS / GD2RAFT] if self.daemon == GD2RAFT else [GLUSTERD, "--no-daemon"]
+        command = self.program if self.daemon == GD2RAFT else [GLUSTERD, "--no-daemon"]
         self.hosts[at].popen(command)
 
     def kill_daemon(self, at: int) -> None:
@@ -184,12 +186,13 @@ def pools(
     spare: Sequence[int] = (),
     release: int | None = None,
     keep: bool = False,
+    program: Sequence[str | Path] = Pool.program,
 ) -> Iterator[list[Pool]]:
     """Start one pool for each daemon. If the block raises, the logs are added to the exception.
 
     `peers` and `spare` give, for each pool, the servers in the pool (default 1) and the servers
     that run a daemon but have not joined (default 0). `release` selects a Debian release.
-    `keep` leaves the rig's directory in place.
+    `keep` leaves the rig's directory in place. `program` is the command that starts gd2raft.
     """
     sizes = list(peers or [1] * len(daemons))
     counts = [size + more for size, more in zip(sizes, spare or [0] * len(sizes), strict=True)]
@@ -200,6 +203,8 @@ def pools(
             Pool(daemon, [next(free) for _ in range(count)], client, rig)
             for daemon, count in zip(daemons, counts, strict=True)
         ]
+        for pool in made:
+            pool.program = program
         try:
             _start(made, sizes, release)
             yield made
