@@ -86,9 +86,10 @@ def serve(
         )
     sys.setswitchinterval(SWITCH_S)
     until_exit = contextlib.ExitStack()
+    take_glusterds_place = in_place.take  # This imports it before the event loop runs.
 
     def ready() -> None:
-        in_place.take(config, pid_file, until_exit, daemon.pool)
+        take_glusterds_place(config, pid_file, until_exit, daemon.pool)
         on_ready()
 
     try:

@@ -24,6 +24,7 @@ from gd2raft.daemon.parts import Parts
 from gd2raft.daemon.start import CantStart, allow_enough_files, listen, make_directories
 from gd2raft.daemon.systemd import Supervisor
 from gd2raft.daemon.tls_port import TlsPort
+from gd2raft.daemon.warm_up import warm_up
 from gd2raft.peers.identity import IdentityError
 from gd2raft.peers.membership.pool_membership import OrphanedLog, PoolMembership
 from gd2raft.port_mux import PortMux
@@ -129,6 +130,7 @@ class Daemon:
                 sunrpc=parts.sunrpc.adopt,
             )
         )
+        await asyncio.to_thread(warm_up)
         await parts.link.mover.where()
         await self.pool.history_checked()  # A peer that was detached must not start its bricks.
         await self._unless_it_runs_twice(parts)

@@ -2,16 +2,17 @@
 
 PyJWT loads cryptography (7 MB) for algorithms that we refuse, and pysyncobj loads it for a
 transport that we do not use. structlog loads rich (5 MB), if it is installed, for coloured consoles.
-aiohttp reads the system's CA certificates (2.5 MB), which only a request over HTTPS needs.
+aiohttp's client and PyJWT's client for key servers are imported lazily. Only webhooks and etcd need
+the former, which also reads the system's CA certificates (2.5 MB).
 This module also makes the C library return freed memory.
 """
 
 import importlib
-import ssl
 import sys
-from typing import Any
 
-from gd2raft.daemon import heap
+from gd2raft.daemon import heap, lean_annotations
+
+LAZY_PARTS = ("aiohttp.", "jwt.jwks_client")
 
 
 def import_without(name: str, unused: str) -> None:
@@ -25,28 +26,20 @@ def import_without(name: str, unused: str) -> None:
         del sys.modules[unused]
 
 
-def import_without_certificates(name: str) -> None:
-    """Import a library whose TLS contexts then read the system's CAs at their first connection."""
-    ssl.SSLContext.set_default_verify_paths = _load_later  # type: ignore[method-assign, assignment]
-    try:
-        importlib.import_module(name)
-    finally:
-        del ssl.SSLContext.set_default_verify_paths  # This uncovers the inherited method.
-
-
-def _load_later(context: ssl.SSLContext) -> None:
-    """Load the CAs when an event loop first uses the context. Until then, it trusts nobody."""
-
-    def wrap_bio(*arguments: Any, **options: Any) -> ssl.SSLObject:
-        context.set_default_verify_paths()
-        vars(context).pop("wrap_bio", None)
-        return context.wrap_bio(*arguments, **options)
-
-    vars(context)["wrap_bio"] = wrap_bio
+def _is_lazy(importer: str | None, imported: str, names: object) -> bool:
+    """Defer only what a package imports in order to offer it under the package's own name."""
+    return imported.startswith(LAZY_PARTS) and importer == imported.partition(".")[0]
 
 
 heap.limit_free_memory()
-import_without("jwt", "cryptography")
+lean_annotations.install()
+sys.set_lazy_imports_filter(_is_lazy)
+sys.set_lazy_imports("all")
+try:
+    import_without("jwt", "cryptography")
+    importlib.import_module("aiohttp")
+finally:
+    sys.set_lazy_imports("normal")
+    sys.set_lazy_imports_filter(None)
 import_without("pysyncobj", "cryptography")
 import_without("structlog", "rich")
-import_without_certificates("aiohttp")

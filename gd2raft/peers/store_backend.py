@@ -7,10 +7,10 @@ are imported only when they are used.
 
 import contextlib
 import shlex
+import ssl
 from collections.abc import Callable
 from pathlib import Path
 from typing import Protocol
-lazy import ssl
 
 import structlog
 
@@ -19,9 +19,9 @@ from gd2raft.core import model
 from gd2raft.peers.identity import Identity
 from gd2raft.rpc import methods
 from gd2raft.store.interface import Store, StoreError
+from gd2raft.store.raft.disk import RealDisk
 lazy from gd2raft.store.etcd.gateway import BadEndpoint
 lazy from gd2raft.store.etcd.store import EtcdStore, Links, Settings, endpoints, holds
-lazy from gd2raft.store.raft.disk import RealDisk
 
 
 class PoolStore(Store, Protocol):

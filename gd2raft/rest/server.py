@@ -271,6 +271,7 @@ class RestServer:
         plain_http.check(call)
         if self._heketi.owns(call.raw_path):
             return await self._answer_heketi(call)
+        await accounts.load_cryptography(call)
         self._authenticate(call)
         call.note_user()
         await accounts.check_unchanged(call)

@@ -1,15 +1,11 @@
 """The daemon loads only what it uses, because every import costs each peer memory and startup time."""
 
-import asyncio
 import os
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
-
-from gd2raft.certificates.service_tls import DIRECTORY, ServiceTls, Shown
 
 pytestmark = pytest.mark.fast
 
@@ -62,6 +58,7 @@ def test_a_starting_daemon_loads_no_library_for_unused_features(tmp_path: Path) 
     assert done.returncode == 0, done.stderr
     assert {"aiohttp", "aiohttp.web", "pysyncobj", "gd2raft.daemon.daemon"} <= set(loaded)
     unused = {
+        "aiohttp.client",
         "apprise",
         "rich",
         "cryptography",
@@ -97,40 +94,24 @@ def test_a_running_daemon_collects_garbage_but_skips_objects_from_startup(
     assert (done.returncode, done.stdout) == (0, "collects True True\n"), done.stderr
 
 
-HTTPS = """
-import gd2raft.daemon.lean_imports
-import asyncio, ssl, sys, aiohttp
-from gd2raft.daemon import event_loop
-async def answer(reader, writer):
-    await reader.readuntil(b"\\r\\n\\r\\n")
-    writer.write(b"HTTP/1.1 204 No Content\\r\\nConnection: close\\r\\n\\r\\n")
-async def request_twice():
-    own = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    own.load_cert_chain(sys.argv[1])
-    server = await asyncio.start_server(answer, "127.0.0.1", 0, ssl=own)
-    for _ in range(2):
-        try:
-            async with aiohttp.request("GET", f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/") as reply:
-                print(reply.status)
-        except aiohttp.ClientConnectorCertificateError:
-            print("untrusted")
-print(aiohttp.connector._SSL_CONTEXT_VERIFIED.cert_store_stats()["x509"])
-event_loop.run(request_twice())
+DECLARATIONS = """
+import gc, sys
+if sys.argv[1] == "lean":
+    import gd2raft.daemon.lean_imports
+from gd2raft.daemon.registry import registry
+for query in registry().queries.values():
+    print(*query._declaration())
+print(sum(getattr(each, "__name__", "") == "__annotate__" for each in gc.get_objects() if type(each) is type(lambda: 0)))
 """
 
 
-@pytest.mark.parametrize(("trusted", "result"), [("own", "204"), ("other", "untrusted")])
-def test_the_systems_authorities_are_read_for_the_first_https_request(
-    tmp_path: Path, trusted: str, result: str
-) -> None:
-    for name in ("own", "other"):
-        shown = Shown(name, (name, "secret"), "peer", ("node1", "127.0.0.1"))
-        asyncio.run(ServiceTls(tmp_path / name, lambda shown=shown: shown, time.time).renew())  # type: ignore[misc]
-    done = subprocess.run(
-        [sys.executable, "-c", HTTPS, tmp_path / "own" / DIRECTORY / "own.pem"],
-        env=os.environ | {"SSL_CERT_FILE": str(tmp_path / trusted / DIRECTORY / "ca.pem")},
-        capture_output=True,
-        text=True,
-        timeout=90,
-    )
-    assert done.stdout.split() == ["0", result, result], done.stderr
+def test_the_daemon_frees_most_annotations_but_its_queries_keep_their_types() -> None:
+    def declarations(mode: str) -> list[str]:
+        command = [sys.executable, "-c", DECLARATIONS, mode]
+        return subprocess.check_output(command, text=True, timeout=60).splitlines()
+
+    *whole, annotated = declarations("whole")
+    *lean, still_annotated = declarations("lean")
+    assert lean == whole
+    assert len(lean) > 50
+    assert int(still_annotated) < int(annotated) * 0.6

@@ -18,7 +18,7 @@ from gd2volgen.tables import option_table
 
 
 @cache
-def _template() -> jinja2.Template:
+def template() -> jinja2.Template:
     """Compile the template, with undefined names as errors and without HTML escaping."""
     source = resources.files("gd2volgen").joinpath("templates/volfile.j2").read_text()
     environment = jinja2.Environment(
@@ -32,7 +32,7 @@ def _template() -> jinja2.Template:
 
 def text_of(blocks: Sequence[graph.Block]) -> str:
     """Return the volfile text of a graph."""
-    return _template().render(blocks=blocks)
+    return template().render(blocks=blocks)
 
 
 def client_volfile(description: Description, trusted: bool) -> str:

@@ -179,7 +179,7 @@ async def redeem(context: FeatureContext, volume: model.Volume, text: str, key: 
         volume=volume.name,
         volume_id=volume.id,
         host=context.view().brick_host(next(volume.bricks())),
-        public_key=keys.public_key(key),
+        public_key=await asyncio.to_thread(keys.public_key, key),
     )
     message = Enrol(token.secret, primary, records.is_on(volume, records.SHARD))
     try:

@@ -1,5 +1,6 @@
 """Serves the dashboard's static files, with headers that forbid loading from other sites."""
 
+import asyncio
 import functools
 import hashlib
 from importlib import resources
@@ -44,7 +45,7 @@ async def home(call: Call) -> Reply:
 @ROUTES.read("GET /ui", "dashboard", media=TYPES["html"], public=True)
 async def page(call: Call) -> Reply:
     """Get the dashboard's HTML page."""
-    return _reply(call, "index.html")
+    return await _reply(call, "index.html")
 
 
 @ROUTES.read(
@@ -52,11 +53,11 @@ async def page(call: Call) -> Reply:
 )
 async def file(call: Call) -> Reply:
     """Get a static file of the dashboard."""
-    return _reply(call, call.fields["file"])
+    return await _reply(call, call.fields["file"])
 
 
-def _reply(call: Call, name: str) -> Reply:
-    found = files().get(name)
+async def _reply(call: Call, name: str) -> Reply:
+    found = (await asyncio.to_thread(files)).get(name)
     if found is None:
         raise NotFound(
             f"the dashboard has no file {name[:100]}; check the URL, or reload the dashboard at "

@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from gd2raft import late_imports
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core.plan import Command, CommandError, Request, View
 from gd2raft.core.pool_file import Action, Invalid, Location
@@ -61,7 +62,8 @@ class PoolPlan(Shape, frozen=True, kw_only=True):
     actions: list[PlannedAction]
 
 
-def _document(simulation: Simulation) -> Document:
+async def _document(simulation: Simulation) -> Document:
+    await late_imports.load("gd2raft.pool_file.document", "gd2raft.pool_file.schema")
     return Document(simulation.sections)
 
 
@@ -69,6 +71,7 @@ def _document(simulation: Simulation) -> Document:
 async def export(call: Call) -> Reply:
     """Describe the pool as a pool file, without secrets."""
     simulation = call.api.simulation()
+    document = await _document(simulation)
     live, state = simulation.view, call.frozen_view()
     view = View(
         state.reader,
@@ -77,13 +80,14 @@ async def export(call: Call) -> Reply:
         options=live.options,
         initiator=live.initiator,
     )
-    return Reply(body=await beside_loop(_document(simulation).export, view, call.access))
+    return Reply(body=await beside_loop(document.export, view, call.access))
 
 
 @ROUTES.read("GET /v1/pool-file/schema", "pool-file-schema", dict[str, Any], scope="any")
 async def schema(call: Call) -> Reply:
     """Return the JSON Schema of the pool file, including the sections of installed features."""
-    return Reply(body=json_schema(_document(call.api.simulation()).type))
+    document = await _document(call.api.simulation())
+    return Reply(body=json_schema(document.type))
 
 
 @ROUTES.read(
@@ -102,7 +106,8 @@ async def plan(call: Call) -> Reply:
     request = await call.parsed(PlanRequest)
     await call.api.linearizable(call.limits.catch_up_s)
     simulation = call.api.simulation()
-    document, actions = _document(simulation), []
+    document = await _document(simulation)
+    actions = []
     try:
         wanted = document.parse(request.file)
         await simulation.look_up(document.hosts(wanted))

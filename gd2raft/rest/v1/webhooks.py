@@ -16,6 +16,7 @@ import aiohttp
 import jwt
 import msgspec
 
+from gd2raft import late_imports
 from gd2raft.commands.webhook_add import WebhookAdd
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
@@ -59,6 +60,7 @@ class Sender:
         return trusting(self._webhook.ca) if self._webhook.ca else True
 
     async def __aenter__(self) -> Sender:
+        await late_imports.load("aiohttp.client")
         self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=SEND_S))
         return self
 

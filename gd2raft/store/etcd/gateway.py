@@ -17,7 +17,7 @@ from types import SimpleNamespace
 from typing import Any
 from urllib.parse import urlsplit
 
-import aiohttp
+import aiohttp.client  # `import aiohttp` would leave it for the event loop to import.
 import msgspec
 from aiohttp.http import HttpProcessingError
 

@@ -55,7 +55,7 @@ def load_daemon() -> Callable[[], int]:
     prepare_decoding()
     tables.targets()
     tables.graph_table()
-    render._template()
+    render.template()
     tables.option_groups()
     config.parser()
     prepare_methods()

@@ -11,6 +11,7 @@ import shlex
 from pathlib import Path
 lazy import xml.etree.ElementTree as ET
 
+from gd2raft import late_imports
 from gd2raft.commands import lookup
 from gd2raft.config import CLIENT_PORT
 from gd2raft.core import model
@@ -69,6 +70,7 @@ class Secondary:
         ran = await tools.run("gluster", f"--remote-host={host}", *words, timeout_s=ASK_S)
         if not ran.output.startswith("<?xml"):
             ran = await self.ssh(shlex.join(["gluster", "--remote-host=localhost", *words]))
+        await late_imports.load("xml.etree.ElementTree")
         try:
             answer = ET.fromstring(ran.output)
         except ET.ParseError:
