@@ -109,6 +109,11 @@ class Peer:
 class _Server(ThreadingHTTPServer):
     server_bind = TCPServer.server_bind  # avoids a DNS lookup of its own name
 
+    def handle_error(self, request, client_address):
+        """Stay silent if gd2 has hung up, because the traceback would look like gd2's output."""
+        if not isinstance(sys.exception(), ConnectionError):
+            super().handle_error(request, client_address)
+
 
 class _Handler(BaseHTTPRequestHandler):
     peer: Peer

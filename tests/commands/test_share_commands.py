@@ -15,6 +15,7 @@ from gd2raft.core.volumes import tcp_timeouts
 from gd2raft.core.volumes.shared_storage import NAME as LOCK_VOLUME
 from gd2raft.features.share import files, health, records
 from gd2raft.features.share.commands import guards
+from gd2raft.features.share.commands.nt_hash import md4
 from gd2raft.features.share.report import Report
 from gd2raft.features.snapshot.records import Snapshot
 
@@ -51,6 +52,18 @@ def pool() -> Pool:
     done(made, "share-user-add", name="ann", password="password")
     done(made, "share-add", name="My Office", volume="data", path="//office/", users=["ann"])
     return made
+
+
+@pytest.mark.parametrize(
+    ("data", "digest"),
+    [
+        (b"", "31d6cfe0d16ae931b73c59d7e0c089c0"),
+        (b"abc", "a448017aaf21d8525fc10ae87aa6729d"),
+        (b"1234567890" * 8, "e33b4ddc9c38f2199c3e7b164fcc0536"),
+    ],
+)
+def test_md4_gives_the_digests_of_its_rfc(data: bytes, digest: str) -> None:
+    assert md4(data).hex() == digest
 
 
 def test_the_lock_and_the_data_get_short_timeouts_and_write_behind_stays_off(pool: Pool) -> None:

@@ -72,7 +72,9 @@ def test_a_hearing_that_began_before_the_trust_does_not_hold_the_brick(tmp_path,
             view=lambda: model.View(store),
             online=lambda: frozenset("ab"),
             processes=SimpleNamespace(
-                status=lambda key: ProcessStatus(key=key), withdraw=withdrawn.append
+                status=lambda key: ProcessStatus(key=key),
+                withdraw=withdrawn.append,
+                port_of=lambda key: 0,
             ),
         )
 
