@@ -45,9 +45,10 @@ class ChangingPool(Pool):
         self.python_path = ""
         for at in range(len(self.hosts)):
             self.kill_daemon(at)
+        for at in range(len(self.hosts)):
             self.start_daemon(at)
             self.until_answers(at)
-            self.until_connected()
+        self.until_connected()
 
 
 @dataclass

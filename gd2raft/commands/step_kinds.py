@@ -309,25 +309,6 @@ class MakeStorage(Arguments, frozen=True, kw_only=True):
     arbiter: bool = False
 
 
-class FreezeStorage(Arguments, frozen=True, kw_only=True):
-    """Freeze the file system of a brick for a few seconds. The undo thaws it.
-
-    `brick` is the brick id in hex.
-    """
-
-    brick: str
-    mount: str
-
-
-class CloneStorage(MakeStorage, frozen=True, kw_only=True):
-    """Create the file system of a new brick as a copy of the brick `source` (id in hex).
-
-    The source must have been frozen by FreezeStorage.
-    """
-
-    source: str
-
-
 class FreeStorage(Arguments, frozen=True, kw_only=True):
     """Release the storage of bricks that were removed from their volumes.
 
@@ -557,27 +538,6 @@ DROP_DEVICE = StepKind(
 MAKE_STORAGE = StepKind(
     "storage.make",
     MakeStorage,
-    undoable=True,
-    timeout_s=60,
-    left="storage for a brick on {device_path} may still be allocated",
-)
-FREEZE_STORAGE = StepKind(
-    "storage.freeze",
-    FreezeStorage,
-    undoable=True,
-    timeout_s=40,
-    left="the file system at {mount} may stay frozen for a few more seconds",
-)
-COPY_STORAGE = StepKind(
-    "storage.copy",
-    CloneStorage,
-    undoable=True,
-    timeout_s=30,
-    left="storage for a brick on {device_path} may still be allocated",
-)
-THAW_STORAGE = StepKind(
-    "storage.thaw",
-    CloneStorage,
     undoable=True,
     timeout_s=60,
     left="storage for a brick on {device_path} may still be allocated",

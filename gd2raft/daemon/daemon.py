@@ -37,6 +37,7 @@ from gd2raft.tasks import Tasks, cancel_tasks, loop_time, supervised, wait_event
 log = structlog.get_logger("daemon")
 
 ALONE_S = 1.0
+OLD_POOL_S = 0.1
 
 
 class Daemon:
@@ -136,6 +137,17 @@ class Daemon:
         await self._unless_it_runs_twice(parts)
         if self._stop.is_set():
             return
+        if self.pool.member.old_pool.is_old():
+            self._spawn(self._start_workers(parts))  # The API must report what they wait for.
+        else:
+            await self._start_workers(parts)
+
+    async def _start_workers(self, parts: Parts) -> None:
+        while not self.pool.member.old_pool.may_manage_bricks():
+            if await wait_event(
+                self._stop, OLD_POOL_S
+            ):  # Poll, because the member can be replaced.
+                return
         await parts.storage.start()
         for worker in parts.workers:
             worker.start()

@@ -10,6 +10,7 @@ import msgspec
 import structlog
 
 from gd2raft.core.kv import Expect
+from gd2raft.core.plan import Refused
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.log_shipping.feed import fetchable, message_of
 from gd2raft.log_shipping.follower import UNKNOWN_WAIT_S
@@ -141,6 +142,10 @@ class PeerRpc:
         )
 
     async def on_step(self, connection: Connection, m: methods.StepMessage) -> methods.StepReply:
+        try:
+            await self._pool.member.old_pool.require_converted()
+        except Refused as refusal:  # The leader treats this peer as unreachable.
+            raise RpcRefusal(BUSY, f"{refusal.message}; {refusal.hint}") from refusal
         call = StepCall(
             m.transaction,
             m.revision,

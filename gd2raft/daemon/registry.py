@@ -35,6 +35,9 @@ from gd2raft.healing.marking import DIRTY_ROOT, UNRECORDED
 from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.steps.step import StepCode
 
+SUPPORTS_CLONES = "storage.copy"
+"""Release 1.4 refuses clones while a peer does not report this step, although it never runs it."""
+
 
 class Registry:
     """The parts of all features. Raises BadExtension if two of them conflict."""
@@ -55,7 +58,8 @@ class Registry:
         replies = index("reply kind", lambda f: f.replies.items())
 
         self.step_kinds = {name: step.kind for name, step in self.steps.items()}
-        self.abilities = tuple(sorted((*self.steps, *feature_levels.marks(__version__))))
+        marks = feature_levels.marks(__version__)
+        self.abilities = tuple(sorted((*self.steps, *marks, SUPPORTS_CLONES)))
         """What this daemon reports to the pool: its steps, its version and its feature level."""
         self.feature_services = tuple(services.values())
         self.services = (*VOLUME_SERVICES, *self.feature_services)

@@ -252,6 +252,7 @@ class DaemonApi:
         request.check_body()
         await self._pool.switched()
         self._pool.member.require_one_history()
+        await self._pool.member.old_pool.require_converted()
         await self._follow_earlier_attempt(context)
         return await self._gate.run(command, request, context)
 
@@ -269,6 +270,7 @@ class DaemonApi:
 
     async def keep(self, key: str, record: model.Record | None, revision: int) -> None:
         self._pool.member.require_one_history()
+        await self._pool.member.old_pool.require_converted()
         store = self._pool.store
         old = store.get(key)
         put = (

@@ -24,6 +24,7 @@ import structlog
 
 from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.server_quorum import RATIO, Judge, Standing, asks, needed
 from gd2raft.membership import Membership
 from gd2raft.tasks import Tasks, Worker, cancel_tasks, loop_time
@@ -162,6 +163,10 @@ class ServerQuorum(Worker):
             self._judge.resume(now)
         self._looked_at = now
         standing = self._judge.note(uncounted or live >= least, now)
+        if standing is Standing.LOST and feature_levels.needs_conversion(self._membership.view()):
+            standing = (
+                Standing.UNKNOWN
+            )  # All daemons were stopped for an upgrade. This one is early.
         if standing is not self._standing:
             self._standing = standing
             tell = log.warning if standing is Standing.LOST else log.info

@@ -22,7 +22,6 @@ from gd2raft.core.monitoring.conditions import (
     lost_bricks,
 )
 from gd2raft.core.monitoring.gluster_events import split_brains
-from gd2raft.core.pool import older_messages
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.brick_layout import HEAL_DIRECTORY
 from gd2raft.core.volumes.heal_blockers import STALLED
@@ -212,8 +211,8 @@ class LocalWatch:
             elif known.name in paths and known.code == "SPLIT_BRAIN":
                 disks[known.name] = disk._replace(split=True)
             elif known.name in paths and known.code == "BRICK_FULL":
-                percent = known.percent or older_messages.percent_used(known.why)
-                disks[known.name] = disk._replace(percent=percent, inodes=known.reason == "inodes")
+                inodes = known.reason == "inodes"
+                disks[known.name] = disk._replace(percent=known.percent, inodes=inodes)
 
     def _all(
         self, bricks: list[tuple[model.Volume, model.Brick]]

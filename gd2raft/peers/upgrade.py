@@ -2,6 +2,7 @@
 
 The leader raises it automatically after all peers have been online with the new version for a
 while, or immediately on the administrator's request. It never does so while the upgrade is on hold.
+A pool below the oldest supported level is raised by old_pool.py instead.
 This module must not depend on what the features are (core/pool/feature_levels.py).
 """
 
@@ -77,7 +78,7 @@ class PoolUpgrade:
         return (
             self._membership.leads()
             and cluster is not None
-            and cluster.feature_level < feature_levels.FEATURE_LEVEL
+            and feature_levels.OLDEST_LEVEL <= cluster.feature_level < feature_levels.FEATURE_LEVEL
         )
 
     async def look(self) -> None:

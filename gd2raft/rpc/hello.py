@@ -40,6 +40,7 @@ H_REFUSED = "refused"
 H_WRONG_PEER = "wrong-peer"
 H_CLOSED = "closed"
 H_TLS = "tls"
+H_NO_TLS = "no-tls"
 H_TIMEOUT = "timeout"
 
 
@@ -83,8 +84,7 @@ class HelloPolicy:
     key_for      Returns the pool key for a key id, or None for an unknown pool.
     accept       Decides whether a daemon that proved the pool key may connect, considering its
                  version and whether it was removed. It runs on both ends.
-    fits         Checks that the public key belongs to the peer, or that the peer may still connect
-                 without TLS. It runs on both ends.
+    fits         Checks that the public key belongs to the peer. It runs on both ends.
     accept_join  Decides whether a prober may add this daemon to its pool. It runs on the listener.
     join_secret  Returns the listener's configured join secret, or None for trust on first use.
     token        Returns the secret of the token that a key id names, or None for an unknown token.

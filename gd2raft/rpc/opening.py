@@ -216,6 +216,7 @@ def tls_refused(error: Exception) -> HelloRefused:
             f"the other end does not speak TLS the way gd2raft does ({alert_of(error)}); "
             "check that the address is the peer port of a gd2raft daemon"
         )
+        return HelloRefused(hello.H_NO_TLS, why)
     return HelloRefused(hello.H_TLS, why)
 
 

@@ -92,11 +92,6 @@ def test_a_stopped_brick_is_one_cause_and_the_advice_starts_it() -> None:
     assert volume_states(found) == {"a": VolumeHealth(Serving.DEGRADED)}
 
 
-def test_the_cause_is_recognized_in_the_text_of_an_older_daemon() -> None:
-    why = "it was stopped with a signal or gf_attach, and stays offline until `gd2 volume start`"
-    assert only_cause(look(on("p2", "BRICK_OFFLINE", why=why))).advice.startswith("Start the")
-
-
 def test_a_brick_without_its_disk_is_not_told_to_start() -> None:
     cause = only_cause(look(on("p2", "BRICK_OFFLINE", why="?", reason="no-disk")))
     assert cause.advice.startswith("Mount") and "reset-brick a node2:/a start" in cause.advice

@@ -184,9 +184,7 @@ class TestUpgrade:
             13, (Path(__file__).parents[1] / "released/1.0.0/commit").read_text().strip()
         )
 
-    def test_locks_match_between_releases_and_old_versions_become_private(
-        self, site: Office
-    ) -> None:
+    def test_locks_survive_the_upgrade_and_old_versions_become_private(self, site: Office) -> None:
         site.run("gd2 share user add bob <<< x && gd2 share set office users all")
         assert not site.smbclient("mkdir mine").returncode and put(site, "mine/pay", b"private")
         site.client.run(
@@ -207,17 +205,16 @@ class TestUpgrade:
         until("1.0.0 shows the file to a colleague", lambda: leaks(FLOATING))
         with Contenders(site).running() as contenders:
             for server in site.servers:
+                server.run("systemctl stop gd2raft")
+            for server in site.servers:
                 server.upgrade()
+            for server in site.servers:
                 until("Samba has its new settings", functools.partial(is_new, server))
                 site.settle()
                 contenders.await_appends()
         assert (contenders.lost(), contenders.double_opens()) == ([], 0)
         assert not any(leaks(server.address) for server in site.servers)
-        site.run("gd2 -y cluster upgrade finish")
-        until(
-            "groups can be added", lambda: not site.servers[0].attempt(GROUP_COMMANDS[0]).returncode
-        )
-        site.run(" && ".join(GROUP_COMMANDS[1:]))
+        site.run(" && ".join(GROUP_COMMANDS))
         assert put(site, "a", b"a", "rules") and put(site, "mine/pay:Zone.Identifier", b"a")
 
 

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from kit.devices import all_there, disk_of, equip, images, mounted, records_match_disks, write
+from kit.devices import all_there, equip, images, mounted, records_match_disks, write
 from kit.peer import Peer
-from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.pool import NO_SPINNING, Pool
 from kit.waiting import until
 from searches import long_only
 
@@ -286,49 +286,3 @@ def test_a_clone_whose_leader_dies_midway_is_undone_and_writes_continue(equipped
         "all space is freed",
         HEAL_S,
     )
-
-
-WITHOUT_CLONES = """
-from gd2raft.daemon.registry import registry
-from gd2raft.steps import old_clone_steps
-old_clone_steps.STEPS = ()
-registry.cache_clear()
-"""
-
-
-def test_a_daemon_without_clone_support_joins_a_pool_with_a_clone_only_after_an_upgrade(
-    make_pool: MakePool,
-) -> None:
-    pool = make_pool(2)
-    member, old = pool.peers
-    old.altered(WITHOUT_CLONES, after_imports=True)
-    pool.start()
-    member.machine.seen(disk_of(member)).mkdir()
-    member.gd2_done(
-        "device", "add", member.address, str(disk_of(member)), "provisioner", "loop", "size", "2GiB"
-    )
-    member.gd2_done("volume", "create", "v1", "--size", "1GiB", "--distribute", "1")
-    member.gd2_done("volume", "clone", "v1", "c1")
-    output = member.gd2("peer", "probe", old.address)
-    assert (
-        output.code == 1
-        and f"peer {old.address} runs a daemon that does not support clones, and volume c1 of this pool is a clone"
-        in output.err
-    )
-    assert "upgrade its daemon first" in output.err and len(member.get("/v1/peers")) == 1
-    pool.remove("c1")
-    member.gd2_done("peer", "probe", old.address)
-    pool.whole()
-    output = member.gd2("volume", "clone", "v1", "c1")
-    assert (
-        output.code == 1
-        and f"peer {old.address} runs a daemon that does not support clones" in output.err
-    )
-    old.kill()
-    old.altered("")
-    old.start().ready()
-    until(
-        lambda: member.gd2("volume", "clone", "v1", "c1").code == 0, "the pool knows of the upgrade"
-    )
-    pool.remove("c1")
-    pool.remove("v1")

@@ -11,7 +11,7 @@ import pytest
 from kit import damage
 from kit.checks import make, run, settle, through_fresh_mount
 from kit.damage import Brick, Vandal
-from kit.old_releases import unpacked
+from kit.old_releases import unpacked, upgrade_all
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 from releases import RELEASES
@@ -206,35 +206,17 @@ def test_the_gluster_command_is_refused_too_and_only_gd2_can_accept_the_loss(poo
     assert through_fresh_mount(pool, "stock") == original
 
 
-def test_damage_that_an_older_daemon_has_found_counts_in_a_mixed_pool(
+def test_damage_that_release_0_9_0_has_found_counts_after_the_upgrade(
     make_pool: MakePool, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    mixed = make_pool(3)
+    pool = make_pool(3)
     (release,) = (each for each in RELEASES if str(each) == "0.9.0")
-    old, new = mixed[0], mixed[0].program
-    for peer in mixed.peers:
-        peer.program = [*unpacked(tmp_path_factory.getbasetemp(), release), *new]
-    mixed.start().form()
-    vandal, original = filled(mixed, "replica2", "mixed")
+    for peer in pool.peers:
+        peer.program = [*unpacked(tmp_path_factory.getbasetemp(), release), *peer.program]
+    vandal, _ = filled(pool.start().form(), "replica2", "old")
     a, b = vandal.sets[0]
     rot(a, "f0")
-    run(mixed, "check", "mixed", "--deep")
-
-    def upgraded_peer_leads() -> bool:
-        if mixed.leader() is old:
-            old.restart()
-        return mixed.leader() is not old
-
-    for peer in mixed.peers[1:]:
-        peer.program = new
-        peer.restart()
-    until(upgraded_peer_leads, "an upgraded peer leads")
-    mixed.whole()
-    refused(mixed, replace("mixed", b), a)
-    assert "requires gd2raft 1.0.0" in mixed[1].gd2("-y", "volume", "repair", "mixed").prose
-    damage.flip(a / "f0", 100)
-    os.removexattr(a / "f0", "trusted.bit-rot.bad-file")
-    assert run(mixed, "check", "mixed", "--deep")["result"] == "consistent"
-    until(lambda: ok_to_stop(mixed, 1)["ok"], "the older daemon understands the newer ones")
-    volume(mixed, f"remove-brick mixed replica 1 {b.name} force")
-    assert through_fresh_mount(mixed, "mixed") == original
+    run(pool, "check", "old", "--deep")
+    upgrade_all(pool)
+    pool.online("old")
+    refused(pool, replace("old", b), a)

@@ -7,9 +7,11 @@ from pathlib import Path
 
 import pytest
 from kit.network import health_says, healthy
+from kit.old_releases import install_current, is_converted, unpacked
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import until
+from releases import Release
 
 from tests.store.etcd_servers import EtcdServers, etcd_servers
 
@@ -264,3 +266,20 @@ def test_an_invalid_etcd_setting_gives_one_line_with_the_valid_choices(
     pool[0].start()
     assert pool[0].ended() in (1, 2)
     assert words in pool[0].log_tail() and "Traceback" not in pool[0].log_tail()
+
+
+def test_the_state_of_an_old_release_is_converted_in_etcd(
+    with_etcd: WithEtcd, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    pool, etcd = with_etcd(2, 1)
+    for peer in pool.peers:
+        keep_in(etcd, peer)
+        peer.program = [*unpacked(tmp_path_factory.getbasetemp(), Release("1.3.0")), *peer.program]
+    probe(pool.start())
+    pool.made("v")
+    pids = pool.online("v")
+    for peer in pool.peers:
+        install_current(peer)
+    pool.start()
+    pool[1].gd2_done("volume", "set", "v", "performance.cache-size", "64MB")
+    assert is_converted(pool[1]) and pool.online("v") == pids

@@ -3,7 +3,6 @@
 import contextlib
 import os
 import shlex
-import signal
 from pathlib import Path
 
 import pytest
@@ -11,7 +10,7 @@ from kit import damage, kept
 from kit.checks import make, run, settle
 from kit.damage import MIB
 from kit.machine import tmpfs
-from kit.old_releases import unpacked
+from kit.old_releases import unpacked, upgrade_all
 from kit.pool import MakePool
 from kit.waiting import until
 from releases import RELEASES
@@ -90,18 +89,8 @@ def test_what_release_0_9_0_kept_is_listed_restored_and_purged(
     pool[0].must("POST", "/v1/volumes/v/repair", {})
     until(lambda: pool[0].get("/v1/volumes/v/check")["result"] == "consistent", "it is repaired")
 
-    for peer in pool.peers:
-        peer.kill(signal.SIGTERM)
-        peer.program = new
-        peer.start().ready()
-        pool.whole()
-        if peer is pool[0]:
-            mixed = peer.gd2_done("--json", "volume", "kept", "v").json
-            assert mixed["count"] == 3 and "1.0.0" in mixed["incomplete"][1], mixed
-            assert "upgrade" in peer.gd2("volume", "kept", "v", "restore", "/docs").err
-            until(lambda: "KEPT_COPIES" in kept.findings(pool[0]), "health counts the copies")
-    pool[0].gd2_done("cluster", "upgrade", "finish")
-    until(lambda: pool[1].status["upgrade"]["feature-level"] >= 7, "the level has risen")
+    upgrade_all(pool)
+    until(lambda: "KEPT_COPIES" in kept.findings(pool[0]), "health counts the copies")
     found = kept.items(pool[1], "v")
     lasting = {path: item["last"] for path, item in found.items()}
     assert lasting == {"/docs": True, "/flipped": False, "/short": False}

@@ -4,11 +4,10 @@ import contextlib
 import hashlib
 import os
 import re
-import signal
 from pathlib import Path
 
 import pytest
-from kit.old_releases import unpacked
+from kit.old_releases import unpacked, upgrade_all
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import JOB_S, data_files, job_of, over
 from kit.snapshot_volumes import DISK, checksums, fill, pool, read, take, volume
@@ -61,7 +60,7 @@ def test_a_snapshot_undoes_a_shrink_and_the_restored_volume_shrinks_again(pool: 
 
 
 @pytest.mark.parametrize("options", [{}, {"user.careful-migration": "on"}], ids=["unset", "on"])
-def test_a_shrink_keeps_its_mover_through_a_rolling_upgrade(
+def test_a_shrink_keeps_its_mover_through_an_upgrade(
     make_pool: MakePool, tmp_path_factory: pytest.TempPathFactory, options: dict[str, str]
 ) -> None:
     pool = make_pool(3)
@@ -83,7 +82,7 @@ def test_a_shrink_keeps_its_mover_through_a_rolling_upgrade(
     pool[0].must("POST", "/v1/volumes/v/start")
     pool.online("v")
     root = pool.mount("v").path
-    for number in range(480):  # The shrink must outlast three restarts on a busy machine.
+    for number in range(480):  # The shrink must outlast the restarts on a busy machine.
         (root / f"d{number % 4}").mkdir(exist_ok=True)
         (root / f"d{number % 4}/file{number}").write_bytes(os.urandom(4096))
     before = checksums(root)
@@ -91,13 +90,8 @@ def test_a_shrink_keeps_its_mover_through_a_rolling_upgrade(
     removal(pool, "start", sets[2])
     until(lambda: job_of(pool[0], "v", "remove-brick")["files"], "files move", JOB_S, every=0.5)
 
-    for peer in pool.peers:
-        assert data_files(peer.brick_directory("first")), "the shrink has ended too early"
-        peer.kill(signal.SIGTERM)
-        peer.program = new_program
-        peer.start().ready()
-        pool.whole()
-    pool[0].gd2_done("cluster", "upgrade", "finish")
+    upgrade_all(pool)
+    assert data_files(pool[0].brick_directory("first")), "the shrink has ended too early"
     pool[0].gd2_done("volume", "set", "v", "delay-gen.delay-duration", "1")
     assert over(pool[0], "v", "remove-brick")["careful"] == bool(options)
     removal(pool, "commit", sets[2])

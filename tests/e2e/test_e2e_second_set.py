@@ -3,7 +3,6 @@
 import contextlib
 import itertools
 import os
-import signal
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -22,7 +21,7 @@ from kit.new_bricks import (
     second_set,
     shards_on,
 )
-from kit.old_releases import unpacked
+from kit.old_releases import unpacked, upgrade_all
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 from releases import RELEASES
@@ -182,12 +181,7 @@ def test_the_commands_that_health_prints_repair_what_release_1_3_0_has_harmed(
         every=2,
     )
 
-    for peer in pool.peers:
-        peer.kill(signal.SIGTERM)
-        peer.program = peer.program[-1:]
-        peer.start().ready()
-        pool.whole()
-    pool[0].gd2_done("cluster", "upgrade", "finish")
+    upgrade_all(pool)
 
     def advised() -> list[str] | None:
         found = pool[0].get("/v1/health")["findings"]

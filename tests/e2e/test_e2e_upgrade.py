@@ -1,28 +1,26 @@
-"""A pool is upgraded one peer at a time, from every release, while clients write and commands come
+"""A pool is upgraded one peer at a time, from the latest release, while clients write and commands come
 to old and new peers.
 
-A run takes one release and one order, which only a long run draws at random. The long tier has all
-orders of three and of five peers, from the latest release. Peers of the same role are interchangeable, so
+A run takes one order, which only a long run draws at random. The long tier has all
+orders of three and of five peers. Peers of the same role are interchangeable, so
 an order is one of roles: 3 of three peers, 30 of five.
 """
 
 import functools
 import itertools
-import os
 import shutil
 import signal
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
+from kit.devices import all_there, equip, write
 from kit.old_releases import Program, unpacked
-from kit.peer import PEER_PORT, Peer
+from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.traffic import Writer
 from kit.volfile import volfile
 from kit.waiting import until
-from kit.wire import recorded, streams
 from releases import RELEASES, Release, newest
 from searches import draws
 
@@ -64,7 +62,7 @@ class Upgrade:
             peer.program = self.old
             peer.start().ready()  # Started together, each would compile the old sources.
         pool.form(len(self.members))
-        self.level = pool[0].status.get("upgrade", {}).get("feature-level", 1)
+        self.level = pool[0].status["upgrade"]["feature-level"]
         pool.made("v", peers=(0, 1, 2), replica=3)
         pool.made("plain", peers=(0, 1, 2))
         pool.online("v")
@@ -85,20 +83,14 @@ class Upgrade:
         others = [p for p in self.members if p is not peer]
         self.set_option(others[0])
         peer.program = program
-        if new := [p for p in others if p.program == self.new]:
-            with ThreadPoolExecutor() as threads:
-                asked = threads.submit(self.change_graph, new[0])
-                peer.start().ready()
-                asked.result()
-        else:  # released daemons don't wait for one that is down
+        with ThreadPoolExecutor() as threads:
+            asked = threads.submit(self.change_graph, others[0])
             peer.start().ready()
-            self.pool.online("plain", by=self.members.index(others[0]))
-            self.change_graph(others[0])
+            asked.result()
         self.pool.whole(self.members)
         for other in self.members:
             self.set_option(other)
         self.ask_again()
-        self.try_what_is_new()
         volfiles = {volfile(other, "v") for other in self.members}
         assert len(volfiles) == 1, "a client's graph depends on the peer that it asks"
 
@@ -128,14 +120,6 @@ class Upgrade:
         )
         answers = [p.call("POST", path, body, key=f"key{self.turn}") for p in self.members]
         assert {(a.status, a.code) for a in answers} == {(200, "")}, answers
-
-    def try_what_is_new(self) -> None:
-        """Check that an old leader refuses new features, and names the peers to upgrade."""
-        leader = self.pool.leader(self.members)
-        asked = [p for p in self.members if p.program == self.new]
-        if leader.program == self.old and asked and self.level < 3:
-            answer = asked[0].call("POST", "/v1/volumes/v/rekey", {})
-            assert answer.code == "old-peer" and f"peer {leader}" in answer.message, answer
 
     def administer(self, program: Program, *, guest: Program, volume: bool) -> None:
         """Run commands on a member with `program`.
@@ -188,9 +172,7 @@ class Upgrade:
         shutil.rmtree(self.guest.state, ignore_errors=True)
         self.guest.program = program
         self.guest.start().ready()
-        probed = by.gd2_done("peer", "probe", self.guest)
-        if by.program != self.old:
-            assert ("sent to it unencrypted" in probed.err) == ("SHA256" not in probed.out)
+        by.gd2_done("peer", "probe", self.guest)
         self.pool.whole()
         by.gd2_done("peer", "detach", self.guest)
         self.pool.whole(self.members)
@@ -257,57 +239,50 @@ def upgraded(pool: Pool, old: Program, roles: str, *, thorough: bool = False) ->
     return upgrade
 
 
-def test_a_pool_from_before_tls_switches_to_it_automatically(
-    make_pool: MakePool, program_of: Callable[[Release], Program], tmp_path: Path
-) -> None:
-    pool = make_pool(2, "namespaces")
-    new = pool[0].program
-
-    def is_readable(name: str) -> bool:
-        (tmp_path / name).mkdir()
-        with recorded(pool[1].machine, tmp_path / name) as record:
-            pool.made(name, started=False)
-            pool.settled()
-            pool[1].call("GET", "/end-of-record")
-            until(lambda: b"/end-of-record" in record.read_bytes(), "all is recorded")
-        between = [data for flow, data in streams(record).items() if PEER_PORT in flow]
-        assert any(between)
-        return any(name.encode() in data for data in between)
-
-    for peer in pool:
-        peer.program = [*program_of(Release("5cbd5c9")), *new]
-    pool.start().form()
-    for number, peer in enumerate(pool.peers):
-        assert is_readable(f"while-{number}-are-new")
-        peer.kill(signal.SIGTERM)
-        peer.program = new
-        peer.start().ready()
-        pool.whole()
-    assert not is_readable("when-all-are-new")
-
-
 LATEST = newest(RELEASES)
 
 
-@pytest.mark.parametrize(
-    "among", [pytest.param([LATEST], marks=pytest.mark.first), RELEASES], ids=["latest", "any"]
-)
+@pytest.mark.first
 def test_peers_are_upgraded_in_any_order_rolled_back_and_upgraded_again(
-    make_pool: MakePool, program_of: Callable[[Release], Program], among: list[Release]
+    make_pool: MakePool, program_of: Callable[[Release], Program]
 ) -> None:
     chance = draws()
     order = "".join(chance.sample(THREE, 3))
-    release = Release(os.environ.get("GD2_RELEASE") or chance.choice(among).name)
-    print(f"GD2_RELEASE={release}, order: {order}")
+    print(f"order: {order}")
     pool = make_pool(3 + 1)
-    if upgraded(pool, program_of(release), order).level == FEATURE_LEVEL:
+    if upgraded(pool, program_of(LATEST), order).level == FEATURE_LEVEL:
         return
     late = chance.choice(pool.peers[:3])
     late.kill(signal.SIGTERM)
-    late.program = [*program_of(release), *late.program]
+    late.program = [*program_of(LATEST), *late.program]
     log = late.log.stat().st_size
     assert late.start().ended() != 0, "an old daemon opened the log of a pool that went past it"
     assert "format" in late.log.read_text()[log:]
+
+
+def test_a_mixed_pool_clones_a_volume_whichever_release_leads(
+    make_pool: MakePool, program_of: Callable[[Release], Program]
+) -> None:
+    pool = make_pool(3)
+    old = pool[0]
+    old.program = [*program_of(LATEST), *old.program]
+    equip(pool.start().form(), "5GiB")
+    old.gd2_done("volume", "create", "v", "size", "1GiB", "replica", 3)
+    old.gd2_done("volume", "start", "v")
+    pool.online("v")
+    texts = write(pool.mount("v").path, "before")
+    assert pool.leader() is old
+    pool[1].gd2_done("volume", "clone", "v", "by-old")
+    old.kill(signal.SIGTERM)
+    pool.leader(pool.peers[1:])
+    old.start().ready()
+    pool.whole()
+    assert pool.leader() is not old
+    old.gd2_done("volume", "clone", "v", "by-new")
+    for name in ("by-old", "by-new"):
+        old.gd2_done("volume", "start", name)
+        pool.online(name)
+        assert all_there(pool.mount(name).path, texts)
 
 
 @pytest.mark.long

@@ -12,7 +12,6 @@ from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, SHARDS_GFID
 from gd2raft.daemon.registry import registry
 from gd2raft.features.check import (
-    after_upgrade,
     due_checks,
     first_heals,
     new_brick_comparison,
@@ -20,6 +19,7 @@ from gd2raft.features.check import (
     rest,
 )
 from gd2raft.features.check.new_brick_walk import Stretch
+from gd2raft.migrations import after_upgrade
 
 pytestmark = pytest.mark.fast
 

@@ -14,7 +14,14 @@ from gd2raft.rpc.hello import HelloInfo
 
 pytestmark = pytest.mark.fast
 
-OLD, NEW = ("brick.check",), ("brick.check", *feature_levels.marks("0.2.0"))
+CURRENT = feature_levels.OLDEST_LEVEL
+NEXT = CURRENT + 1
+OLD, NEW = (f"feature-level={CURRENT}",), (f"feature-level={NEXT}",)
+
+
+@pytest.fixture(autouse=True)
+def next_release(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(feature_levels, "FEATURE_LEVEL", NEXT)
 
 
 class Pool:
@@ -24,7 +31,7 @@ class Pool:
         self.state = KeyValueState()
         self.now = 0.0
         self.away: set[str] = set()
-        self.put(model.CLUSTER, model.Cluster(id="c"))
+        self.put(model.CLUSTER, model.Cluster(id="c", feature_level=CURRENT))
         for number, has in enumerate(steps):
             self.peer(f"n{number}", has)
         self.upgrade = PoolUpgrade(self, lambda: self.now)  # type: ignore[arg-type]
@@ -69,43 +76,43 @@ class Pool:
 
 def test_the_level_rises_a_minute_after_the_last_peer_was_upgraded() -> None:
     pool = Pool(NEW, OLD)
-    assert pool.level_at(0) == pool.level_at(1000) == 1
+    assert pool.level_at(0) == pool.level_at(1000) == CURRENT
     pool.peer("n1", NEW)
-    assert pool.level_at(1001) == pool.level_at(1060) == 1
-    assert pool.level_at(1061) == feature_levels.FEATURE_LEVEL
+    assert pool.level_at(1001) == pool.level_at(1060) == CURRENT
+    assert pool.level_at(1061) == NEXT
 
 
 def test_an_offline_peer_may_return_with_its_old_daemon() -> None:
     pool = Pool(NEW, NEW)
-    assert pool.level_at(0) == 1
+    assert pool.level_at(0) == CURRENT
     pool.away = {"n1"}
-    assert pool.level_at(100) == 1
+    assert pool.level_at(100) == CURRENT
     pool.away = set()
-    assert pool.level_at(101) == 1
-    assert pool.level_at(161) == feature_levels.FEATURE_LEVEL
+    assert pool.level_at(101) == CURRENT
+    assert pool.level_at(161) == NEXT
 
 
 def test_the_operator_can_hold_the_level_or_raise_it_at_once() -> None:
     pool = Pool(NEW, NEW)
-    pool.put(model.CLUSTER, model.Cluster(id="c", upgrade="hold"))
-    assert pool.level_at(0) == pool.level_at(10_000) == 1
-    pool.put(model.CLUSTER, model.Cluster(id="c", upgrade="finish"))
-    assert pool.level_at(10_001) == feature_levels.FEATURE_LEVEL
+    pool.put(model.CLUSTER, model.Cluster(id="c", feature_level=CURRENT, upgrade="hold"))
+    assert pool.level_at(0) == pool.level_at(10_000) == CURRENT
+    pool.put(model.CLUSTER, model.Cluster(id="c", feature_level=CURRENT, upgrade="finish"))
+    assert pool.level_at(10_001) == NEXT
 
 
 def test_the_level_does_not_rise_while_an_old_daemon_joins() -> None:
     pool = Pool(NEW)
-    pool.put(model.CLUSTER, model.Cluster(id="c", upgrade="finish"))
+    pool.put(model.CLUSTER, model.Cluster(id="c", feature_level=CURRENT, upgrade="finish"))
     lock = model.Lock(transaction="t", owner="o", command="peer-add", since=0.0)
     pool.put(model.lock_key(OP_VERSION_LOCK), lock)
-    assert pool.level_at(0) == 1
+    assert pool.level_at(0) == CURRENT
 
 
 def test_a_daemon_too_old_for_its_pool_is_notified_and_the_notifier_keeps_running() -> None:
-    old = HelloInfo("b", "pool", software="gd2raft 0.1.0")
-    assert too_old(1, old) is None
-    assert too_old(2, HelloInfo("b", "pool", feature_level=2)) is None
-    refusal = too_old(2, old)
+    old = HelloInfo("b", "pool", feature_level=CURRENT)
+    assert too_old(CURRENT, old) is None
+    assert too_old(CURRENT, HelloInfo("b", "pool", feature_level=CURRENT - 1)) is not None
+    refusal = too_old(NEXT, old)
     assert refusal is not None and "upgrade" in refusal.message
     assert is_too_old("b", refusal.code, refusal.message)
     assert not is_too_old("a", refusal.code, refusal.message)

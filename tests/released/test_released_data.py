@@ -13,13 +13,14 @@ from releases import HERE, RELEASES, Release
 
 from gd2raft.core import events, kv, model, users
 from gd2raft.core.monitoring import conditions, mutes
-from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, OLDEST_LEVEL
 from gd2raft.core.security import invitations, secret_rotation, volume_authority
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions import phases, transaction
 from gd2raft.core.volumes import jobs
 from gd2raft.features.check import records as checks
 from gd2raft.features.quota import records as quotas
+from gd2raft.migrations import stored_state
 from gd2raft.peers import identity
 from gd2raft.store.raft import wal
 from gd2raft.store.raft.disk import RealDisk
@@ -135,10 +136,19 @@ def test_a_pool_of_a_release_answers_as_it_did(release: Release, tmp_path: Path)
     ] == []
 
 
+def converted(log: Salvaged) -> kv.KeyValueState:
+    """Return the state after the commits that the first leader of this release makes."""
+    state = kv.KeyValueState.thaw(log.frozen)
+    while commit := stored_state.next_commit(state):
+        assert state.apply(kv.Operation(commit=commit))[0].outcome == "done"
+    assert model.View(state).cluster().feature_level >= OLDEST_LEVEL
+    return state
+
+
 def differences(release: Release, log: Salvaged) -> Iterator[str]:
     rest = Rest(auth_required=False)
     try:
-        rest.api.state = kv.KeyValueState.thaw(log.frozen)
+        rest.api.state = converted(log)
         status = {**rest.api.cluster_status(), "voters": list(log.voters)}
         rest.api.cluster_status = lambda: status  # type: ignore[method-assign]
         for route, before in release.answers().items():

@@ -9,7 +9,7 @@ from typing import Annotated, Any, get_args
 
 import msgspec
 import pytest
-from releases import RELEASES, Release
+from releases import RELEASES, Release, newest
 
 from gd2raft.commands.peer_add import FoundPeer, PeerAdd
 from gd2raft.commands.volume_start import VolumeStart
@@ -72,8 +72,8 @@ def test_a_request_has_for_an_old_leader_just_the_fields_that_it_knows(release: 
             )
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=str)
-def test_a_step_takes_nothing_that_an_old_peer_would_pass_over(release: Release) -> None:
+def test_a_step_takes_nothing_that_an_old_peer_would_pass_over() -> None:
+    release = newest(RELEASES)
     new = {
         f"peers: step {name} takes {field.encode_name}"
         for name, step in steps().items()

@@ -15,11 +15,11 @@ from gd2raft.core.glusterd import takeover
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.devices.lvm_report import Volume
-from gd2raft.features.snapshot import missed_copies
 from gd2raft.features.snapshot import records as stored
 from gd2raft.features.snapshot.glusterd_copies import OwnDisks
 from gd2raft.gluster import glusterd_directory
 from gd2raft.gluster.glusterd_directory import Values, parse, text_of
+from gd2raft.migrations import missed_copies
 from gd2raft.mount_table import Mount
 from gd2raft.takeover import back, check, logical_volumes, records, snapshots, snapshots_back
 from gd2raft.takeover.journal import TakeoverRefused

@@ -69,6 +69,12 @@ def require(view: model.View, feature: str, refusal: str) -> None:
         )
 
 
+def needs_conversion(view: model.View) -> bool:
+    """Return whether the pool is below the oldest supported level (see peers/old_pool.py)."""
+    cluster = view.cluster()
+    return cluster is not None and cluster.feature_level < OLDEST_LEVEL
+
+
 def marks(version: str) -> tuple[str, str]:
     """Return the entries that this daemon adds to its step names to report its level and version.
 

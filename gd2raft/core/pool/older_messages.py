@@ -7,7 +7,6 @@ release that needs it.
 
 import re
 
-from gd2raft.core.monitoring.conditions import Reason
 from gd2raft.core.plan import CommandError
 
 _BAD_PATHS = {
@@ -64,16 +63,3 @@ def names_as_too_old(message: str, peer_id: str) -> bool:
 def layout_kind(error: CommandError) -> str:
     """Return the field `kind` of a `bad-layout` refusal from a leader up to 0.8.0."""
     return "arbiter-stays" if "would stay" in error.message else ""
-
-
-def offline_reason(why: str) -> str:
-    """Return `Condition.reason` for an offline process of a daemon up to 0.8.0."""
-    if why.startswith("it was stopped with a signal"):
-        return Reason.STOPPED
-    return Reason.NO_DISK if why.endswith("its disk is not mounted or was replaced") else ""
-
-
-def percent_used(why: str) -> int:
-    """Return `Condition.percent` for a full brick that a daemon up to 0.8.0 recorded."""
-    number = why.partition(" ")[0]
-    return int(number) if number.isdigit() else 0

@@ -68,6 +68,7 @@ from gd2raft.gluster.volume_clients import volume_clients
 from gd2raft.gluster_cli import system
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.healing import controller as healing
+from gd2raft.migrations import after_upgrade, missed_copies, stored_state
 from gd2raft.observe import split_brain_search
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.history.recovery_listener import RecoveryListener
@@ -178,6 +179,7 @@ class Parts:
             commands=self.registry.commands,
             step_kinds=self.registry.step_kinds,
             abilities=self.registry.abilities,
+            next_conversion=stored_state.next_commit,
             changed=self._state_changed,
             pool_changed=self._pool_changed,
             check_clients=functools.partial(graph_switch.look_again, self.local.context),
@@ -320,6 +322,8 @@ class Parts:
             stray_bricks.CONTROLLER,
             later_brick_lists.CONTROLLER,
             fragments.CONTROLLER,
+            after_upgrade.CONTROLLER,
+            missed_copies.CONTROLLER,
             *brick_walks.controllers(self._steps),
             self_heal.controller(self.local.context, self.observer.local),
             key_rotation.PasswordRotation().controller(),

@@ -11,7 +11,6 @@ from gd2raft.extension.admission import Admission
 from gd2raft.extension.feature import Feature
 from gd2raft.features.check import (
     after_crash,
-    after_upgrade,
     automatic,
     commands,
     damaged_bricks,
@@ -78,7 +77,6 @@ FEATURE = Feature(
         upkeep.CHECKS.controller(),
         upkeep.EXPIRY,
         after_crash.CONTROLLER,
-        after_upgrade.CONTROLLER,
         automatic.CONTROLLER,
         pending_files.CONTROLLER,
         first_heals.CONTROLLER,

@@ -7,7 +7,6 @@ from gd2raft.features.snapshot import (
     gluster_cli,
     guards,
     health,
-    missed_copies,
     pool_file,
     records,
     reserve,
@@ -57,6 +56,6 @@ FEATURE = Feature(
     volfiles=(volfiles.VOLFILES, snapd.VOLFILES),
     controllers=(
         *(bricks.CONTROLLER, scheduler.CONTROLLER, snapd.CONTROLLER),
-        *(succession.CONTROLLER, missed_copies.CONTROLLER),
+        succession.CONTROLLER,
     ),
 )

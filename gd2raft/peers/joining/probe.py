@@ -22,7 +22,7 @@ from gd2raft.peers.names import LookupFailed, Names
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RemoteError, RpcError
-from gd2raft.rpc.hello import H_CLOSED, H_NOT_GD2R, H_TLS, JoinDial
+from gd2raft.rpc.hello import H_CLOSED, H_NO_TLS, H_NOT_GD2R, H_TLS, JoinDial
 from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.steps.step import StepFailed, StepRefused
 from gd2raft.tasks import loop_time
@@ -265,7 +265,7 @@ async def cause_of(error: Exception, host: str, port: int) -> str:
     cause = (
         (error.cause if isinstance(error, RpcError) else "") or str(error) or type(error).__name__
     )
-    if isinstance(error, HelloRefused) and error.code in (H_NOT_GD2R, H_CLOSED, H_TLS):
+    if isinstance(error, HelloRefused) and error.code in (H_NOT_GD2R, H_CLOSED, H_TLS, H_NO_TLS):
         return (
             f"port {port} is served by {who}" if (who := await who_answers(host, port)) else cause
         )

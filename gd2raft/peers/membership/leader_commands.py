@@ -15,6 +15,7 @@ from gd2raft.core.plan import REGAIN_QUORUM, NotFound, Refused, View
 from gd2raft.core.pool.liveness import LOST_GRACE_S, Liveness
 from gd2raft.membership import Membership
 from gd2raft.peers.membership.autopilot import Autopilot
+from gd2raft.peers.old_pool import OldPool
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.store.interface import StoreError
@@ -35,6 +36,7 @@ class LeaderCommands:
         autopilot: Autopilot,
         peers: PeerClient,
         liveness: Liveness,
+        old_pool: OldPool,
     ) -> None:
         self._membership = membership
         self._store = store
@@ -42,9 +44,11 @@ class LeaderCommands:
         self._autopilot = autopilot
         self._peers = peers
         self._liveness = liveness
+        self._old_pool = old_pool
 
     async def run(self, call: CommandCall) -> Done:
         """Run the command and return its result. Raises CommandError."""
+        await self._old_pool.require_converted()
         if any(self._store.get(prefix + call.id) for prefix in (model.RESULTS, model.TRANSACTIONS)):
             # The call is repeated. The lost peer's address may name its successor by now.
             return await self._engine.run(call)

@@ -19,7 +19,6 @@ from gd2raft.core.monitoring import full_sets, recovery_advice, redundancy
 from gd2raft.core.monitoring.checks.operations import advice_for_running
 from gd2raft.core.monitoring.conditions import COPY_BEHIND, LINKS_BROKEN, Condition, Reason
 from gd2raft.core.monitoring.observations import Facts
-from gd2raft.core.pool import older_messages
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.transactions import walks
 from gd2raft.core.volumes import brick_lists
@@ -269,7 +268,7 @@ def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.B
         leave = ("peer", "maintenance", peer.name, "exit", "--wait")
         return Advice.to_run("When the work on its peer is done, end the maintenance", *leave)
     stored = facts.conditions.get((BRICK_OFFLINE.name, brick.peer_id, brick.path))
-    reason = (stored and stored.reason) or older_messages.offline_reason(facts.down[brick.id])
+    reason = stored.reason if stored else ""
     if reason == Reason.STOPPED:
         return Advice.to_run("Start the brick again", "volume", "start", volume.name, "force")
     if reason == Reason.ISOLATED:
@@ -341,7 +340,7 @@ def _of_service(view: model.View, peer_id: str, condition: Condition) -> Finding
     own = view.volume(key.partition("/")[2]) if "/" in key else None
     if (volume := own or next(iter(started_volumes(view, [peer_id])), None)) is None:
         return found
-    stopped = (condition.reason or older_messages.offline_reason(condition.why)) == Reason.STOPPED
+    stopped = condition.reason == Reason.STOPPED
     do, run = Advice.to_run(
         "Start the service again"
         if stopped

@@ -151,6 +151,17 @@ PEER_STRANGER = Code(
     "gd2 peer status offline",
     on_request=True,
 )
+UPGRADE_BLOCKED = Code(
+    "UPGRADE_BLOCKED",
+    Severity.ERROR,
+    "A peer runs this release, while another one still runs a release before 1.4. The new daemon "
+    "refuses commands, and neither starts nor stops bricks. Bricks that were running keep running. "
+    "See [upgrading from an older release](../operate/upgrade.md#from-a-release-before-14).",
+    "Stop the daemons on all peers, install this release everywhere, and start them again. Or "
+    "install 1.4 on all peers, run `gd2 cluster upgrade finish`, and then install this release.",
+    "gd2 cluster upgrade",
+    on_request=True,
+)
 LOG_LOST = Code(
     "LOG_LOST",
     Severity.WARNING,

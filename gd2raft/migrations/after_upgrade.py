@@ -10,7 +10,6 @@ import uuid
 from msgspec.structs import replace
 
 from gd2raft.core import model, plan
-from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes.free_space import sets_of
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, SHARDS_GFID
@@ -19,6 +18,8 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import records
 from gd2raft.features.check.records import UPGRADE, Due, UpgradeChecks
 
+SAFE_LEVEL = 11
+"""The first level whose daemons do neither harm."""
 VOLUMES_AT_ONCE = 10
 PAUSE_S = 20.0
 """The pause between two groups of volumes. Each check starts a process for each brick."""
@@ -39,10 +40,7 @@ def suspect_directories(volume: model.Volume) -> tuple[str, ...]:
 def next_changes(view: plan.View, now: float) -> list[plan.Change]:
     """Return the changes that make checks due for the next volumes, or none once all have one."""
     cluster = view.glance.cluster()
-    if (
-        cluster is None
-        or not 0 < cluster.raised_from < feature_levels.OLDEST_LEVEL <= cluster.feature_level
-    ):
+    if cluster is None or not 0 < cluster.raised_from < SAFE_LEVEL <= cluster.feature_level:
         return []
     progress = model.read(view.reader, UPGRADE, UpgradeChecks) or UpgradeChecks()
     if progress.done:

@@ -1,0 +1,210 @@
+"""Pools below the oldest supported level, which real daemons of earlier releases have made."""
+
+import signal
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from kit.devices import all_there, equip, images, records_match_disks, write
+from kit.forked import daemon_after
+from kit.old_releases import Program, install_current, is_converted, unpacked, upgrade_all
+from kit.peer import Peer
+from kit.pool import MakePool, Pool
+from kit.traffic import Writer
+from kit.waiting import pause, until
+from releases import Release
+
+from gd2raft.core.pool.server_quorum import GRACE_S
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
+
+ProgramOf = Callable[[str], Program]
+NEVER_THAWS = """
+import asyncio
+from gd2raft.devices.manager import Storage
+async def thaw(self, part):
+    await asyncio.Event().wait()
+Storage.thaw = thaw
+"""
+
+
+@pytest.fixture
+def program_of(tmp_path_factory: pytest.TempPathFactory) -> ProgramOf:
+    return lambda name: unpacked(tmp_path_factory.getbasetemp(), Release(name))
+
+
+def formed(pool: Pool, program: Program) -> Pool:
+    for peer in pool.peers:
+        peer.program = [*program, *peer.program]
+        peer.start().ready()  # Started together, each would compile the old sources.
+    return pool.form()
+
+
+def codes(peer: Peer) -> set[str]:
+    return {finding["code"] for finding in peer.get("/v1/health")["findings"]}
+
+
+def bricks(pool: Pool) -> list[set[int]]:
+    return [peer.brick_pids() for peer in pool.peers]
+
+
+@pytest.mark.parametrize("release", ["5cbd5c9", "1.3.0"])
+def test_a_pool_is_upgraded_with_all_daemons_stopped_while_a_mount_writes(
+    make_pool: MakePool, program_of: ProgramOf, release: str
+) -> None:
+    pool = formed(make_pool(3), program_of(release))
+    pool.made("v", replica=3)
+    pids = pool.online("v")
+    writer = Writer(pool.mount("v").path)
+    writer.start()
+    try:
+        for peer in pool.peers:
+            peer.kill(signal.SIGTERM)
+        writer.more()
+        upgrade_all(pool)
+        pool[1].gd2_done("volume", "set", "v", "performance.cache-size", "64MB")
+        writer.more()
+    finally:
+        writer.end()
+    assert pool.online("v") == pids
+    writer.mount = pool.mount("v").path
+    writer.check()
+    until(lambda: pool[0].gd2("health", "--check").code == 0, "the pool is healthy", 90, every=1)
+
+
+def test_a_half_upgraded_pool_keeps_its_bricks_under_server_quorum_and_can_go_either_way(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    old = program_of("1.3.0")
+    pool = formed(make_pool(3), old)
+    pool.made("v", replica=3, options={"cluster.server-quorum-type": "server"})
+    pool.online("v")
+    before, volumes = bricks(pool), pool[0].volumes()
+    for peer in pool.peers[1:]:
+        install_current(peer).start().ready()
+        until(lambda peer=peer: "UPGRADE_BLOCKED" in codes(peer), "health reports the old peer")
+        refused = peer.gd2("volume", "set", "v", "performance.cache-size", "64MB")
+        for text in (refused.prose, peer.log.read_text()):
+            assert "stop the daemons on all peers" in text and "cluster upgrade finish" in text
+    pause(GRACE_S + 5)
+    assert bricks(pool) == before
+    assert not any(map(is_converted, pool.peers)) and pool[1].volumes() == volumes
+
+    for peer in pool.peers[1:]:
+        peer.kill(signal.SIGTERM)
+        peer.program = [*old, *peer.program]
+        peer.start().ready()
+    pool.whole()
+    pool[1].gd2_done("volume", "set", "v", "performance.cache-size", "64MB")
+
+    for peer in pool.peers:
+        install_current(peer)
+    pool[0].start().ready()
+    pause(GRACE_S + 5)
+    assert bricks(pool) == before, "the first new daemon must wait for the others"
+    for peer in pool.peers[1:]:
+        peer.start().ready()
+    pool.whole()
+    pool[2].gd2_done("volume", "set", "v", "performance.cache-size", "32MB")
+    assert bricks(pool) == before and "UPGRADE_BLOCKED" not in codes(pool[1])
+
+
+def test_a_daemon_without_tls_holds_the_conversion_back(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    pool = formed(make_pool(3), program_of("5cbd5c9"))
+    for peer in pool.peers[1:]:
+        install_current(peer).start().ready()
+    leader = pool.leader(pool.peers[1:])
+    until(lambda: "UPGRADE_BLOCKED" in codes(leader), "health reports the old peer")
+    assert leader.call("POST", "/v1/cluster/rekey", {}).code == "old-peer"
+    assert not is_converted(leader)
+    install_current(pool[0]).start().ready()
+    until(lambda: all(map(is_converted, pool.peers)), "the pool's state is converted")
+
+
+def test_a_dead_peer_is_not_awaited_and_returns_once_it_is_upgraded(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    pool = formed(make_pool(3), program_of("1.3.0"))
+    pool.made("v", replica=3)
+    pids = pool.online("v")
+    *others, dead = pool.peers
+    dead.kill()
+    for peer in others:
+        install_current(peer)
+    for peer in others:
+        peer.start().ready()
+    others[0].gd2_done("volume", "set", "v", "performance.cache-size", "64MB")
+    assert dead.start().ended() != 0 and "upgrade its daemon" in dead.log.read_text()
+    install_current(dead).start().ready()
+    pool.whole()
+    dead.gd2_done("volume", "set", "v", "performance.cache-size", "32MB")
+    assert pool.online("v") == pids
+
+
+def test_a_pool_that_release_1_4_holds_at_a_lower_level_is_raised_by_the_first_new_daemon(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    pool = formed(make_pool(3), program_of("1.3.0"))
+    pool.made("v", replica=3)
+    pids = pool.online("v")
+    pool[0].gd2_done("cluster", "upgrade", "hold")
+    for peer in pool.peers:
+        install_current(peer).program[:0] = program_of("1.4.0")
+    pool.start().whole()
+    assert not is_converted(pool[0])
+    follower = next(peer for peer in pool.peers if peer is not pool.leader())
+    install_current(follower).start().ready()
+    until(lambda: all(map(is_converted, pool.peers)), "the level has risen")
+    for number, peer in enumerate(pool.peers, 1):
+        peer.gd2_done("volume", "set", "v", "performance.cache-size", f"{8 * number}MB")
+    assert pool.online("v") == pids and pool[0].status["upgrade"]["mode"] == "hold"
+
+
+def test_a_clone_that_release_0_6_0_left_unfinished_is_undone(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    pool = make_pool(2)
+    current = pool[0].program
+    for peer in pool.peers:
+        peer.program = daemon_after(NEVER_THAWS)
+    equip(formed(pool, program_of("0.6.0")), "3GiB")
+    pool[0].must("POST", "/v1/volumes", {"name": "v", "size": 1 << 30, "replica": 2, "force": True})
+    pool[0].must("POST", "/v1/volumes/v/start")
+    pool.online("v")
+    texts = write(pool.mount("v").path, "before")
+    with ThreadPoolExecutor() as threads:
+        threads.submit(pool[0].call, "POST", "/v1/volumes/v/clone", {"name": "c"})
+        until(lambda: all(len(images(peer)) == 2 for peer in pool.peers), "the images are copied")
+        assert [each["command"] for each in pool[0].get("/v1/transactions")] == ["volume-clone"]
+        for peer in pool.peers:
+            peer.kill()
+            peer.program = current
+    upgrade_all(pool)
+    until(lambda: not pool[0].get("/v1/transactions"), "the clone has ended")
+    until(lambda: records_match_disks(pool), "its images are removed")
+    assert set(pool[0].volumes()) == {"v"} and [len(images(p)) for p in pool.peers] == [1, 1]
+    pool[0].gd2_done("volume", "clone", "v", "c")
+    pool[0].gd2_done("volume", "start", "c")
+    pool.online("c")
+    assert all_there(pool.mount("c").path, texts)
+
+
+def test_the_export_of_an_old_pool_is_converted_after_its_restore(
+    make_pool: MakePool, program_of: ProgramOf, tmp_path: Path
+) -> None:
+    pool = formed(make_pool(2), program_of("1.3.0"))
+    first = pool[0]
+    pool.made("v", peers=[0])
+    pool.online("v")
+    first.gd2_done("cluster", "export", tmp_path / "export")
+    for peer in pool.peers:
+        install_current(peer).state.rename(peer.directory / "lost-state")
+    pool[1].start().ready()  # It answers as a member of another pool.
+    restore = ("cluster", "restore", tmp_path / "export", "as", first.address)
+    first.gd2_done(*restore, "config", first.config)
+    first.start().ready()
+    first.gd2_done("volume", "set", "v", "performance.cache-size", "64MB")
+    assert is_converted(first) and pool.online("v")
