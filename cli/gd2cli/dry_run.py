@@ -13,7 +13,6 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-from gd2cli import older_daemons
 from gd2cli.problems import USAGE, Problem, clean
 from gd2cli.transport.client import Previewed
 lazy from gd2cli.session import Session
@@ -40,11 +39,6 @@ def previewing(session: Session) -> Iterator[None]:
     except Previewed as previewed:
         session.warn(previewed.answer.warnings)
         session.show(previewed.answer, functools.partial(preview_text, session.what))
-    except Problem as problem:
-        if older_daemons.lacks_dry_run(problem.code, problem.message):
-            problem.message = "this peer's daemon is too old for --dry-run, so nothing was done"
-            problem.hint = "upgrade it to 0.7.0 or later, or name another peer with --endpoints"
-        raise
     finally:
         _active.reset(token)
 

@@ -7,7 +7,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 lazy import json
 
-from gd2cli import older_daemons
 from gd2cli.output.wrapping import clean as clean
 
 FAILED, USAGE, NOT_FOUND, CONFLICT, NO_QUORUM, OUTCOME_UNKNOWN = 1, 2, 4, 5, 6, 7
@@ -129,10 +128,9 @@ def _unauthorized(
         "(/var/lib/gd2raft/auth, readable by root); pass the file with --secret-file, or the "
         "secret in GD2_AUTH_SECRET; with --user, use the secret that `gd2 user add` printed"
     )
-    own_hint = _field(items, "hint")
     # In these cases the daemon knows the cause, and the pool's secret is not the answer.
-    if _field(items, "kind") or older_daemons.unauthorized_has_own_hint(reason, own_hint):
-        hint = own_hint
+    if _field(items, "kind"):
+        hint = _field(items, "hint")
     problem = Problem(f"401 {reason}", hint=hint, lines=[used], trail=trail)
     problem.code = _field(items, "code")
     return problem

@@ -13,7 +13,6 @@ lazy import json
 
 lazy import yaml
 
-from gd2cli import older_daemons
 from gd2cli.output.progress import progress
 from gd2cli.output.tables import Paint
 from gd2cli.output.terminal import columns_of, fitting
@@ -111,10 +110,6 @@ class Session:
                 return dict(self.client.preview(method, *path, body=body).data or {})
         except OutcomeUnknown:
             return {}  # The dry run got no answer, which says nothing about the change.
-        except Problem as problem:
-            if not older_daemons.lacks_dry_run(problem.code, problem.message):
-                raise
-        return {}
 
     def can_ask(self) -> bool:
         """Return whether a person can confirm a risk, or could without --dry-run."""

@@ -23,7 +23,6 @@ from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.plan import Refused, View
-from gd2raft.core.pool.feature_levels import level_of
 from gd2raft.core.volumes import brick_lists, generations, jobs, known_damage, suspect_copies
 from gd2raft.core.wording import counted
 
@@ -131,14 +130,8 @@ def reset_commit(view: model.View, volume: model.Volume, brick: model.Brick) -> 
 def nothing_lost(
     view: View, volume: model.Volume, leaving: list[model.Brick]
 ) -> tuple[plan.Barrier, ...]:
-    """Return steps that fail if a leaving brick may have the only good copy of a file in its set.
-
-    No steps are returned while any daemon in the pool lacks the step, because that daemon might
-    have to answer a query or become the leader.
-    """
-    if any(p.steps and BRICK_REDUNDANT.name not in p.steps for p in view.glance.peers()):
-        return ()
-    steps, levels = [], {peer.id: level_of(peer.steps) for peer in view.glance.peers()}
+    """Return steps that fail if a leaving brick may have the only good copy of a file in its set."""
+    steps = []
     damage = known_damage.of_volume(view.glance, volume)
     with_data = {b.id for b in volume.bricks() if b.type is model.BrickType.BRICK}
     with_data.update(holder for each in damage.values() for holder in each.holders)
@@ -146,8 +139,6 @@ def nothing_lost(
         ids = [b.id for b in subvol.bricks if b in leaving and b.id in with_data]
         # Prefer a remaining brick's peer, because the peer of a leaving brick may have just died.
         bricks = sorted(subvol.bricks, key=lambda b: b in leaving)
-        if any(b.id in damage for b in bricks):  # A daemon up to 0.9.0 would ignore the damage.
-            bricks.sort(key=lambda b: -levels.get(b.peer_id, 0))
         online = [b.peer_id for b in bricks if b.peer_id in view.online]
         if ids and online:
             check = BrickRedundant(volume=volume.name, subvolume=number, leaving=ids)
@@ -158,12 +149,7 @@ def nothing_lost(
 def nothing_interrupted(
     view: View, volume: model.Volume, position: Position, *, can_wait: bool
 ) -> tuple[plan.Barrier, ...]:
-    """Return a step that fails if the brick works and its set cannot spare it.
-
-    As in `nothing_lost`, there is none while any daemon lacks the step.
-    """
-    if any(p.steps and BRICK_SPARE.name not in p.steps for p in view.glance.peers()):
-        return ()
+    """Return a step that fails if the brick works and its set cannot spare it."""
     peer_id = next(b.peer_id for b in position.others if b.peer_id in view.online)
     check = BrickSpare(volume=volume.name, brick=position.brick.id, can_wait=can_wait)
     return ((BRICK_SPARE.at(peer_id, check),),)

@@ -10,23 +10,11 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from gd2raft.commands import old_daemons
 from gd2raft.commands.step_kinds import FIND_DEVICE, FindDevice
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Change, View
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes import jobs
-
-
-def inherited_devices(view: View, old: model.Peer, new: model.Peer) -> list[devices.Device]:
-    """Return the devices to hand over. Raises Refused if that needs an upgrade of a daemon."""
-    found = devices.of_peer(view, old.id)
-    for peer in (new, *(peer for peer in view.glance.peers() if peer.id != old.id)):
-        if found and peer.steps and FIND_DEVICE.name not in peer.steps:
-            if any(not s.leaving for device in found for s in devices.spaces(view, device.id)):
-                old_daemons.check_can_do(peer.hostname, peer.steps, [FIND_DEVICE.name])
-            return []
-    return found
 
 
 def searches(

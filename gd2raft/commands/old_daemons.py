@@ -6,6 +6,7 @@ member. This module performs no I/O.
 
 from collections.abc import Iterable, Sequence
 
+from gd2raft import __version__
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool import feature_levels, older_messages
@@ -59,7 +60,7 @@ def explain_old_leader(leader: model.Peer | None, command: str, refusal: Refused
     An older leader reports a command or field that it does not support as an unknown command or a
     malformed request. Any other refusal is returned unchanged.
     """
-    if leader is None or feature_levels.level_of(leader.steps) >= feature_levels.FEATURE_LEVEL:
+    if leader is None or set(feature_levels.marks(__version__)) <= set(leader.steps):
         return refusal
     field = older_messages.unknown_field(refusal)
     if refusal.code != "unknown-command" and not field:

@@ -32,8 +32,6 @@ class VolumeRestoreBricks(Request, frozen=True, kw_only=True):
 
 
 def plan_restore(view: View, request: VolumeRestoreBricks, ids: Ids) -> Plan:
-    # No feature level is required. An export from before an upgrade restores the former level, and
-    # a peer that is lost keeps the pool there. Older daemons can read all that this plan stores.
     volume = lookup.volume(view, request.volume)
     if (found := brick_lists.unsettled(view, volume)) is None:
         raise Refused(

@@ -23,15 +23,9 @@ from gd2raft.tasks import loop_time
 QUERY_S = 12.0
 IN_FLIGHT_S = 0.2
 """The time that a write gets to reach all bricks of a disperse set."""
-OLDER_SAMPLE_MIN = 100
-"""A daemon up to 1.0.0 silently stops after 200 entries, and leaves out those of deleted files."""
 
 Page = tuple[Found, Found]
 """What the bricks list, and a later reading of those fragments from every brick."""
-
-
-def is_cut_short(marks: Marks) -> bool:
-    return len(marks.versions) >= OLDER_SAMPLE_MIN if marks.more is None else marks.more
 
 
 @dataclass(frozen=True)
@@ -58,11 +52,8 @@ class MarksSearch:
         compared: set[tuple[str, Version]] = set()
         while True:
             yield await self.page_of({b: _without(compared, m) for b, m in found.items()})
-            left = {b for b, marks in found.items() if is_cut_short(marks) and b not in ignored}
+            left = {b for b, marks in found.items() if marks.more and b not in ignored}
             if not left:
-                return
-            if older := {brick for brick in left if found[brick].more is None}:
-                yield self._gap(older, "is too long for that peer's older daemon")
                 return
             if loop_time() >= deadline:
                 yield self._gap(left, "is too long to be examined in time")

@@ -24,7 +24,7 @@ from gd2raft.core.volumes.rating import Fault, Unconfirmed
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence.brick_reports import BRICK_COPIES, Subvolumes
 from gd2raft.gluster.evidence.zone_reports import ZONE_COPIES, VolumeReports, Zone
-from gd2raft.gluster.marks_search import MarksSearch, Page, is_cut_short
+from gd2raft.gluster.marks_search import MarksSearch, Page
 from gd2raft.queries.kind import Answered, Sender
 from gd2raft.rest.call import Call
 from gd2raft.tasks import loop_time
@@ -165,7 +165,7 @@ class Surveyor(NamedTuple):
             search = MarksSearch(self.view, self.sender, volume, number)
             rate = partial(_faults_in, volume, subvol, own, silent)
             sample, faults = brick_survey.marks_of(own), dict[str, Fault]()
-            if not any(map(is_cut_short, sample.values())):
+            if not any(marks.more for marks in sample.values()):
                 return rate(await search.page_of(sample))
             unread = [brick.id for brick in subvol.bricks if brick.id not in sample]
             async for page in search.pages(deadline, silent=unread):

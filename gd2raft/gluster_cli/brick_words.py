@@ -5,7 +5,6 @@ has none for that case.
 """
 
 from gd2raft.core.plan import CommandError
-from gd2raft.core.pool import older_messages
 from gd2raft.gluster_cli.call import GlusterCall
 
 OVERRIDE = "'force' at the end of the command if you want to override this behavior."
@@ -61,9 +60,7 @@ def staged_on(call: GlusterCall, host: str, words: str) -> str:
 
 def _path_fault(error: CommandError) -> tuple[str, str]:
     """Return why a brick's peer has rejected a path, and that path."""
-    if kind := error.fields.get("kind"):
-        return kind, error.fields.get("brick-path", "")
-    return older_messages.bad_brick_path(error)
+    return error.fields.get("kind", ""), error.fields.get("brick-path", "")
 
 
 def bad_path(call: GlusterCall, error: CommandError) -> str:
@@ -178,7 +175,7 @@ def count_to_remove(call: GlusterCall, error: CommandError) -> str:
         words = f"need {least}(xN) bricks for reducing replica count of the volume"
         if count % least:
             return f"{words} from {size} to {wanted}"
-        if (error.fields.get("kind") or older_messages.layout_kind(error)) == "arbiter-stays":
+        if error.fields.get("kind") == "arbiter-stays":
             return (
                 "Remove arbiter brick(s) only when converting from arbiter to replica 2 subvolume."
             )

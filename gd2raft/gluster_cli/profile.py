@@ -79,7 +79,7 @@ def stats(interval: str, found: Mapping[str, Any]) -> Values:
         row[f"{number}-hits"] = fop["hits"]
         for kind in ("avg", "min", "max"):
             row[f"{number}-{kind}latency"] = f"{fop[f'{kind}-us'] * 1000:.6f}"
-    for upcall in found.get("upcalls", ()):  # Daemons before 0.7.0 do not report them.
+    for upcall in found.get("upcalls", ()):
         row[f"{UPCALLS.index(upcall['name'])}-upcall-hits"] = upcall["hits"]
     return {f"{interval}-{key}": str(value) for key, value in row.items()}
 

@@ -25,8 +25,6 @@ DETAIL, TASKS, CLIENT_LIST = 32, 64, 128
 DETAILS_BY_FLAG = {1: "mem", 2: "clients", 4: "inode", 8: "fd", 16: "callpool"}
 """The flags for details that require a query to the brick process."""
 EVERY_VOLUME, ONE_BRICK = 0x200, 0x400
-NO_CLIENTS = "the brick refused the status request"
-"""The error that daemons before 0.5.0 report for a brick without clients."""
 NFS = 0x800
 CLIENT_KINDS = ("fuse", "gfapi")
 TASK_NAMES = {jobs.Kind.REBALANCE: "Rebalance", jobs.Kind.REMOVE_BRICK: "Remove brick"}
@@ -105,9 +103,7 @@ async def brick_rows(
     if what := next((what for flag, what in DETAILS_BY_FLAG.items() if cmd & flag), ""):
         path = "/v1/volumes/{volume}/status/{what}"
         reported: list[BrickAnswer] = await call.get(path, volume=volume.name, what=what)
-        rows = {
-            number: {**row, **details(reported[number], row, what)} for number, row in rows.items()
-        }
+        rows = {number: {**row, **details(reported[number], row)} for number, row in rows.items()}
     if not cmd & ONE_BRICK:
         return rows
     host, path = place(call.text("brick"))
@@ -119,15 +115,13 @@ async def brick_rows(
     return {0: chosen[0]}
 
 
-def details(reported: BrickAnswer, row: Values, what: str) -> Values:
+def details(reported: BrickAnswer, row: Values) -> Values:
     """Return a brick's details, or raise Refusal if an online brick did not supply them.
 
     `gluster --xml` would print nothing at all in that case.
     """
     if not reported.error or row["status"] == "0":
         return flat(reported.details)
-    if what == "clients" and reported.error == NO_CLIENTS:
-        return {"clientcount": "0"}
     raise Refusal(f"Commit failed on {reported.info.host}. Error: {reported.error}")
 
 

@@ -10,7 +10,6 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from gd2raft.core.plan import CommandError, Failed
-from gd2raft.core.pool import older_messages
 from gd2raft.gluster_cli import brick_words as bricks
 from gd2raft.gluster_cli.advice import with_hint
 from gd2raft.gluster_cli.call import FAILED, GlusterCall, Refusal
@@ -36,7 +35,7 @@ Table = Mapping[str, Words | StatusMessage]
 
 
 def not_joining(call: GlusterCall, error: CommandError) -> str:
-    kind = error.fields.get("kind") or older_messages.join_refusal_kind(error)
+    kind = error.fields.get("kind")
     if kind not in ("in-pool", "has-volumes"):
         return ""
     host = call.text("hostname")

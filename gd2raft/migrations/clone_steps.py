@@ -17,14 +17,14 @@ from gd2raft.core.plan import Step
 from gd2raft.core.storage.devices import BRICK_DIRECTORY
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.transactions.phases import Leftover, Transaction, Undo, plan_fields
+from gd2raft.migrations.old_records import readable
 
 FREEZE, COPY, THAW = "storage.freeze", "storage.copy", "storage.thaw"
 
 
 def converted(view: model.View) -> Iterator[tuple[str, model.Record]]:
     """Yield the keys and the new records of the transactions and leftovers with an old step."""
-    for key, item in view.reader.list(model.TRANSACTIONS):
-        transaction = model.load(key, item.value, Transaction)
+    for key, transaction in readable(view, model.TRANSACTIONS, Transaction):
         if transaction.command != "volume-clone":
             continue
         old = transaction.decoded_plan()
@@ -32,8 +32,7 @@ def converted(view: model.View) -> Iterator[tuple[str, model.Record]]:
         if before != old.before:
             fields = {"plan": {}, "packed": ""} | plan_fields(replace(old, before=before))
             yield key, replace(transaction, **fields)
-    for key, item in view.reader.list(model.LEFTOVERS):
-        leftover = model.load(key, item.value, Leftover)
+    for key, leftover in readable(view, model.LEFTOVERS, Leftover):
         undos = tuple(map(_undo, leftover.undo))
         if undos != leftover.undo:
             yield key, replace(leftover, undo=undos)

@@ -6,12 +6,12 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import FOUND, Condition, Conditions, Reason
+from gd2raft.migrations.old_records import readable
 
 
 def converted(view: model.View) -> Iterator[tuple[str, model.Record]]:
     """Yield the keys and the new records of the peers that have an old condition."""
-    for key, item in view.reader.list(FOUND):
-        old = model.load(key, item.value, Conditions)
+    for key, old in readable(view, FOUND, Conditions):
         found = tuple(map(_with_fields, old.found))
         if found != old.found:
             yield key, replace(old, found=found)

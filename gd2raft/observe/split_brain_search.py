@@ -167,7 +167,7 @@ class SplitBrainSearch:
         peers = sorted({each.peer_id for each in subvol.bricks})
         wanted = FileMarksQuery(number, [uuid.UUID(gfid) for gfid in gfids])
         replies = await QUERY.send(self._context, volume, wanted, peers=peers, timeout_s=ASK_S)
-        if replies.failures:  # An older peer lacks the query.
+        if replies.failures:
             return None
         marks: dict[str, dict[str, Blame]] = {}
         for reply in replies.values.values():

@@ -8,7 +8,6 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.plan import Failed
-from gd2raft.core.pool import older_messages
 
 QUERY_S = 15.0
 UNSUPPORTED = "unsupported"
@@ -28,8 +27,7 @@ class Answered(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def unsupported(self) -> bool:
         """Whether the peer's daemon is too old for the query."""
-        marked = bool(self.error) and self.value.get("kind") == UNSUPPORTED
-        return marked or older_messages.is_unsupported_query(self.error)
+        return bool(self.error) and self.value.get("kind") == UNSUPPORTED
 
     def read[T](self, type_: type[T]) -> T:
         """Return the answer as the struct that the query returned. Check `error` first."""

@@ -138,8 +138,7 @@ async def _next_page(
     if len(pages) < 2 or not any(member.returning for member in pages):
         yield replace(at, after=None), 0
         return
-    has_old_daemon = not all(page.reads_spans for page in pages.values())
-    read_entries = partial(read, only=pages, digests=has_old_daemon)
+    read_entries = partial(read, only=pages, digests=False)
     difference = await difference_in(read_entries, pages)
     # A command that accepts a brick marks its root for self-heal. A rolled-back one merely starts.
     if difference is None and at.after == "/" and any(member.rolled_back for member in pages):
@@ -163,7 +162,7 @@ async def _compare_contents(
     pairs = content_comparison.data_pairs(pages)
     helpers = [member for member, _ in at.bricks if not copy_comparison.is_compared(member)]
     # The arbiter has no data, but its marks count.
-    members = [member for member, page in pages.items() if page.reads_spans] + helpers
+    members = [*pages, *helpers]
     due = time.monotonic() + PIECE_S
 
     async def read_spans(spans: list[Span]) -> list[Readings]:

@@ -49,10 +49,6 @@ def test_a_volume_has_the_state_that_the_daemon_reports(state: str) -> None:
     assert volume_state(volume("other", serving=True), health) == "serving"
 
 
-def test_the_state_is_derived_from_the_bricks_for_an_older_daemon() -> None:
-    assert volume_state(volume("v", serving=True), {"findings": [], "muted": []}) == "degraded"
-
-
 def test_a_refill_is_shown_with_its_files_bytes_and_time(gd2, peer) -> None:
     refill = {"volume": "v", "host": "n2", "path": "/b", "fraction": 0.25, "time-left-s": 7000}
     refill |= {"files": 8000, "files-done": 2000, "size": 4 << 30, "size-done": 1 << 30}

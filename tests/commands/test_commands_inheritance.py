@@ -51,13 +51,6 @@ def test_even_force_prepares_nothing_on_an_inherited_device() -> None:
     devices.check(pool.view().glance)
 
 
-def test_devices_with_bricks_are_not_handed_over_among_older_daemons() -> None:
-    pool = by_size()
-    pool.store(model.peer_key(peer_id(3)), replace(peer_record(3), steps=("brick.check",)))
-    pool.online.discard(LOST)
-    assert refused(pool, "peer-replace", peer="node2", **add(pool, steps=STEPS)).code == "old-peer"
-
-
 def test_a_new_disk_takes_the_name_of_a_failed_device() -> None:
     pool = by_size()
     (old,) = devices.of_peer(pool.view(), LOST)

@@ -154,15 +154,6 @@ def test_a_copy_that_is_not_in_service_is_no_heal_source(fault: str) -> None:
     assert peers_of(before_commit(planned(pool, force=True), MARK_REPLACED)) == [peer_id(1)]
 
 
-def test_an_older_daemon_marks_the_good_copies_with_the_step_that_it_supports() -> None:
-    pool = with_volume("node1:/b", "node2:/b", "node3:/b", replica=3)
-    older = tuple(name for name in STEPS if name != BRICK_RECOVERABLE.name)
-    pool.store(model.peer_key(peer_id(3)), peer_record(3, steps=older))
-    plan = planned(pool, force=True)
-    assert peers_of(before_commit(plan, MARK_REPLICA)) == [peer_id(1), peer_id(3)]
-    assert not before_commit(plan, BRICK_RECOVERABLE)
-
-
 def test_a_successor_that_cannot_verify_its_bricks_is_refused() -> None:
     pool = with_volume("node2:/b")
     refusal = refused(

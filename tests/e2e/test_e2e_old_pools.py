@@ -11,6 +11,7 @@ from kit.forked import daemon_after
 from kit.old_releases import Program, install_current, is_converted, unpacked, upgrade_all
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
+from kit.recovery import offline
 from kit.traffic import Writer
 from kit.waiting import pause, until
 from releases import Release
@@ -127,9 +128,9 @@ def test_a_daemon_without_tls_holds_the_conversion_back(
 def test_a_dead_peer_is_not_awaited_and_returns_once_it_is_upgraded(
     make_pool: MakePool, program_of: ProgramOf
 ) -> None:
-    pool = formed(make_pool(3), program_of("1.3.0"))
+    pool = formed(make_pool(3), program_of("0.6.0"))
     pool.made("v", replica=3)
-    pids = pool.online("v")
+    pool.online("v")
     *others, dead = pool.peers
     dead.kill()
     for peer in others:
@@ -137,11 +138,14 @@ def test_a_dead_peer_is_not_awaited_and_returns_once_it_is_upgraded(
     for peer in others:
         peer.start().ready()
     others[0].gd2_done("volume", "set", "v", "performance.cache-size", "64MB")
-    assert dead.start().ended() != 0 and "upgrade its daemon" in dead.log.read_text()
+    dead.start().ready()
+    until(lambda: "upgrade its daemon" in dead.log.read_text(), "the old daemon is refused")
+    others[0].gd2_done("volume", "stop", "v")
+    others[0].gd2_done("volume", "start", "v")  # The old peer's record lacks steps of this plan.
     install_current(dead).start().ready()
     pool.whole()
     dead.gd2_done("volume", "set", "v", "performance.cache-size", "32MB")
-    assert pool.online("v") == pids
+    assert len(pool.online("v")) == 3
 
 
 def test_a_pool_that_release_1_4_holds_at_a_lower_level_is_raised_by_the_first_new_daemon(
@@ -204,7 +208,8 @@ def test_the_export_of_an_old_pool_is_converted_after_its_restore(
         install_current(peer).state.rename(peer.directory / "lost-state")
     pool[1].start().ready()  # It answers as a member of another pool.
     restore = ("cluster", "restore", tmp_path / "export", "as", first.address)
-    first.gd2_done(*restore, "config", first.config)
+    restored = offline(first, *restore, "config", first.config)
+    assert restored.code == 0, restored
     first.start().ready()
     first.gd2_done("volume", "set", "v", "performance.cache-size", "64MB")
     assert is_converted(first) and pool.online("v")

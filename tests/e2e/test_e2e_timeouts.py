@@ -38,7 +38,6 @@ def test_a_volume_that_loses_its_quorum_is_reported_and_the_advice_leaves_open_f
     bricks = [peer.brick(f"v{n}") for n in range(3)]
     peer.gd2_done("volume", "create", "v", "replica", "3", *bricks, "force")
     peer.gd2_done("volume", "start", "v")
-    assert "FAILOVER_SLOW" not in findings(peer)
     assert "mount them again" in peer.gd2_done("volume", "set", "v", "group", "fast-failover").err
     assert UNSAFE not in findings(peer)
     remove = ("volume", "remove-brick", "v", "replica", "2", bricks[2], "force")

@@ -13,7 +13,7 @@ from gd2raft.features.diagnose.links import MBIT
 from gd2raft.features.diagnose.samples import BrickSample, Calls, Flow, LinkSample, Sample, Traffic
 from gd2raft.features.diagnose.verdict import Verdict, conclude
 from gd2raft.features.diagnose.watch import History
-from gd2raft.queries.kind import UNSUPPORTED, Answered, Replies
+from gd2raft.queries.kind import Answered, Replies
 
 pytestmark = pytest.mark.fast
 CLIENTS = ("10.1.0.1", "10.1.0.2")
@@ -167,17 +167,6 @@ def test_writing_new_small_files_does_not_hide_them_among_other_writes() -> None
     for brick in site.bricks.values():
         brick.slices = [{"CREATE": Calls(20), "LOOKUP": Calls(20), "WRITE": Calls(50)}] * 3
     assert site.causes() == ["small-files v"]
-
-
-def test_the_brick_of_an_older_peer_is_unknown_but_its_link_is_judged() -> None:
-    site = Site()
-    del site.samples["node3"]
-    site.failures[peer_id(3)] = Answered(value={"kind": UNSUPPORTED}, error="upgrade it")
-    found = site.verdict().diagnosis
-    assert [brick.state for brick in found.bricks] == ["normal", "normal", "unknown"]
-    assert "not everything" in found.summary and "before 1.1.0" in found.unknown[0]
-    site.spoil_links("node3", delay_s=0.03)
-    assert site.causes() == ["slow-link node3"]
 
 
 def test_health_reports_a_brick_after_minutes_until_it_is_measured_as_sound() -> None:

@@ -70,13 +70,6 @@ def test_fragments_are_unknown_when_the_time_is_up(
     assert dispersed.copies() == dict.fromkeys("abcde", Copy.UNKNOWN) | {"f": Copy.STALE}
 
 
-def test_daemons_of_different_releases_do_not_trust_each_others_samples(dispersed: Peer) -> None:
-    sample = asyncio.run(heal_marks.read(dispersed, dispersed.volume, {"set": 0}))
-    assert sample["a"].index_incomplete
-    dispersed.is_older = True
-    assert "older daemon" in dispersed.behind_without("d").why
-
-
 def test_a_replicas_index_is_read_beyond_the_deadline_of_one_page(
     replicas: Peer, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -38,6 +38,9 @@ NAMED_IN_THE_GUIDE = (
 )
 """What the text and the examples of the guide of 1.4.0 use beyond their import lines."""
 
+CONVERTED = tuple(f"peers: step storage.{name}" for name in ("freeze", "copy", "thaw"))
+"""No pool at a supported level plans these steps, and gd2raft/migrations replaces stored ones."""
+
 
 @pytest.fixture(scope="module")
 def kept() -> set[str]:
@@ -46,7 +49,7 @@ def kept() -> set[str]:
 
 @pytest.mark.parametrize("release", RELEASES, ids=str)
 def test_what_a_release_promised_to_programs_is_kept(release: Release, kept: set[str]) -> None:
-    gone = sorted(release.promises() - kept)
+    gone = sorted(line for line in release.promises() - kept if not line.startswith(CONVERTED))
     assert not gone, (
         f"{len(gone)} things that programs written for {release} rely on went, or became something "
         "else. Bring them back beside what is new:\n" + "\n".join(gone)

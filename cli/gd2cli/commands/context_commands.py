@@ -80,13 +80,7 @@ def _verified(settings: Settings) -> tuple[dict[str, Any], bytes]:
 
 
 def _whoami(settings: Settings) -> dict[str, Any]:
-    try:
-        return dict(Client(settings).get("whoami").data)
-    except Problem as problem:
-        if problem.code != "no-such-route":
-            raise
-        # A daemon before 0.7.0 lacks the route, but it has accepted the credentials.
-        return {"name": settings.user, "role": "role unknown"}
+    return dict(Client(settings).get("whoami").data)
 
 
 def _fetched_authority(settings: Settings) -> bytes:

@@ -46,7 +46,7 @@ def events(session: Session, words: Parsed) -> None:
 
 
 def all_pages(session: Session, query: dict[str, str]) -> list[dict[str, Any]]:
-    """Fetch all pages of events, using `since` because daemons before 0.4.0 have no cursor."""
+    """Fetch all pages of events."""
     found: list[dict[str, Any]] = []
     while True:
         page = session.get("events", query=query).data

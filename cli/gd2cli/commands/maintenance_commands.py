@@ -242,7 +242,7 @@ def confirm_outage(session: Session, volume: str, bricks: Sequence[str], replica
     try:
         found = session.get("volumes", volume, "ok-to-stop", query=query).data["obstacles"]
     except Problem:
-        return  # An older daemon lacks the route. Other errors recur in the command itself.
+        return  # The error recurs in the command itself.
     if found:
         reasons = "".join(f"\n  {clean(obstacle['what'])}" for obstacle in found)
         session.confirm(f"Clients may lose access to volume {volume}:{reasons}")

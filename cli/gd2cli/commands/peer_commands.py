@@ -95,7 +95,6 @@ def detach(session: Session, words: Parsed) -> None:
     if len(selection.peers) > 1:
         extra = selection.peers[1]
         raise WordError(f"unexpected word {extra!r}", suggestion(extra, ["force", "keep-secret"]))
-    # An older daemon does not support keep-secret, and always keeps the secret.
     body = {"force": words.flag("force"), **words.given("keep-secret")}
     if selection.zone:
         _detach_zone(session, selection.zone, body)
@@ -182,8 +181,7 @@ def list_peers(session: Session, words: Parsed) -> None:
     order = ORDERS[one_of(words.text("sort") or "name", tuple(ORDERS), "the order")]
     answer = get_peers(session, words)
     has_zones = any(zone_of(peer) != "-" for peer in answer.data or ())
-    # A daemon up to 1.2.0 reports neither versions nor usage.
-    if words.text("sort") == "used" or (has_zones and "version" in answer.data[0]):
+    if words.text("sort") == "used" or has_zones:
         answer = session.get("peers", query={"usage": "true"})
     if words.text("sort"):
         answer.data.sort(key=order)

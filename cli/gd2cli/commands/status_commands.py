@@ -3,7 +3,6 @@
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from gd2cli import older_daemons
 from gd2cli.commands.waiting import UNFINISHED, refills_of
 from gd2cli.output.health_text import brief_lines, entries_of, tally
 from gd2cli.output.refill_text import refill_text
@@ -186,9 +185,7 @@ def volume_state(volume: Json, health: Json) -> Cell:
     """Return the state that the daemon has computed, in the same words as the dashboard."""
     if volume["state"] != "Started":
         return Cell("not started" if volume["state"] == "Created" else "stopped")
-    if (states := health.get("volume-states")) is None:
-        states = {volume["name"]: {"state": older_daemons.volume_state(volume, health)}}
-    found = states.get(volume["name"], {"state": "serving"})
+    found = health["volume-states"].get(volume["name"], {"state": "serving"})
     text = found.get("remark") or found["state"]
     return Cell(text, {"serving": "good", "unavailable": "bad", "damaged": "bad"}.get(text, "warn"))
 

@@ -82,17 +82,12 @@ class Poll:
 def until_answered(session: Session, send: Callable[..., Response]) -> Response:
     """Repeat a request while the daemon is working on it. The daemon stops when this wait ends."""
     deadline = time.monotonic() + (session.settings.timeout_s or math.inf)
-    try:
-        while (answer := send(query={"run": session.client.request_id})).status == 202:
-            if time.monotonic() > deadline:
-                raise Problem(
-                    "the work did not finish within the timeout",
-                    hint="repeat the command without --timeout to let it run to its end",
-                )
-    except Problem as problem:
-        if problem.code != "unknown-parameter":
-            raise
-        return send()  # A daemon up to 1.0.0 has a fixed deadline.
+    while (answer := send(query={"run": session.client.request_id})).status == 202:
+        if time.monotonic() > deadline:
+            raise Problem(
+                "the work did not finish within the timeout",
+                hint="repeat the command without --timeout to let it run to its end",
+            )
     return answer
 
 
@@ -237,18 +232,12 @@ def _require_no_obstacle(session: Session, volume: str) -> None:
 
 def refills_of(session: Session, volume: str = "") -> list[dict[str, Any]]:
     """Return the bricks that self-heal is filling, in one volume or in all."""
-    try:
-        return list(session.client.get("refills", query={"volume": volume} if volume else {}).data)
-    except Problem:  # An older daemon does not know the route.
-        return []
+    return list(session.client.get("refills", query={"volume": volume} if volume else {}).data)
 
 
 def blockers_of(session: Session, volume: str) -> list[dict[str, str]]:
     """Return what keeps self-heal from finishing."""
-    try:
-        return list(session.client.get("volumes", volume, "heal-blockers").data)
-    except Problem:  # An older daemon does not know the route.
-        return []
+    return list(session.client.get("volumes", volume, "heal-blockers").data)
 
 
 def require_no_blocker(session: Session, volume: str, causes: tuple[str, ...] = ()) -> None:

@@ -7,7 +7,7 @@ from gd2cli.times import duration
 
 
 def is_being_compared(refill: dict[str, Any]) -> bool:
-    """Return whether self-heal has finished with a brick. An older daemon compares no brick."""
+    """Return whether self-heal has finished with a brick."""
     if not refill.get("uncompared"):
         return False
     return bool(refill["fraction"] >= 1 or refill["files-compared"] or refill["obstacle"])

@@ -24,11 +24,11 @@ class Marks(msgspec.Struct, frozen=True):
     `lost` means that the brick is missing or unreadable. `pending` lists the ids of the replicas
     that it has marked as needing heal. `versions` gives the versions of its fragments by gfid.
     `stale` means that the brick counts as lost because it was rolled back. `interrupted` and
-    `index_incomplete` are explained in rating.Evidence, and daemons up to 0.9.0 do not report them.
-    Nor do they report `online`, which means that the brick's process serves clients.
+    `index_incomplete` are explained in rating.Evidence.
+    `online` means that the brick's process serves clients.
 
     `more` means that the rest of the index has not been read, and gluster/marks_search.py handles
-    that. Daemons up to 1.0.0 do not report it.
+    that.
     """
 
     lost: bool = False

@@ -33,9 +33,8 @@ async def await_bricks(context: FeatureContext, request: Change) -> list[str]:
     replies = await volfile_delivery.QUERY.send(
         context, volume, wanted, peers=sorted(peers), timeout_s=QUERY_S
     )
-    # A peer may be offline although the pool has not noticed yet. A daemon before 0.7.0 applies the
-    # change without confirming it.
-    silent = (p for p, why in replies.failures.items() if not (why.disconnected or why.unsupported))
+    # A peer may be offline although the pool has not noticed yet.
+    silent = (p for p, why in replies.failures.items() if not why.disconnected)
     slow = (peer_id for peer_id, delivered in replies.values.items() if delivered.late_bricks)
     late = [view.host(peer_id) for peer_id in sorted({*silent, *slow})]
     if not late:

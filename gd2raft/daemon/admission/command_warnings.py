@@ -11,10 +11,8 @@ from msgspec.structs import replace
 from gd2raft.commands.cluster_rekey import ClusterRekey
 from gd2raft.commands.cluster_set import ClusterSet
 from gd2raft.commands.health_mute import HealthMute
-from gd2raft.commands.peer_add import FoundPeer, PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
-from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.rebalance_start import RebalanceStart
 from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
 from gd2raft.commands.remove_brick_start import RemoveBrickStart
@@ -74,23 +72,6 @@ def client_list_entries(reach: Reach) -> list[Admission]:
         Admission(requests=(VolumeCreate,), warnings=lambda c, r: check(c, r, r.name)),
         Admission(requests=(VolumeSet,), warnings=lambda c, r: check(c, r, r.volume)),
     ]
-
-
-def _joined_without_tls(*joined: FoundPeer | None) -> list[str]:
-    """Warn about peers that run 0.1.0, which can join while a pool is being upgraded."""
-    return [
-        f"{found.hostname} runs a gd2raft without TLS, so the pool's secret was sent to it unencrypted; run `gd2 cluster rekey` once all peers are upgraded"
-        for found in joined
-        if found is not None and not found.tls_key
-    ]
-
-
-async def _warn_after_probe(_: FeatureContext, request: PeerAdd | PeerReplace) -> list[str]:
-    return _joined_without_tls(request.found)
-
-
-async def _warn_after_probes(_: FeatureContext, request: PeersAdd) -> list[str]:
-    return _joined_without_tls(*request.found)
 
 
 async def _warn_after_detach(context: FeatureContext, request: PeerRemove) -> list[str]:
@@ -242,8 +223,6 @@ def _prices(view: model.View, name: str, request: VolumeCreate | VolumeSet) -> l
 
 
 ENTRIES = (
-    Admission(requests=(PeerAdd, PeerReplace), warnings=_warn_after_probe),
-    Admission(requests=(PeersAdd,), warnings=_warn_after_probes),
     Admission(requests=(PeerRemove,), warnings=_warn_after_detach),
     Admission(requests=(PeerReplace,), warnings=_warn_after_replace),
     Admission(requests=(ClusterRekey,), warnings=_warn_after_rekey),

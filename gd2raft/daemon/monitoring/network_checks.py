@@ -17,7 +17,6 @@ from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.monitoring import clock_skew, reachability
 from gd2raft.core.monitoring.reachability import Check, VolumeClients
-from gd2raft.core.pool import older_messages
 from gd2raft.core.pool.links import Pair
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.peer_clocks import PeerClocks
@@ -122,10 +121,7 @@ class NetworkChecks:
             f"brick {brick_name(view, b)} is on a read-only disk; writes to it fail until the "
             "disk is remounted read-write"
             for b in bricks
-            if any(
-                b.path in n.read_only or older_messages.is_read_only_brick(n.what, b.path)
-                for n in reports[b.peer_id]
-            )
+            if any(b.path in n.read_only for n in reports[b.peer_id])
         ]
 
     async def _notices(self, peer_id: str) -> list[methods.Notice]:

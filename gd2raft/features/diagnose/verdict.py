@@ -61,8 +61,7 @@ def conclude(
 
 
 def _why(replies: Replies[Sample], peer_id: str) -> str:
-    failure = replies.failures[peer_id]
-    return "the peer runs a release before 1.1.0" if failure.unsupported else failure.error
+    return replies.failures[peer_id].error
 
 
 def _of_brick(replies: Replies[Sample], brick: model.Brick) -> BrickSample:

@@ -10,7 +10,7 @@ from gd2raft.core.wording import listed
 from gd2raft.features.kept import items, queries
 from gd2raft.features.kept.items import Item, Piece
 from gd2raft.features.kept.shelves import BUSY
-from gd2raft.queries.kind import Answered, Sender
+from gd2raft.queries.kind import Sender
 
 
 class Catalog(NamedTuple):
@@ -51,7 +51,7 @@ async def gather(sender: Sender, volume: model.Volume) -> Catalog:
             wanted = queries.Listing(brick.id, after)
             replies = await queries.LIST.send(sender, volume, wanted, peers=[brick.peer_id])
             if (page := replies.values.get(brick.peer_id)) is None:
-                unread[brick.id] = reason(replies.failures[brick.peer_id])
+                unread[brick.id] = replies.failures[brick.peer_id].error
                 return
             if page.busy:
                 unread[brick.id] = BUSY
@@ -64,7 +64,3 @@ async def gather(sender: Sender, volume: model.Volume) -> Catalog:
     found = sorted(items.grouped(pieces), key=lambda item: (item.path, item.id))
     found.sort(key=lambda item: item.pieces[0].run, reverse=True)
     return Catalog({item.id: item for item in found}, unread, bool(busy))
-
-
-def reason(failure: Answered) -> str:
-    return "its peer needs gd2raft 1.0.0 or later" if failure.unsupported else failure.error

@@ -285,7 +285,7 @@ async def _purge_brick(
         call, volume, wanted, peers=[brick.peer_id], timeout_s=PURGE_S
     )
     if (reply := replies.values.get(brick.peer_id)) is None:
-        return _Outcome(0, own, f"brick {name}: {catalog.reason(replies.failures[brick.peer_id])}")
+        return _Outcome(0, own, f"brick {name}: {replies.failures[brick.peer_id].error}")
     if (removed := reply.removed) is None:
         return _Outcome(0, own, f"brick {name} is still deleting in the background", busy=True)
     causes = listed(sorted(set(removed.errors.values())), 3)

@@ -153,7 +153,7 @@ async def _reply(context: FeatureContext, job: Job, message: Message) -> object:
     timeout_s = queries.READ_S + STOP_S
     replies = await query.send(context, job.volume, wanted, peers=[peer], timeout_s=timeout_s)
     if failure := replies.failures.get(peer):
-        raise Interrupted(f"brick {job.names[wanted.brick]}: {catalog.reason(failure)}")
+        raise Interrupted(f"brick {job.names[wanted.brick]}: {failure.error}")
     return replies.values[peer]
 
 

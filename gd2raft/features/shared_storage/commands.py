@@ -124,7 +124,5 @@ def _brick_peers(view: View) -> list[model.Peer]:
 
 
 def _follow_mounts(view: View, kind: StepKind[Arguments] = FOLLOW_MOUNT) -> tuple[Barrier, ...]:
-    """Return the steps that wait for the mounts. A peer with an older daemon has no such step."""
-    peers = [peer.id for peer in view.peers() if kind.name in peer.steps]
-    steps = tuple(kind.at(peer_id, Arguments(), must=False) for peer_id in peers)
-    return (steps,) if steps else ()
+    """Return the steps that wait for the mounts."""
+    return (tuple(kind.at(peer.id, Arguments(), must=False) for peer in view.peers()),)

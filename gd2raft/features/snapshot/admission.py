@@ -5,7 +5,6 @@ import time
 import msgspec
 
 from gd2raft.commands import lookup
-from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
@@ -16,7 +15,7 @@ from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.devices.snapshots import backends
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.snapshot import bricks, dispersed, records, remains, succession
+from gd2raft.features.snapshot import bricks, dispersed, records, remains
 from gd2raft.features.snapshot.commands import activation, restore
 from gd2raft.features.snapshot.commands.activation import SnapshotActivate
 from gd2raft.features.snapshot.commands.clone import SnapshotClone
@@ -27,14 +26,6 @@ from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.survey import Surveyor
 
 QUERY_S = 12.0
-
-
-async def _online(context: FeatureContext, volume: model.Volume, _: object) -> dict[str, bool]:
-    return {b.id: context.processes.status(b.path).online for b in context.bricks(volume)}
-
-
-BRICKS_ONLINE = Query("bricks-online", _online)
-"""Daemons up to 0.8.0 send this query."""
 
 
 async def _unsuitable(context: FeatureContext, volume: model.Volume, _: object) -> dict[str, str]:
@@ -163,7 +154,6 @@ def _may_be_corrupt(view: model.View, request: SnapshotActivate | SnapshotClone)
 
 
 ENTRIES = (
-    Admission(requests=(PeerReplace,), prepare=succession.check_leader),
     Admission(requests=(SnapshotCreate,), prepare=_surveyed, warnings=_after_create),
     Admission(
         requests=(SnapshotCreate, VolumeClone),

@@ -49,7 +49,7 @@ FEATURE = Feature(
     gluster_cli={gluster_cli.NUMBER: gluster_cli.PROCEDURE},
     steps=(bricks.STEP,),
     queries=(
-        *(admission.BRICKS_ONLINE, admission.UNSUITABLE_BRICKS, guards.UNSUITABLE_PATHS),
+        *(admission.UNSUITABLE_BRICKS, guards.UNSUITABLE_PATHS),
         *(bricks.REPORT, reserve.QUERY),
     ),
     services=(bricks.SERVICE, snapd.SERVICE),

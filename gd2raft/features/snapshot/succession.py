@@ -11,8 +11,7 @@ from msgspec.structs import replace
 from gd2raft.commands import lookup
 from gd2raft.commands.peer_replace import PeerReplace, handed_over, successor_of
 from gd2raft.core import model, plan
-from gd2raft.core.plan import Change, Conflict, Plan, Refused, View
-from gd2raft.core.pool import feature_levels
+from gd2raft.core.plan import Change, Conflict, Plan, View
 from gd2raft.core.storage import disk_copies
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
@@ -20,8 +19,6 @@ from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.records import SUCCESSIONS, Succession
 
 BATCH_BYTES, COMMIT_S, AGAIN_S = 96 << 10, 10.0, 0.2
-HANDOVER_LEVEL = 9
-"""The feature level of the first release whose `peer replace` hands disk copies over."""
 
 
 class Batch(NamedTuple):
@@ -64,28 +61,6 @@ def replace_peer(view: View, request: PeerReplace, planned: Plan) -> Plan:
     others = (change for change in planned.changes if not change.key.startswith(model.COPIES))
     locks = tuple(sorted({*planned.locks, *batch.locks}))
     return replace(planned, locks=locks, changes=(*others, *batch.changes))
-
-
-async def check_leader(context: FeatureContext, request: PeerReplace) -> None:
-    """Raise Refused if the leader, which plans the command, would forget the peer's copies."""
-    view = context.view()
-    online = context.online()
-    # A name that only DNS can resolve matches no peer here, and may then be any offline one.
-    lost = view.find_peers(request.peer) or [p for p in view.peers() if p.id not in online]
-    if not any(disk_copies.of_peer(view, peer.id) for peer in lost):
-        return
-    planners = [peer for peer in view.peers() if peer.id in online]
-    if leader := [peer for peer in planners if peer.id == context.store.status().leader]:
-        planners = leader
-    for peer in planners:
-        if peer.steps and feature_levels.level_of(peer.steps) < HANDOVER_LEVEL:
-            raise Refused(
-                f"peer {peer.hostname} would plan this command, and its gd2raft "
-                f"{feature_levels.version_of(peer.steps)} would forget the snapshots and clones "
-                f"on the disks of {request.peer}",
-                hint=f"upgrade the daemon on peer {peer.hostname}, and repeat this command",
-                code="old-peer",
-            )
 
 
 def further_changes(view: View, succession: Succession) -> list[Change]:

@@ -39,8 +39,7 @@ async def _ask[A, R](call: Call, query: PeerQuery[A, R], arguments: A) -> R:
     if error := replies.errors.get(peer.id):
         raise Failed(
             f"cannot query peer {peer.name}: {error}",
-            hint="check that its daemon is running and is 0.7.0 or later; its logs are in "
-            "/var/log/gd2raft by default",
+            hint="check that its daemon is running; its logs are in /var/log/gd2raft by default",
             code="peer-silent",
         )
     return replies.values[peer.id]

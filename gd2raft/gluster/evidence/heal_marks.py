@@ -80,7 +80,7 @@ async def read(
             seen = await DISKS.run(brick.path, work, timeout_s=DISK_S)
             if name and seen.more:
                 searches.keep(name, brick.path, search)
-            elif seen.more:  # A daemon up to 1.0.0 understands only this field.
+            elif seen.more:  # The caller cannot ask for the rest.
                 seen = replace(seen, index_incomplete=True)
             async with asyncio.timeout(DISK_S):
                 own = brick.peer_id == context.peer_id

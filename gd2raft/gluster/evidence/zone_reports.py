@@ -15,7 +15,6 @@ from gd2raft.core.volumes.brick_survey import BrickReport, revision_of, started_
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import PeerQuery
 from gd2raft.gluster.evidence.brick_reports import Subvolumes, report
-from gd2raft.gluster.marks_search import is_cut_short
 
 ANSWER_S = 10.0
 """Volumes that have not been examined after this time are left out of the reply."""
@@ -71,7 +70,7 @@ def _shared_sets(view: model.View, volume: model.Volume, peer_id: str, zone: str
 
 def _without_backlog(revision: int, bricks: dict[str, BrickReport]) -> VolumeReports:
     marks = [each.marks for each in bricks.values() if each.marks is not None]
-    if not any(each.versions or is_cut_short(each) for each in marks):
+    if not any(each.versions or each.more for each in marks):
         return VolumeReports(revision, bricks)
     unmarked = {brick: replace(each, marks=None) for brick, each in bricks.items()}
     return VolumeReports(revision, unmarked, needs_search=True)

@@ -48,10 +48,7 @@ class FragmentQuery(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class FragmentReport(msgspec.Struct, frozen=True, kw_only=True):
-    """A brick has `crashed` until it has been examined. `unverified` is that of its stamp.
-
-    A daemon of 1.1.0 reports neither `next_data` nor `suspect`.
-    """
+    """A brick has `crashed` until it has been examined. `unverified` is that of its stamp."""
 
     online: bool = False
     crashed: bool = False

@@ -18,7 +18,6 @@ from gd2raft.core.findings import Finding, catalog
 from gd2raft.core.monitoring import causes, health_checks, mutes
 from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.health_checks import FailingPart, Notice, PoolObservation
-from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import jobs
 from gd2raft.queries.built_in import HEAL_COUNT, EntryCount
 from gd2raft.rest.backend import PeerReports
@@ -29,8 +28,6 @@ from gd2raft.rest.routes import PAGED, Routes
 from gd2raft.rest.schemas import Shape
 from gd2raft.rest.v1.jobs import all_jobs
 
-SAY_THEMSELVES = 2
-"""The feature level from which daemons record their own problems in core.conditions."""
 HEALING_ASKED_MAX, COUNT_S = 20, 2.0
 """Heal progress is shown for this many volumes, if their peers answer within this time."""
 RETURNED_PATIENCE_S, ASK_AGAIN_S = 4.0, 0.1
@@ -245,7 +242,6 @@ class _Questions(NamedTuple):
     `heals` pairs each volume whose heal indices are counted with the peers to ask.
     """
 
-    statuses: list[model.Volume]
     heals: list[tuple[model.Volume, Sequence[str]]]
     emptied: list[model.Volume]
     reset_bricks: list[str]
@@ -262,7 +258,7 @@ def _questions(view: model.View, online: Set[str], booting: bool) -> _Questions:
             heals.append((volume, volume.peer_ids()))
         else:
             heals.append((volume, health_checks.healing_peers(view, volume)))
-    return _Questions(volumes_to_ask_for(view), heals, emptied, health_checks.reset_bricks(view))
+    return _Questions(heals, emptied, health_checks.reset_bricks(view))
 
 
 async def look(
@@ -275,15 +271,11 @@ async def look(
     api = call.api
     online_before = set(api.online())
     questions = await beside_loop(_questions, call.frozen_view(), online_before, booting)
-    reports, failing, heals, facts = await asyncio.gather(
+    reports, failing, heals = await asyncio.gather(
         api.peer_reports(),
         failing_parts(call),
         heal_counts(call, questions.heals),
-        asyncio.gather(*(api.brick_facts(volume) for volume in questions.statuses)),
     )
-    down = {
-        brick: fact.error for found in facts for brick, fact in found.items() if not fact.online
-    }
     reports = await _with_returned_peers(call, reports, online_before)
     online = api.online().keys()
     pending = {brick: count["entries"] for brick, count in heals.items() if "entries" in count}
@@ -299,7 +291,7 @@ async def look(
         quorum_lost_at=quorum_lost_at,
         disks_full=reports.full_disks,
         notices=[Notice(n["code"], n["peer"], n["what"]) for n in reports.notices],
-        bricks_down=dict.fromkeys(questions.reset_bricks, "") | down,
+        bricks_down=dict.fromkeys(questions.reset_bricks, ""),
         failing=failing,
         voter_ids=status["voters"],
         pending_heals=pending,
@@ -323,16 +315,6 @@ async def _with_returned_peers(call: Call, reports: PeerReports, asked: set[str]
         await asyncio.sleep(ASK_AGAIN_S)
         asked, reports = online, await call.api.peer_reports()
     return reports
-
-
-def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
-    """Return the started volumes with a peer too old to record its own offline bricks."""
-    old = {peer.id for peer in view.peers() if feature_levels.level_of(peer.steps) < SAY_THEMSELVES}
-    return [
-        volume
-        for volume in (view.volumes() if old else ())
-        if volume.state is model.VolumeState.STARTED and old & set(volume.peer_ids())
-    ]
 
 
 async def heal_counts(

@@ -117,12 +117,6 @@ TIMEOUTS_UNSAFE = Code(
     "multiplexing, unmount it first, because its bricks move to another process.",
     f"gd2 volume reset {{volume}} group {tcp_timeouts.GROUP}",
 )
-FAILOVER_SLOW = Code(
-    "FAILOVER_SLOW",
-    Severity.INFO,
-    "Only release 1.0 reports this code, for a volume with GlusterFS's default timeouts.",
-    "No action is needed, because the default timeouts are the safer ones.",
-)
 
 
 def find(view: model.View, facts: Facts) -> Iterator[Finding]:

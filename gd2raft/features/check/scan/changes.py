@@ -33,7 +33,6 @@ from gd2raft.features.check.scan.requests import CHANGED, Busy, Change, Impossib
 
 IN_USE = "a client has the file open; close it, for example by stopping its VM, and repair again"
 PARENT_FIRST = "its directory must be repaired first"
-OLDER_PEER = "a repair requires gd2raft 1.0.0 on all peers of the volume"
 OF_ANOTHER_FILE = (GFID2PATH, "trusted.pgfid.", AFR, BIT_ROT, usage_counts.PREFIX)
 """A file that was copied within a brick has these attributes of the original."""
 PROMOTED_MODE = 0o600
@@ -87,7 +86,7 @@ class Changes:
             old, new = change.path.split("\0")
             directories.move(self._tree, keeper, old, new, change.gfid, self._refresh)
         elif change.action not in self._at_name:
-            raise Impossible(OLDER_PEER)
+            raise Impossible(f"this peer does not support the action {change.action}; upgrade it")
         else:
             return self._apply_at_name(change, keeper)
         return []
