@@ -36,7 +36,10 @@ from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.steps.step import StepCode
 
 SUPPORTS_CLONES = "storage.copy"
-"""Release 1.4 refuses clones while a peer does not report this step, although it never runs it."""
+"""Release 1.4 refuses clones while a peer does not report this step, although it never runs it.
+
+Delete it when 1.4 can no longer share a pool with this release.
+"""
 
 
 class Registry:

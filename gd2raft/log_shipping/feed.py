@@ -89,7 +89,7 @@ class Subscriber(msgspec.Struct, kw_only=True, eq=False):
     peer_id: str
     entries: bool
     runs: bool = False
-    """Whether the follower supports follow.run. Older daemons do not."""
+    """Whether the follower supports follow.run. A guest may not."""
     number: int = 0
     """Position in the order of subscription, which determines the follower's group (see PARTS)."""
     index: int = 0

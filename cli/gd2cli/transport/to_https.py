@@ -61,7 +61,7 @@ def has_secret(route: str, body: object) -> bool:
 def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint, Tls]:
     """Return the endpoint and TLS settings to use for a request.
 
-    The given endpoint is kept if it cannot be upgraded, as with an older daemon, a proxy or a
+    The given endpoint is kept if it cannot be upgraded, as with a proxy or a
     user's personal secret. Raises NotSent if the daemon does not respond in time.
     """
     if exposes(path, endpoint) and (proved := proved_authority(endpoint, settings)):

@@ -108,8 +108,8 @@ class Listing(msgspec.Struct, frozen=True, kw_only=True):
 
     `more` means that further entries follow. `blank` means that the directory has no files and was
     never served as a brick. `unrecorded` has the requested paths that self-heal will skip, although
-    their directories are marked. `readings` answers a request for spans, and `reads_spans` is False
-    for a daemon that cannot do that.
+    their directories are marked. `readings` answers a request for spans. Release 1.4 sends such
+    requests only to a daemon that sets `reads_spans`.
 
     Only a walk gets the last three fields. `identity` changes if the directory is exchanged, and
     `generation` if the brick has run or was rolled back. `fault` is a read error that will not pass.

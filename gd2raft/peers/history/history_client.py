@@ -71,7 +71,7 @@ class HistoryClient:
         self._connections = connections
 
     async def compare(self, other: Other, query: methods.HistoryQuery) -> Report | None:
-        """Return None if the peer is unreachable or runs an older daemon."""
+        """Return None if the peer is unreachable."""
         query = msgspec.structs.replace(query, proof=self._proof())
         try:
             async with self._connected(other) as connection:
