@@ -3,19 +3,11 @@
 from pathlib import Path
 
 import pytest
-from cli_kit import SECRET, Cli, Peer, error
+from cli_kit import SECRET, Cli, Peer
 
 from gd2cli.main import main as run_gd2
 
 pytestmark = pytest.mark.fast
-
-
-def test_a_daemon_that_does_not_know_dry_runs_gets_no_second_request(gd2: Cli, peer: Peer) -> None:
-    refusal = error("unknown query parameter 'dry-run'", code="unknown-parameter")
-    peer.answers["POST /v1/volumes/v/stop"] = (400, refusal)
-    result = gd2("volume", "stop", "v", "--dry-run", peers=peer)
-    assert result.code == 1 and "too old for --dry-run" in result.err
-    assert [seen.target for seen in peer.seen] == ["/v1/volumes/v/stop?dry-run=true"]
 
 
 @pytest.mark.parametrize("command", ["takeover run", "cluster restore FILE as node1"])

@@ -17,7 +17,7 @@ def volume(name: str, *, serving: bool) -> dict[str, object]:
 
 def test_figures_that_may_lack_a_whole_set_are_marked(gd2, peer) -> None:
     volumes = [volume("whole", serving=True), volume("half", serving=False)]
-    health = {"healthy": True, "volumes": 2, "findings": [], "muted": []}
+    health = {"healthy": True, "volumes": 2, "findings": [], "muted": [], "volume-states": {}}
     peer.answers["GET /v1/health"] = (200, health)
     peer.answers["GET /v1/cluster/status"] = (200, {"quorum": True, "peers": []})
     peer.answers["GET /v1/jobs"] = (200, [])

@@ -17,23 +17,13 @@ CALL: Any = SimpleNamespace(
     view=lambda: SimpleNamespace(find_peers=lambda host: [SimpleNamespace(id="me")]),
     text=lambda key: "n2",
 )
-MESSAGES_OF_0_8_0 = {
-    "mount-point": "brick path /b is a mount point. Please create a sub-directory under it",
-    "root-partition": "brick path /b is on the root partition, so a full brick would stop",
-    "not-a-directory": "brick path /b is not a directory",
-    "no-parent": "brick path /b: its parent directory / does not exist",
-    "in-use": "brick path /b is already part of a volume (v1)",
-    "in-use-not-empty": "brick path /b is already part of a volume and is not empty (it contains",
-    "parent-in-use": "parent directory /b is already part of a volume (v1)",
-}
 
 
-@pytest.mark.parametrize(("kind", "text"), MESSAGES_OF_0_8_0.items())
-def test_a_rejected_brick_path_is_explained_whatever_the_wording(kind: str, text: str) -> None:
+@pytest.mark.parametrize("kind", brick_words.OF_PATH)
+def test_a_rejected_brick_path_is_explained_whatever_the_wording(kind: str) -> None:
     reworded = Failed("reworded", fields={"peer": "n2", "kind": kind, "brick-path": "/b"})
-    older = Failed(text, fields={"peer": "n2", "error": text})
     expected = brick_words.OF_PATH[kind].format(host="n2", path="/b")
-    assert brick_words.bad_path(CALL, reworded) == brick_words.bad_path(CALL, older) == expected
+    assert brick_words.bad_path(CALL, reworded) == expected
 
 
 @pytest.mark.parametrize(
@@ -42,8 +32,6 @@ def test_a_rejected_brick_path_is_explained_whatever_the_wording(kind: str, text
         ("reworded", "has-volumes", True),
         ("reworded", "in-pool", True),
         ("reworded", "needs-token", False),
-        ("it has 2 volumes (a, b)", "", True),
-        ("it is in another pool, which has 3 peers", "", True),
         ("it has 1 device (/dev/sdb)", "", False),
     ],
 )

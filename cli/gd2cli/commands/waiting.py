@@ -232,12 +232,18 @@ def _require_no_obstacle(session: Session, volume: str) -> None:
 
 def refills_of(session: Session, volume: str = "") -> list[dict[str, Any]]:
     """Return the bricks that self-heal is filling, in one volume or in all."""
-    return list(session.client.get("refills", query={"volume": volume} if volume else {}).data)
+    try:
+        return list(session.client.get("refills", query={"volume": volume} if volume else {}).data)
+    except Problem:  # This is a side note, and must not fail a command that has succeeded.
+        return []
 
 
 def blockers_of(session: Session, volume: str) -> list[dict[str, str]]:
     """Return what keeps self-heal from finishing."""
-    return list(session.client.get("volumes", volume, "heal-blockers").data)
+    try:
+        return list(session.client.get("volumes", volume, "heal-blockers").data)
+    except Problem:  # This is a side note, and must not fail a command that has succeeded.
+        return []
 
 
 def require_no_blocker(session: Session, volume: str, causes: tuple[str, ...] = ()) -> None:
