@@ -15,14 +15,14 @@ BUILD_S = 1200.0
 
 
 def old_package(name: str, suffix: str = "deb") -> Path:
-    """Return that release's .deb, or with the suffix `tar` its bundle for the system's Python."""
-    release = Release(name)
-    directory = debian.CACHE / f"release-{name}-debian{debian.running()}"
-    debian.once(directory, lambda: _build(release, directory))
-    return directory / f"old.{suffix}"
+    """Return that release's file with the suffix `deb` or `rpm`, or its bundle for `tar`."""
+    directory = debian.CACHE / f"release-{name.replace('.', '-')}-{suffix}-debian{debian.running()}"
+    file = directory / f"old.{suffix}"
+    debian.once(directory, lambda: _build(Release(name), file))
+    return file
 
 
-def _build(release: Release, directory: Path) -> None:
+def _build(release: Release, file: Path) -> None:
     with tempfile.TemporaryDirectory(prefix="gd2-release-") as temporary:
         checkout = Path(temporary, "checkout")
         try:
@@ -31,11 +31,10 @@ def _build(release: Release, directory: Path) -> None:
             pytest.skip(str(error))
         commit = (release.folder / "commit").read_text().strip()
         environment = os.environ | {"PATH": SYSTEM_PATH, "DPKG_DEB_COMPRESSOR_TYPE": "none"}
-        dev = ("/usr/bin/python3", checkout / "dev")
+        command = "bundle" if file.suffix == ".tar" else "package"
         for words in (
             ("git", "clone", "--quiet", "--shared", "--no-checkout", ROOT, checkout),
             ("git", "-C", checkout, "checkout", "--quiet", commit),
-            (*dev, "package", directory / "old.deb"),
-            (*dev, "bundle", directory / "old.tar"),
+            ("/usr/bin/python3", checkout / "dev", command, file),
         ):
             subprocess.run(words, env=environment, check=True, timeout=BUILD_S)

@@ -75,7 +75,8 @@ def podman() -> Iterator[Podman]:
     with tempfile.TemporaryDirectory(prefix="gd2-", dir="/var/tmp") as name:
         made, base, context = Podman(Path(name)), f"{name}/base.tar", f"{name}/dist"
         try:
-            package = f"{context}/gd2raft_test.deb"
+            architecture = subprocess.check_output(["dpkg", "--print-architecture"], text=True)
+            package = f"{context}/gd2raft_test_{architecture.strip()}.deb"
             run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", package)
             run("tar", "-cf", base, "-C", debian.minimal_root(12), ".")
             made("import", "--change=ENV PATH=/usr/sbin:/usr/bin", base, "localhost/base")

@@ -20,7 +20,7 @@ __all__ = ["bundle", "tools"]  # pytest finds these by name.
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(2400)]
 
-DOWNLOADS = ("glusterfs-server", "xfsprogs", "e2fsprogs", "python3-venv", "logrotate")
+DOWNLOADS = ("glusterfs-server", "xfsprogs", "e2fsprogs", "logrotate")
 RETRY = "mount-mnt-data.service"
 READER = """[Unit]
 RequiresMountsFor=/mnt/data

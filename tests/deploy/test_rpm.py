@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from deploy_machines import DEPLOY, ROOT
 from kit.waiting import until
+from old_packages import old_package
 from package_kit import (
     BRICKS,
     DISK_BYTES,
@@ -107,6 +108,20 @@ def test_an_upgrade_and_the_removal_leave_bricks_running(machine: SystemdMachine
     assert machine.done("find /etc/systemd/system -lname '*gd2raft*'") == ""
     assert not machine.path("/usr/lib/gd2raft").exists()
     machine.done(START)
+    assert_serving(machine, brick)
+
+
+def test_the_rpm_of_1_4_is_upgraded_and_brought_back(machine: SystemdMachine) -> None:
+    shutil.copyfile(old_package("1.4.0", "rpm"), machine.path(HERE) / "old.rpm")
+    machine.done("rpm --install --nodeps old.rpm && systemctl enable --now gd2raft")
+    brick = mount_volume(machine)
+    interpreter = f"readlink /proc/$({DAEMON})/exe"
+    machine.done("rpm --upgrade --force now.rpm")
+    assert machine.done(interpreter) == "/usr/lib/gd2raft/bin/python3.15"
+    assert "missing" not in machine.type("rpm --verify gd2raft").out
+    assert_serving(machine, brick)
+    machine.done("rpm --upgrade --force --nodeps old.rpm")
+    assert machine.done(interpreter).startswith("/usr/bin/python3")
     assert_serving(machine, brick)
 
 

@@ -25,7 +25,8 @@ refuse_old_pool() {
     cat >&2 << END
 gd2raft: This peer was not upgraded, because its daemon is running and $reason.
 gd2raft: This release cannot join a pool below feature level 11. There are two safe ways:
-gd2raft:   1. Upgrade one peer at a time to 1.4, run 'gd2 cluster upgrade finish', and then install this release.
+gd2raft:   1. Upgrade one peer at a time to 1.4, and run 'gd2 cluster upgrade finish'.
+gd2raft:      Install this release once 'gd2 cluster upgrade' no longer reports an unfinished upgrade.
 gd2raft:   2. Run 'systemctl stop gd2raft' on all peers. Bricks and mounts keep running.
 gd2raft:      Install this release on all peers, and then run 'systemctl start gd2raft' on all of them.
 END

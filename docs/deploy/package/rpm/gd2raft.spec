@@ -61,6 +61,8 @@ fi
 %posttrans
 # This script runs after the files of an older version have been removed.
 @UPGRADE_FUNCTIONS@
+# The RPM of 1.4 deletes all bytecode when it is replaced, including that of this package.
+%{home}/bin/python3 -m compileall -q -x /georep/programs/ %{home}/lib/python3.15 || :
 %{home}/bin/gd2raft upgrade-guard || :
 units="%{units}"
 may_restart %{home} || units=gd2raft-csi.service
