@@ -61,7 +61,8 @@ def test_rpmlint_reports_only_what_its_configuration_explains(package: Path) -> 
 def test_the_rpm_has_the_files_of_the_debian_package(package: Path, tmp_path: Path) -> None:
     run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", tmp_path / "now.deb")
     run("dpkg-deb", "--extract", tmp_path / "now.deb", root := tmp_path / "root")
-    in_deb = {f"/{path.relative_to(root)}" for path in root.rglob("*") if not path.is_dir()}
+    files = (path for path in root.rglob("*") if not path.is_dir(follow_symlinks=False))
+    in_deb = {f"/{path.relative_to(root)}" for path in files}
     listing = ["rpm", "-qp", "--queryformat", "[%{FILEMODES:perms} %{FILENAMES}\n]", str(package)]
     lines = subprocess.check_output(listing, text=True).splitlines()
     in_rpm = {line.partition(" ")[2] for line in lines if not line.startswith("d")}
@@ -118,7 +119,7 @@ def test_the_rpm_of_1_4_is_upgraded_and_brought_back(machine: SystemdMachine) ->
     interpreter = f"readlink /proc/$({DAEMON})/exe"
     machine.done("rpm --upgrade --force now.rpm")
     assert machine.done(interpreter) == "/usr/lib/gd2raft/bin/python3.15"
-    assert "missing" not in machine.type("rpm --verify gd2raft").out
+    assert "missing" not in machine.type("rpm --verify gd2raft").out.split()
     assert_serving(machine, brick)
     machine.done("rpm --upgrade --force --nodeps old.rpm")
     assert machine.done(interpreter).startswith("/usr/bin/python3")
