@@ -5,10 +5,10 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from gd2raft.core import model
+from gd2raft.core.guards.consent import NONE, Consent
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Request
 from gd2raft.core.pool.links import Faults as LinkFaults
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
@@ -89,14 +89,14 @@ class FeatureContext(Membership, Protocol):
         command: str,
         request: Request,
         timeout_s: float,
-        consent: Consent = Consent.ASK,
+        consent: Consent = NONE,
         *,
         expect: tuple[Expect, ...] = (),
     ) -> list[str]:
         """Run a command on the daemon's own behalf, and return its warnings. Raises CommandError.
 
-        It passes the same admission and rules as a client's command. By default, a warning about
-        harm refuses it. Pass WARN if an administrator has accepted that, or if waiting is worse.
+        It passes the same admission and rules as a client's command. A harm refuses it, unless
+        `consent` or a standing consent covers that harm.
         It raises Moved if a key in `expect` has changed by the time of the plan.
         """
         ...

@@ -43,7 +43,7 @@ SEVERAL_STEPS = (
 )
 """A dry run shows only the first step of these commands, and a later step can fail."""
 LATE_REFUSALS = re.compile(
-    r"user\.protect-open-files"  # The writers open files at any moment.
+    r"accept-open-files"  # The writers open files at any moment.
     r"|step: brick\.online"  # A dry run runs no step, and this one waits for self-heal.
     r"|step: brick\.isolate"  # This one asks the other bricks whether they can spare it.
     r"|step: brick\.compare"  # This one reads a returning brick, which can take an hour.

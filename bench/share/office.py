@@ -68,7 +68,8 @@ class Office:
         for line in THREE_COMMANDS:
             typed = line.replace(with_prefix(FLOATING), with_prefix(self.floating))
             output = self.run(typed).lower()
-            if output.count("warning") != output.count("the share fails over quickly"):
+            warnings = " ".join(output.split()).split("warning")[1:]
+            if not all("timeouts" in warning for warning in warnings):
                 raise NotDone(f"{typed}: {output}")
 
     def run(self, line: str) -> str:

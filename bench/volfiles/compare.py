@@ -14,6 +14,7 @@ from bench.volfiles.volfile_sides import Outcome
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes.option_conflicts import IO_CACHE, ORDERED, implied
 from gd2raft.core.volumes.option_values import in_seconds, truth
+from gd2raft.core.volumes.own_options import protections
 from gd2volgen.tables import option_table
 
 OF_THE_DISKS = frozenset({"shared-brick-count"})
@@ -197,7 +198,7 @@ class Deviation(NamedTuple):
 def _set_to(words: Words, option: str) -> str | None:
     """Return the value that a `set` gives this option, by its full or short name."""
     pairs = dict(zip(words[2::2], words[3::2], strict=False)) if words[0] == "set" else {}
-    return pairs.get(option, pairs.get(option.split(".", 1)[1]))
+    return pairs.get(option, pairs.get(option.split(".", 1)[-1]))
 
 
 UNUSABLE = re.compile(
@@ -325,6 +326,19 @@ INTENDED: tuple[Deviation, ...] = (
     Deviation(
         "the rest.* options exist only in gd2raft",
         lambda words, theirs, ours, before: ours.accepted and "option : rest." in theirs.text,
+    ),
+    Deviation(
+        "the option accept exists only in gd2raft",
+        lambda words, theirs, ours, before: ours.accepted and "option : accept" in theirs.text,
+    ),
+    Deviation(
+        "a reset of all options keeps the limits on access; glusterd removes them",
+        lambda words, theirs, ours, before: (
+            words[0] == "reset"
+            and words[2:] in ((), ("force",), ("all",), ("all", "force"))
+            and bool(protections(before.options))
+        ),
+        parts=True,
     ),
     Deviation(
         "the evacuation.* options exist only in gd2raft",

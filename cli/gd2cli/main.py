@@ -6,7 +6,9 @@ imports only click and a few small modules until the command is known.
 
 import os
 import sys
+from collections.abc import Sequence
 from typing import Any
+lazy import shlex
 lazy from importlib.metadata import version
 
 import click
@@ -21,11 +23,15 @@ lazy from gd2cli.settings import Settings
 lazy from gd2cli.transport.wire import BadEndpoint, Tls
 
 TIMEOUT_S_MAX = 3600.0
+SECRET_WORDS = ("--secret", "secret", "--token", "token")
 
 HELP = """Manage a pool of GlusterFS peers through the REST API that every gd2raft daemon serves.
 
 Commands take the same arguments as `gluster`. Keywords can also be written as flags: `replica 3` or
 `--replica 3`, `force` or `--force`. Global options can appear anywhere on the command line.
+
+A command that would lose data or end a mount is refused, also with -y, unless you confirm that at a
+terminal or add the word that the refusal names, such as `accept-mounts`.
 
 Exit codes: 0 success, 1 failure, 2 usage error, 4 not found, 5 conflict, 6 no quorum,
 7 timed out with the outcome unknown."""
@@ -78,7 +84,9 @@ OPTIONS: list[click.Parameter] = [
     click.Option(["--json", "as_json"], is_flag=True, help="Same as -o json."),
     click.Option(["--cacert"], metavar="FILE", help="CA certificates to trust for HTTPS."),
     click.Option(["--insecure"], is_flag=True, help="Do not check the server's certificate."),
-    click.Option(["-y", "--yes"], is_flag=True, help="Do not ask for confirmation."),
+    click.Option(
+        ["-y", "--yes"], is_flag=True, help="Do not ask for confirmation. This accepts no harm."
+    ),
     click.Option(
         ["--dry-run"],
         is_flag=True,
@@ -203,6 +211,8 @@ def run(line: list[str]) -> int:
         complain(f"gd2: {error.message}")
         return USAGE
     except Problem as problem:
+        if problem.harms:
+            problem.trail = (("to accept it", accepting(line, problem.harms)), *problem.trail)
         try:
             if sys.stdout is not None:
                 sys.stdout.flush()
@@ -211,6 +221,25 @@ def run(line: list[str]) -> int:
             return silenced(problem.exit_code)
         return problem.exit_code
     return code if isinstance(code, int) else 0  # click turns Exit into a return value.
+
+
+def accepting(line: list[str], harms: Sequence[str]) -> str:
+    """Return the command line with the words that accept these harms, and without its secrets.
+
+    >>> accepting(["volume", "set", "--secret=s", "v", "--", "a b"], ["mounts"])
+    "gd2 volume set --secret=SECRET v accept-mounts -- 'a b'"
+    """
+    shown = []
+    for previous, token in zip(["", *line], line, strict=False):
+        name, equals, _ = token.partition("=")
+        if previous in SECRET_WORDS and token != "-":
+            shown.append(previous.removeprefix("--").upper())
+        elif equals and name in SECRET_WORDS:
+            shown.append(f"{name}={name.removeprefix('--').upper()}")
+        else:
+            shown.append(token)
+    end = shown.index("--") if "--" in shown else len(shown)
+    return shlex.join(["gd2", *shown[:end], *(f"accept-{harm}" for harm in harms), *shown[end:]])
 
 
 def hoisted(line: list[str]) -> list[str]:

@@ -14,7 +14,7 @@ INTERRUPTED, BROKEN_PIPE = 130, 141
 CODES = {404: NOT_FOUND, 409: CONFLICT, 412: CONFLICT, 503: NO_QUORUM, 504: OUTCOME_UNKNOWN}
 FIELD_CHARS_MAX = 2000
 OTHERS_MAX = 10
-FOR_PROGRAMS = ("brick-path", "devices", "kind", "waiting-helps")
+FOR_PROGRAMS = ("brick-path", "devices", "kind", "waiting-helps", "harms", "accept", "advice")
 """Fields that only repeat what the message or the hint says."""
 OLDER_DAEMON = (
     "that daemon is older than this gd2, or lacks the extension package for this command; "
@@ -29,10 +29,16 @@ class Problem(Exception):
 
     `lines` and `trail` hold (label, text) pairs, shown before and after the hint. `what` is the
     name of the command, once it is known. `code` is the daemon's error code, if it sent one.
+
+    A refusal for want of consent has the names of its `harms`, the tokens that `accept` exactly
+    those, and `advice` on how to avoid them.
     """
 
     what = ""
     code = ""
+    advice = ""
+    harms: Sequence[str] = ()
+    accept: Sequence[str] = ()
 
     def __init__(
         self,
@@ -105,6 +111,10 @@ def of_answer(
     hint = OLDER_DAEMON if _field(items, "code") == "no-such-route" else _field(items, "hint")
     problem = Problem(message, exit_code=exit_with, hint=hint, lines=_details(items), trail=trail)
     problem.code = _field(items, "code")
+    if harms := _field(items, "harms"):
+        problem.harms = harms.split(",")
+        problem.accept = str(_fields(items[0]).get("accept", "")).split(",")
+        problem.advice = _field(items, "advice")
     return problem
 
 
@@ -143,6 +153,8 @@ def _items(body: Any) -> list[Mapping[str, Any]]:
 
 def _message(item: Mapping[str, Any]) -> str:
     """Return an error's message, or its summary if the details get lines of their own."""
+    if "harms" in _fields(item):  # An answer accepts all of it, so nothing may be cut off.
+        return str(item.get("message"))
     return _text(_fields(item).get("summary") or item.get("message"))
 
 

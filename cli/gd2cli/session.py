@@ -22,12 +22,6 @@ from gd2cli.transport.client import Client, Response
 
 SHAPE_ERRORS = (KeyError, TypeError, AttributeError, IndexError, ValueError, RecursionError)
 
-QUESTIONS = {
-    "open-files": "\nStop these programs first, or restart them right afterwards.",
-    "needs-consent": "",
-}
-"""The error codes with which the daemon asks about a harm, each with the advice that follows it."""
-
 
 class Session:
     """The context of one command. `what` is the command's name, for use in messages."""
@@ -36,6 +30,7 @@ class Session:
         self.settings = settings
         self.what = what
         self.client = Client(settings)
+        self.client.will_ask = self.can_ask()
         self.paint = Paint(wants_colour(), columns_of(sys.stdout))
         self._warned: set[str] = set()
         self._streams = contextlib.ExitStack()
@@ -71,7 +66,7 @@ class Session:
         if_match: str = "",
         confirm: str = "",
     ) -> Response:
-        """Send a change. At a terminal, ask once if it can harm data or programs.
+        """Send a change. At a terminal, ask about each harm that it would cause.
 
         `confirm` is a warning that the user must confirm first, unless the change would be refused.
         The daemon's account of what becomes of the files is added to it.
@@ -85,23 +80,20 @@ class Session:
                     )
                 )
 
-        if not self.client.open_files and self.can_ask():
-            self.client.open_files = "ask"
-            self.client.asks_about_all = True
         if confirm and not self.settings.script:
             storage = self._preview(method, path, body).get("storage", ())
             self.confirm("\n".join([confirm, *(f"This {clean(text)}." for text in storage)]))
-        try:
-            return send()
-        except Problem as problem:
-            if problem.code not in QUESTIONS or self.client.open_files != "ask":
-                raise
-            risk = clean(problem.message)
-            advice = QUESTIONS[problem.code]
-        self.client.writing = False
-        self.confirm(f"{risk[:1].upper()}{risk[1:]}.{advice}")
-        self.client.open_files = "accept"
-        return send()
+        while True:
+            try:
+                return send()
+            except Problem as problem:
+                is_new = not self.client.accepted.issuperset(problem.accept)
+                if not is_new or self.settings.script or not self.can_ask():
+                    raise
+                self.client.writing = False
+                texts = filter(None, (clean(problem.message), clean(problem.advice)))
+                self.confirm("\n".join(f"{text[:1].upper()}{text[1:]}." for text in texts))
+                self.client.accepted.update(problem.accept)
 
     def _preview(self, method: str, path: tuple[str, ...], body: Any) -> dict[str, Any]:
         """Return a dry run of the change, or raise its Problem so that nobody confirms in vain."""

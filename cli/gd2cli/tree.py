@@ -20,7 +20,7 @@ lazy from gd2cli.settings import Settings
 lazy from gd2cli.spec import Spec
 
 EPILOG = (
-    "Global options (see gd2 --help) are also accepted. Arguments after `--` are never treated "
+    "Global options and the words accept-HARM (see gd2 --help) also apply. Arguments after `--` are never treated "
     "as options or keywords."
 )
 
@@ -420,6 +420,7 @@ class WordsCommand(click.Command):
     def run(self, ctx: click.Context, words: Parsed) -> None:
         try:
             with Session(self.settings(ctx), self.what) as session:
+                session.client.accepted.update(words.accepted)
                 if not session.settings.dry_run:
                     self.spec.run(session, words)
                     return

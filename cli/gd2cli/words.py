@@ -16,6 +16,9 @@ lazy from difflib import get_close_matches
 COUNT_DIGITS_MAX = 6
 ALL = -1
 """The value of a keyword whose optional count was omitted."""
+HARMS = ("loss", "open-files", "mounts", "split-brain", "exposure")
+"""Every command takes the word accept-HARM for each of these."""
+ACCEPT_WORDS = {f"accept-{harm}": harm for harm in HARMS}
 
 
 class WordError(Exception):
@@ -70,6 +73,7 @@ class Parsed(NamedTuple):
     names: tuple[str, ...]
     rest: tuple[str, ...]
     values: dict[str, int | str | bool]
+    accepted: tuple[str, ...] = ()
 
     def flag(self, name: str) -> bool:
         return self.values.get(name) is True
@@ -99,7 +103,7 @@ def parse(grammar: Grammar, line: Sequence[str]) -> Parsed:
     """Parse the arguments, or raise WordError. Nothing after `--` is a flag or a keyword.
 
     >>> parse(Grammar("", names=("VOLUME",), words=(Word("force"),)), ["v1", "force"])
-    Parsed(names=('v1',), rest=(), values={'force': True})
+    Parsed(names=('v1',), rest=(), values={'force': True}, accepted=())
     """
     return _Reader(grammar, line).read()
 
@@ -112,6 +116,7 @@ class _Reader:
         self.names: list[str] = []
         self.rest: list[str] = []
         self.values: dict[str, int | str | bool] = {}
+        self.accepted: list[str] = []
         self.known = {
             spelling: word for word in grammar.words for spelling in (word.name, *word.aliases)
         }
@@ -125,6 +130,8 @@ class _Reader:
                 token = token.encode(errors="surrogateescape").decode(errors="backslashreplace")
             if not encodable(token):
                 raise WordError(f"{token!r} is not valid UTF-8")
+            if not plain and self._accept(token):
+                continue
             if token == "--" and not plain:
                 plain = True
             elif token.startswith("--") and not plain:
@@ -132,7 +139,16 @@ class _Reader:
             else:
                 self._plain(token, words=not plain)
         self._complete()
-        return Parsed(tuple(self.names), tuple(self.rest), self.values)
+        return Parsed(tuple(self.names), tuple(self.rest), self.values, tuple(self.accepted))
+
+    def _accept(self, token: str) -> bool:
+        """Note a word that accepts a harm. Return True unless the command must see the token too."""
+        name = token.removeprefix("--")
+        is_name = token == name and len(self.names) < len(self.grammar.names)
+        if name not in ACCEPT_WORDS or is_name:
+            return False
+        self.accepted.append(ACCEPT_WORDS[name])
+        return name not in self.known
 
     def _flag(self, token: str) -> None:
         name, equals, value = token[2:].partition("=")

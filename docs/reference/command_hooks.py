@@ -21,20 +21,16 @@ BEFORE = "before the plan"
 PLAN = "the plan"
 AMENDS = "amends the plan"
 FOLLOWS = "adds commands"
-REVIEWS = "reviews the plan"
 AFTER = "after the command"
-STAGES = (BEFORE, PLAN, AMENDS, FOLLOWS, REVIEWS, AFTER)
+STAGES = (BEFORE, PLAN, AMENDS, FOLLOWS, AFTER)
 STAGE_OF_HOOK = {
     "prepare": BEFORE,
     "preview": BEFORE,
     "wait": BEFORE,
     "host_names": BEFORE,
-    "review": REVIEWS,
-    "explain": AFTER,
-    "refused": AFTER,
+    "failed": AFTER,
     "finish": AFTER,
     "warnings": AFTER,
-    "cautions": AFTER,
 }
 
 
@@ -68,7 +64,7 @@ def _built_in_entries() -> list[Admission]:
 def rules_by_effect() -> dict[type, list[tuple[str, str]]]:
     """Return the summary and the file of each rule."""
     unused = Mock()
-    rules = built_in.rules(NewCopies(unused, unused, unused), unused, registry().rules)
+    rules = built_in.rules(NewCopies(unused, unused, unused), unused, unused, registry().rules)
     return {
         effect: [(r.summary, next(_files([r.amend, r.check]))) for r in rules if r.effect is effect]
         for effect in get_args(Effect)

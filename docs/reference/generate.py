@@ -22,7 +22,9 @@ from gd2cli import main as cli
 from gd2cli.tree import WordsCommand
 from gd2raft import config
 from gd2raft.core.findings import Code, catalog
+from gd2raft.core.guards.harms import MEANINGS
 from gd2raft.core.volumes.options import Option
+from gd2raft.core.volumes.own_options import OWN_OPTIONS
 from gd2raft.daemon.registry import registry
 from gd2raft.pool_file.document import Document
 from gd2raft.pool_file.schema import json_schema
@@ -44,6 +46,7 @@ def pages() -> dict[str, str]:
         "configuration.md": configuration(),
         "errors.md": errors(),
         "glusterfs-faults.md": glusterfs_faults(),
+        "harms.md": harms(),
         "health.md": health(),
         **{f"health/{code.name}.md": health_code(code) for code in codes()},
         "options.md": options(),
@@ -141,6 +144,21 @@ def errors() -> str:
     )
 
 
+def harms() -> str:
+    rows = [
+        (f"`{kind}`", meaning, f"`accept-{kind}`", "yes" if kind.can_stand else "no")
+        for kind, meaning in MEANINGS.items()
+    ]
+    return "\n\n".join(
+        (
+            "# Harms",
+            "A command that would cause one of these harms is refused until you accept it. The manual"
+            " explains [how to do that](../operate/consent.md).",
+            _table(("harm", "meaning", "word of `gd2`", "can be a standing consent"), rows),
+        )
+    )
+
+
 def codes() -> list[Code]:
     """Return all health codes. Building the registry adds those of the features."""
     registry()
@@ -195,13 +213,14 @@ def options() -> str:
     table = option_table()
     scopes = {
         "of a volume": [o for o in table.options.values() if o.scope != "pool"],
+        "of a volume that only gd2raft has": list(OWN_OPTIONS.values()),
         "of the whole pool (`gd2 volume set all KEY VALUE`)": [
             o for o in table.options.values() if o.scope == "pool"
         ],
     }
     lines = [
         "# Options",
-        "The names, values and defaults are those of GlusterFS. `gd2 volume get VOLUME all` shows the"
+        "Most names, values and defaults are those of GlusterFS. `gd2 volume get VOLUME all` shows the"
         " current values. The manual explains [how to set options](../operate/options.md).",
     ]
     for title, found in scopes.items():

@@ -5,6 +5,8 @@ import shlex
 from gd2raft.commands import lookup, refusals
 from gd2raft.commands.step_kinds import DROP_DEVICE, DropDevice
 from gd2raft.core import plan
+from gd2raft.core.guards import holdings
+from gd2raft.core.guards.effects import DisksGivenUp
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.wording import counted, some
@@ -40,6 +42,7 @@ def plan_remove(view: View, request: DeviceRemove, ids: Ids) -> Plan:
         who = f"peer {view.host(device.peer_id)} of device {device.path}"
         hint = "start its daemon, or use force to remove the device without cleaning up the disk"
         refusals.check_online(view, device.peer_id, who, hint)
+    holdings.check_disks(view, DisksGivenUp(device.peer_id, device), may_drop_copies=request.force)
     drop = DropDevice(provisioner=device.provisioner, device=device.id, path=device.path)
     keeps_group = bool(held) and device.provisioner == "lvm"  # It still has logical volumes.
     return Plan(

@@ -43,7 +43,11 @@ def plan_mute(view: View, request: HealthMute, ids: Ids) -> Plan:
     notices = tuple(sorted({*map(mutes.digest_of, request.notices)}))
     until = ids.now + request.seconds if request.seconds else 0.0
     mute = mutes.Mute(code=request.code, since=ids.now, until=until, notices=notices)
-    return Plan(changes=(plan.put(view, mutes.key_of(request.code), mute),))
+    remark = f"{request.code} still affects the health status, because clients may be unable to use a volume"
+    return Plan(
+        changes=(plan.put(view, mutes.key_of(request.code), mute),),
+        concerns=(remark,) if code.always_counts else (),
+    )
 
 
 COMMAND = Command(

@@ -13,7 +13,7 @@ from gd2raft.core.model import Peer, Volume
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.security.option_reach import SECRET_OPTIONS
 from gd2raft.core.security.secret_options import HIDDEN
-from gd2raft.core.volumes import idle_options, option_conflicts, options
+from gd2raft.core.volumes import idle_options, option_conflicts, options, own_options
 from gd2raft.core.volumes.option_conflicts import implied
 from gd2raft.core.volumes.option_values import ValueRefused, integer
 from gd2raft.core.volumes.options import ADDRESS_FAMILY, user_xlators
@@ -87,6 +87,8 @@ def with_options(
             )
             if full in view.options.options:
                 op_versions.check_option(view, view.options.options[full])
+            elif options.is_user_option(full):
+                kept = own_options.checked(full, kept)
             changed[full] = unmasked(full, kept, stored)
             names.append(full)
         options.check_together(view.options, changed, names)

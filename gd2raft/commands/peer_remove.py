@@ -9,6 +9,8 @@ from typing import Annotated
 from gd2raft.commands import lookup
 from gd2raft.commands.step_kinds import DISMISS_PEER, DismissPeer
 from gd2raft.core import model, plan
+from gd2raft.core.guards import holdings
+from gd2raft.core.guards.effects import DisksGivenUp
 from gd2raft.core.monitoring import conditions, recovery_advice
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import former_peers, secret_rotation
@@ -35,6 +37,8 @@ class PeerRemove(Request, frozen=True, kw_only=True):
 def plan_remove(view: View, request: PeerRemove, ids: Ids) -> Plan:
     peer = lookup.peer(view, request.peer)
     check_removable(view, peer, request.force)
+    is_lost = request.force and peer.id not in view.online
+    holdings.check_disks(view, DisksGivenUp(peer.id), may_drop_copies=is_lost)
     rotation: tuple[plan.Change, ...] = ()
     if not request.keep_secret:
         rotation = secret_rotation.due(view, peer.id, postponed=request.more_follow)

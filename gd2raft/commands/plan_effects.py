@@ -3,13 +3,14 @@
 Only `NewGraph` is derived elsewhere (gluster/client_graph.py), because it takes a volfile to tell.
 """
 
+import hashlib
 from collections.abc import Iterator, Mapping
 
 import msgspec
 from msgspec.structs import replace
 
 from gd2raft.commands.disk_copies import RESTORE_BRICK, TAKE_COPY, MakeCopy, RestoreBrick
-from gd2raft.commands.step_kinds import SET_ASIDE
+from gd2raft.commands.step_kinds import PREPARE_BRICK, SET_ASIDE
 from gd2raft.core import model
 from gd2raft.core.guards.effects import (
     Bricks,
@@ -24,12 +25,15 @@ from gd2raft.core.guards.effects import (
     Fate,
     FilesMigrated,
     NewGraph,
+    OptionsChanged,
+    ZoneChanged,
+    volume_name,
 )
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import Change, Plan, Step
 from gd2raft.core.storage import devices, disk_copies, evacuation
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.core.volumes import brick_lists, free_space, jobs
+from gd2raft.core.volumes import brick_lists, free_space, jobs, options
 
 
 def effects_of(view: model.View, plan: Plan) -> list[Effect]:
@@ -42,7 +46,25 @@ def effects_of(view: model.View, plan: Plan) -> list[Effect]:
             found += _of_volume(view, plan, final, before, _volume_in(change))
         elif key.startswith(model.PEERS) and change.record:
             found += _of_peer(view, change)
+            found += _zone(view, final, change)
     return found
+
+
+def digest_of(view: model.View, plan: Plan) -> str:
+    """Return what two plans of one command share if the rules need to see only one of them.
+
+    The initiator and the leader must agree on it, so a change of what it covers needs a feature
+    level. It leaves out the ids and paths of new bricks, which each plan draws again.
+    """
+    parts = []
+    for effect in effects_of(view, plan):
+        details: list[str] = []
+        if isinstance(effect, BricksGivenUp | BricksFilled | BricksOffline):
+            details = [f"{brick.index}@{brick.peer_id}" for brick in effect.bricks]
+        elif isinstance(effect, DisksGivenUp | ZoneChanged):
+            details = [effect.peer_id]
+        parts.append(" ".join([type(effect).__name__, volume_name(effect), *details]))
+    return hashlib.sha256("\n".join(sorted(parts)).encode()).hexdigest()[:32]
 
 
 def later_effects(view: model.View, plan: Plan) -> list[Effect]:
@@ -102,8 +124,13 @@ def _of_volume(
             fates = {brick.id: _fate(view, final, brick) for brick in bricks}
             yield BricksGivenUp(before, None, bricks, fates)
         return
-    yield from _changed_bricks(final, before, after)
-    if replaced := _replaced_contents(view, plan, before, after):
+    yield from _changed_bricks(plan, final, before, after)
+    replaced = _replaced_contents(view, plan, before, after)
+    old = before.options if before else options.glusterd_defaults(after.kind)
+    names = frozenset(name for name, _ in old.items() ^ after.options.items())
+    if names:
+        yield OptionsChanged(before, after, names, with_contents=replaced is not None)
+    if replaced:
         yield replaced
     elif before is not None:
         yield from _of_bricks(view, plan, final, before, after)
@@ -111,7 +138,7 @@ def _of_volume(
 
 
 def _changed_bricks(
-    final: Mapping[str, Change], before: model.Volume | None, after: model.Volume
+    plan: Plan, final: Mapping[str, Change], before: model.Volume | None, after: model.Volume
 ) -> Iterator[BricksChanged]:
     former = {brick.id: brick for brick in before.bricks()} if before else {}
 
@@ -127,7 +154,10 @@ def _changed_bricks(
 
     new = tuple(filter(is_new, after.bricks()))
     if new or len(former) != len(list(after.bricks())):
-        yield BricksChanged(before, after, new)
+        prepared = [step.arguments for step in _steps(plan, PREPARE_BRICK.name)]
+        expects = any(each.get("reuse") and not each.get("empty") for each in prepared)
+        admits = any(each.get("force") and not each.get("empty") for each in prepared)
+        yield BricksChanged(before, after, new, admits or expects, expects)
 
 
 def _of_bricks(
@@ -279,6 +309,14 @@ def _disks(view: model.View, plan: Plan, final: Mapping[str, Change]) -> Iterato
         device = devices.find(view, key.removeprefix(model.DEVICES))
         if device is not None and device.peer_id not in peers:
             yield DisksGivenUp(device.peer_id, device)
+
+
+def _zone(view: model.View, final: Mapping[str, Change], change: Change) -> Iterator[ZoneChanged]:
+    after = msgspec.convert(change.record, model.Peer)
+    before = view.peer(after.id)
+    is_successor = before is None and any(key.startswith(model.VOLUMES) for key in final)
+    if is_successor or (before is not None and before.zone != after.zone):
+        yield ZoneChanged(after.id)
 
 
 def _of_peer(view: model.View, change: Change) -> Iterator[BricksOffline]:

@@ -13,7 +13,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import ADDED
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import careful_migration, jobs
 
 HOW = {"": jobs.How.PLAIN, "fix-layout": jobs.How.FIX_LAYOUT, "force": jobs.How.FORCE}
 
@@ -50,6 +50,7 @@ def plan_rebalance(view: View, request: RebalanceStart, ids: Ids) -> Plan:
         changes=(plan.put(view, model.volume_key(volume.name), volume), *changes),
         after=(follow_on_peers(volume, bricks=[]),),
         result={"volume": volume.name, "job": job.id},
+        concerns=tuple(careful_migration.risks(job)),
     )
 
 

@@ -188,4 +188,5 @@ COMMAND = Command(
     "migrating them.",
     event="VOLUME_REMOVE_BRICK_COMMIT",
     audited=("replica", "force"),
+    force_accepts=("loss:geo-replication",),
 )

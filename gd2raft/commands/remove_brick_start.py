@@ -16,7 +16,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import ADDED
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import careful_migration, jobs
 
 
 class RemoveBrickStart(Request, frozen=True, kw_only=True):
@@ -70,6 +70,7 @@ def plan_start(view: View, request: RemoveBrickStart, ids: Ids) -> Plan:
         changes=(plan.put(view, model.volume_key(volume.name), marked), *changes),
         after=(follow_on_peers(volume, bricks=[]),),
         result={"volume": volume.name, "job": job.id},
+        concerns=tuple(careful_migration.risks(job)),
         hook=around("remove-brick", volume),
     )
 
@@ -83,4 +84,5 @@ COMMAND = Command(
     summary="Start migrating files off some bricks so that they can be removed.",
     event="VOLUME_REMOVE_BRICK_START",
     audited=("bricks", "replica"),
+    force_accepts=("loss:does-not-fit",),
 )

@@ -58,6 +58,7 @@ RESERVED = frozenset(
     ]
 )
 METADATA_BYTES_MAX = 4096
+SHARDS_FOUND = f"{SHARD} is turned on, because the bricks hold sharded files"
 
 
 def plan_create(view: View, request: VolumeCreate, ids: Ids) -> Plan:
@@ -93,6 +94,7 @@ def plan_create(view: View, request: VolumeCreate, ids: Ids) -> Plan:
         changes=(plan.put(view, model.volume_key(volume.name), volume), *facts),
         result={"volume": volume.name},
         hook=around("create", volume),
+        concerns=(SHARDS_FOUND,) if request.has_shards else (),
     )
     return naming_peers(view, made, volume.bricks())
 

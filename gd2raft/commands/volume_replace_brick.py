@@ -233,4 +233,5 @@ COMMAND = Command(
     ),
     summary="Replace a brick with an empty one, which self-heal then fills.",
     event="BRICK_REPLACE",
+    force_accepts=("loss:does-not-fit",),
 )

@@ -1,5 +1,7 @@
 """volume reset: restore options of a volume to their defaults."""
 
+from msgspec.structs import replace
+
 from gd2raft.commands import lookup, op_versions, option_checks, refusals
 from gd2raft.commands.hooked import around
 from gd2raft.commands.volume_change import change_volume
@@ -7,14 +9,15 @@ from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import VolumeText
-from gd2raft.core.volumes import options, stored_format
+from gd2raft.core.volumes import options, own_options, stored_format
 
 
 class VolumeReset(Request, frozen=True, kw_only=True):
     """`options` names the options to reset. Alternatively, `all` resets every unprotected option.
 
     `force` includes protected options. Options that are marked never-reset are always kept.
-    `all` also keeps those that stored files can depend on, such as features.shard.
+    `all` also keeps those that stored files can depend on, such as features.shard, and those that
+    protect the volume or limit access to it, such as auth.allow.
 
     Naming a valid option that is not set is refused, as in GlusterD2. With `if_set` it is ignored,
     as in glusterd.
@@ -31,15 +34,28 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
     check_chosen(request.options, request.all)
     chosen = [named(view, volume, name, request) for name in request.options]
+    remarks = []
     if request.all:
         chosen = [key for key in volume.options if resettable(view, key, request.force)]
-        kept = {*volume_tls.fixed_options(volume), *stored_format.kept_by_reset(volume.options)}
-        chosen = [key for key in chosen if key not in kept]
+        formats = stored_format.kept_by_reset(volume.options)
+        fixed = set(volume_tls.fixed_options(volume))
+        protections = own_options.protections(volume.options) - fixed
+        chosen = [key for key in chosen if key not in {*fixed, *formats, *protections}]
+        if formats:
+            remarks.append(
+                f"stored files can depend on these options, so they stay set: {', '.join(sorted(formats))}"
+            )
+        if protections:
+            remarks.append(
+                "these options protect the volume or limit access to it, so they stay set until you "
+                f"reset them by name: {', '.join(sorted(protections))}"
+            )
     updated = volume_tls.with_options(volume, without(volume, set(chosen)))
     option_checks.check_usable(view, volume.options, updated.options)
     if updated.options.get(options.ADDRESS_FAMILY) != volume.options.get(options.ADDRESS_FAMILY):
         option_checks.check_family(updated.options, filter(None, map(view.peer, volume.peer_ids())))
-    return change_volume(view, removed_acls.noted(volume, updated), hook=around("reset", volume))
+    planned = change_volume(view, removed_acls.noted(volume, updated), hook=around("reset", volume))
+    return replace(planned, concerns=tuple(remarks))
 
 
 def check_chosen(names: list[str], everything: bool) -> None:
@@ -76,6 +92,8 @@ def without(volume: model.Volume, chosen: set[str]) -> dict[str, str]:
 def named(view: View, volume: model.Volume, name: str, request: VolumeReset) -> str:
     if name in volume.options and name not in view.options.options:
         return name  # This is a user.* option, or one that a newer daemon set.
+    if name in own_options.OWN_OPTIONS and request.if_set:
+        return name
     if options.is_user_option(name):
         raise not_set(volume, name)
     with refusals.of_options():

@@ -5,6 +5,8 @@ import re
 from typing import Annotated
 
 from gd2raft.core import plan
+from gd2raft.core.addresses import is_loopback
+from gd2raft.core.guards.harms import Harm, Kind
 from gd2raft.core.monitoring.webhooks import URL_CHARS_MAX, WEBHOOKS, Webhook
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.transactions.requests import ADDED
@@ -95,7 +97,16 @@ def plan_add(view: View, request: WebhookAdd, ids: Ids) -> Plan:
             f"the pool already has the maximum of {WEBHOOKS_MAX} webhooks; remove a webhook first",
             code="too-many",
         )
-    return Plan(changes=(plan.put(view, key, request.webhook()),))
+    return Plan(changes=(plan.put(view, key, request.webhook()),), concerns=_exposures(request))
+
+
+def _exposures(request: WebhookAdd) -> tuple[Harm, ...]:
+    url = URL.fullmatch(request.url)
+    is_remote = url is not None and not is_loopback(url[1].strip("[]"))
+    if not (request.token and is_remote and request.url.startswith("http://")):
+        return ()
+    text = "the token is sent unencrypted with each event"
+    return (Harm(text, "use an https:// URL, or a secret instead of a token", Kind.EXPOSURE),)
 
 
 COMMAND = Command(

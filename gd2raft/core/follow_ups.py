@@ -57,6 +57,7 @@ def _merged(first: Plan, second: Plan) -> Plan:
         changes=tuple(changes.values()),
         after=(*first.after, *second.after),
         last=(*first.last, *second.last),
+        concerns=(*first.concerns, *second.concerns),
     )
 
 

@@ -19,6 +19,7 @@ from typing import Any
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.guards.harms import Concern
 from gd2raft.core.hooks import Hook
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put, Versioned
 from gd2raft.core.users import Role, Scope
@@ -189,6 +190,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     holds changes for the final commit, after the `after` steps. For example, clients learn of new
     bricks only once those bricks are running. `hook` selects the hook scripts that run before and
     after the command. `event` adds data that the request does not contain to the command's event.
+    `concerns` holds the remarks and harms that follow from the command's own arguments.
     """
 
     locks: tuple[str, ...] = ()
@@ -200,6 +202,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     result: dict[str, Any] = {}
     hook: Hook | None = None
     event: dict[str, str] = {}
+    concerns: tuple[Concern, ...] = ()
 
     def check(self) -> None:
         """Assert the invariants of a plan. The engine and the tests call this on every plan."""
@@ -262,6 +265,8 @@ class Command[Q](msgspec.Struct, frozen=True, kw_only=True):
     the command in upper case. `audited` lists the fields of the request that the event shows. Never
     list a field that can hold a secret. `failed_event` is the name for a run that was undone, and
     defaults to `event` followed by "_FAILED".
+
+    `force_accepts` lists the harms that the request's `force` accepts (core/guards/consent.py).
     """
 
     name: str
@@ -274,6 +279,7 @@ class Command[Q](msgspec.Struct, frozen=True, kw_only=True):
     event: str = ""
     failed_event: str = ""
     audited: tuple[str, ...] = ()
+    force_accepts: tuple[str, ...] = ()
 
 
 class Request(

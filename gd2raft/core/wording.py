@@ -46,13 +46,3 @@ def closest(text: str, known: Iterable[str], most: int = 1, cutoff: float = 0.6)
     ['replica']
     """
     return difflib.get_close_matches(text, list(known), most, cutoff)
-
-
-def misspellings(given: Iterable[str], option: str) -> list[str]:
-    """Warn about names that resemble one of our `user.*` options, because any such name is valid.
-
-    >>> misspellings(["user.note", "user.protect", "user.protet"], "user.protect")
-    ['gd2raft ignores user.protet; did you mean user.protect?']
-    """
-    near = closest(option, (name for name in given if name != option), cutoff=0.85)
-    return [f"gd2raft ignores {name}; did you mean {option}?" for name in near]

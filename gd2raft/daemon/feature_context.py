@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any, cast
 
 from gd2raft.core import model
+from gd2raft.core.guards.consent import NONE, Consent
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Request
 from gd2raft.core.pool.links import Faults as LinkFaults
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.daemon.admission.gate import Gate
 from gd2raft.daemon.volume_queries import VolumeQueries
@@ -141,7 +141,7 @@ class DaemonFeatureContext:
         command: str,
         request: Request,
         timeout_s: float,
-        consent: Consent = Consent.ASK,
+        consent: Consent = NONE,
         *,
         expect: tuple[Expect, ...] = (),
     ) -> list[str]:

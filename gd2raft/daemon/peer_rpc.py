@@ -23,7 +23,7 @@ from gd2raft.rpc.fields import NOTICES_MAX, cut
 from gd2raft.store.raft.log import entries_of
 from gd2raft.store.raft.timelines import Position
 from gd2raft.store.raft.wal import unpack
-from gd2raft.transaction.messages import CommandCall, StepCall
+from gd2raft.transaction.messages import OF_RELEASE_1_4, Checks, CommandCall, StepCall
 from gd2raft.transaction.step_runner import StepRunner
 
 log = structlog.get_logger("remote")
@@ -131,6 +131,7 @@ class PeerRpc:
             m.digest,
             expect,
             {one.host: tuple(one.addresses) for one in m.resolved},
+            Checks(m.effects, tuple(m.consent), tuple(m.accepted)) if m.effects else OF_RELEASE_1_4,
         )
         done = await self._pool.member.commands.run(call)
         # The initiator cannot answer its client until it has the change.

@@ -14,13 +14,11 @@ import msgspec
 
 from gd2raft.commands.plan_effects import effects_of
 from gd2raft.core import model
-from gd2raft.core.guards import harms
-from gd2raft.core.guards.effects import DisksGivenUp, Effect
-from gd2raft.core.guards.harms import Concern
+from gd2raft.core.guards.consent import Consent, Verdict, judge, kinds_of, settle, tokens_of
+from gd2raft.core.guards.effects import Effect, volume_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Step, View
 from gd2raft.core.transactions import effects
-from gd2raft.core.transactions.simulation import SimulatedState
-from gd2raft.core.volumes.open_files import Consent
+from gd2raft.core.transactions.simulation import SimulatedState, view_after
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.daemon.admission.guards import all_effects
 from gd2raft.daemon.admission.runner import AdmissionRunner
@@ -36,10 +34,9 @@ CHECKS_AT_ONCE = 16
 
 
 class _Examined(NamedTuple):
-    request: Request
     plan: Plan
     facts: list[Facts]
-    found: list[Concern]
+    verdict: Verdict
 
 
 class DaemonSimulation:
@@ -62,23 +59,28 @@ class DaemonSimulation:
     async def look_up(self, hosts: Sequence[str]) -> None:
         self.view.resolved = {**self.view.resolved, **await self._admission.look_up(hosts)}
 
-    async def run(self, name: str, request: Request, consent: Consent) -> effects.Preview:
+    async def run(
+        self, name: str, request: Request, consent: Consent, *, will_ask: bool = False
+    ) -> effects.Preview:
         view = self.view
-        consent = Consent.ACCEPT if consent is Consent.ASK else consent  # A person could confirm.
-        request, plan, facts, found = await self._examine(name, request, consent)
-        warnings = harms.settle(found, consent, asks_about_all=False)
+        plan, facts, verdict = await self._examine(name, request, consent, will_ask)
         preview = effects.preview(view, name, plan, effects_of(view.glance, plan))
         created = (change.key for change in preview.changes if change.action == "create")
         view.online |= {k.removeprefix(model.PEERS) for k in created if k.startswith(model.PEERS)}
         self.state.carry_out(plan, facts)
-        warnings += await self._admission.cautions(view, request)
-        cautions = [f"warning: {text}" for text in warnings]
-        return msgspec.structs.replace(preview, effects=[*preview.effects, *cautions])
+        return msgspec.structs.replace(
+            preview,
+            effects=[*preview.effects, *(f"warning: {text}" for text in verdict.warnings)],
+            harms=[*kinds_of(verdict.unaccepted)],
+            accept=[token for harm in verdict.unaccepted for token in tokens_of(harm)],
+        )
 
-    async def examine(self, name: str, request: Request, consent: Consent) -> list[Concern]:
-        return (await self._examine(name, request, consent)).found
+    async def examine(self, name: str, request: Request, consent: Consent) -> list[str]:
+        return (await self._examine(name, request, consent, will_ask=False)).verdict.warnings
 
-    async def _examine(self, name: str, request: Request, consent: Consent) -> _Examined:
+    async def _examine(
+        self, name: str, request: Request, consent: Consent, will_ask: bool
+    ) -> _Examined:
         command = self._registry.commands[name]
         view = self.view
         request.check_body()
@@ -88,18 +90,19 @@ class DaemonSimulation:
         with broken_plans(command, "dry run"):
             plan = checked_plan(view, command, request, ids, self._registry.step_kinds)
         facts = await self._check_on_peers(plan)
-        _, warnings = await self._admission.review(self._context, request, plan)
-        guards = self._admission.guards
-        caller = Caller(request=request, consent=consent, began=loop_time(), is_preview=True)
-        real = list(filter(self._has_real_bricks, all_effects(self._context.view(), plan)))
-        found = [*warnings, *await guards.check(self._context, real, caller)]
-        found += await guards.foresee(self._context, plan, caller)
-        return _Examined(request, plan, facts, found)
+        before = self._context.view()
+        later = view_after(before, plan)
+        caller = Caller(later=later, consent=consent, began=loop_time(), is_preview=True)
+        real = list(filter(self._has_real_bricks, all_effects(before, plan)))
+        found = await self._admission.guards.examine(self._context, plan, real, caller)
+        if will_ask:
+            return _Examined(plan, facts, judge(later, found, consent))
+        return _Examined(plan, facts, settle(before, found, consent, later))
 
     def _has_real_bricks(self, effect: Effect) -> bool:
         """Return False for a volume that only an earlier simulated command has created."""
-        volume = None if isinstance(effect, DisksGivenUp) else effect.volume
-        return volume is None or self._context.store.get(model.volume_key(volume.name)) is not None
+        key = model.volume_key(volume_name(effect))
+        return self.state.get(key) is None or self._context.store.get(key) is not None
 
     async def _check_on_peers(self, plan: Plan) -> list[Facts]:
         """Check the steps before the commit, and return the facts that each would supply."""

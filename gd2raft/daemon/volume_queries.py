@@ -112,7 +112,7 @@ class VolumeQueries:
 
         async def one(peer_id: str) -> Answered:
             if peer_id != self._pool.peer_id and peer_id not in online:
-                return Answered(error="the peer is down")
+                return Answered(error="the peer is down", disconnected=True)
             return await self.ask_peer(peer_id, name, ask, arguments, timeout_s)
 
         rest = [peer_id for peer_id in peers if peer_id not in relayed]

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from gd2raft.commands import disk_copies, volume_reset, volume_set
 from gd2raft.commands.disk_copies import OPTIMISTIC, DrainedBrick
 from gd2raft.core import model
-from gd2raft.core.plan import CommandError, Failed, Request
+from gd2raft.core.plan import CommandError, Request
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
@@ -120,8 +120,8 @@ def holding_writers(
             return []
         return await context.instance(Holds).begin(request.volume)
 
-    async def end(context: FeatureContext, request: Any, error: Failed | None = None) -> None:
+    async def end(context: FeatureContext, request: Any, error: CommandError | None = None) -> None:
         if applies(request):
             await context.instance(Holds).end(request.volume)
 
-    return Admission(requests=requests, wait=begin, explain=end, refused=end, finish=end)
+    return Admission(requests=requests, wait=begin, failed=end, finish=end)

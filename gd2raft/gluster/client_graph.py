@@ -6,8 +6,7 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.guards.effects import NewGraph
 from gd2raft.core.plan import Plan
-from gd2raft.core.transactions.simulation import SimulatedState
-from gd2raft.core.transactions.transaction import steps_of
+from gd2raft.core.transactions.simulation import view_after
 from gd2raft.gluster.volgen_input import Describer
 from gd2volgen.graph import client_topology
 
@@ -45,9 +44,7 @@ def new_graphs(view: model.View, plan: Plan) -> list[NewGraph]:
     if not (volumes := list(concerned(view, plan))):
         return []
     keys = _changed_keys(plan)
-    state = SimulatedState(view.reader)
-    state.carry_out(plan, [{} for _ in steps_of(plan.before)])
-    later = model.View(state, here=view.here)
+    later = view_after(view, plan)
     found = (
         _compare(view, later, volume, model.volume_key(volume.name) in keys) for volume in volumes
     )

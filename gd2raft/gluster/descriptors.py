@@ -24,28 +24,38 @@ Descriptors = dict[str, frozenset[str]]
 """The numbers of a brick's descriptors, by the GFID of their file."""
 
 
-def of_brick(pid: int, brick: str, files_max: int | None = None) -> Descriptors:
-    """Return the descriptors that a client's new graph can affect, of at most `files_max` files."""
+def of_brick(
+    pid: int, brick: str, files_max: int | None = None, read_write: bool = False
+) -> Descriptors:
+    """Return the descriptors that a client's new graph can affect, of at most `files_max` files.
+
+    `read_write` selects those that a program has opened for both reading and writing.
+    """
     root, found = os.path.realpath(brick), dict[str, set[str]]()
     for number, target in procfs.open_files(pid).items():
         if len(found) == files_max:
             break
         with contextlib.suppress(OSError, ValueError):  # It was closed, or is the brick's own.
-            if target.startswith(f"{root}/") and _is_named_file(pid, number):
-                gfid = os.getxattr(link(pid, number), "trusted.gfid")
-                found.setdefault(str(uuid.UUID(bytes=gfid)), set()).add(number)
+            if not target.startswith(f"{root}/") or not _is_named_file(pid, number):
+                continue
+            if read_write and (not _is_read_write(pid, number) or _is_being_moved(pid, number)):
+                continue
+            gfid = os.getxattr(link(pid, number), "trusted.gfid")
+            found.setdefault(str(uuid.UUID(bytes=gfid)), set()).add(number)
     return {gfid: frozenset(numbers) for gfid, numbers in found.items()}
 
 
-def still_open(pid: int, earlier: Descriptors) -> Descriptors:
-    """Return those of the descriptors that still refer to the same files."""
-    found = dict[str, set[str]]()
-    for gfid, numbers in earlier.items():
-        for number in numbers:
-            with contextlib.suppress(OSError):  # It was closed, or is now one of the brick's own.
-                if os.getxattr(link(pid, number), "trusted.gfid") == uuid.UUID(gfid).bytes:
-                    found.setdefault(gfid, set()).add(number)
-    return {gfid: frozenset(numbers) for gfid, numbers in found.items()}
+def _is_read_write(pid: int, number: str) -> bool:
+    flags = (
+        Path(f"/proc/{pid}/fdinfo/{number}").read_text().partition("flags:")[2].partition("\n")[0]
+    )
+    return int(flags, 8) & os.O_ACCMODE == os.O_RDWR
+
+
+def _is_being_moved(pid: int, number: str) -> bool:
+    """Recognize the source and the target of a mover, which both have the sticky bit."""
+    status = os.stat(link(pid, number))
+    return bool(status.st_mode & stat.S_ISVTX) and status.st_nlink >= 2
 
 
 def link(pid: int, number: str) -> str:

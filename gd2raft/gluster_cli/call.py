@@ -65,6 +65,7 @@ class GlusterCall(ApiSender):
         self._connection = connection
         self._shows_warnings = shows_warnings
         self.warnings: list[str] = []
+        self.force_is_consent = True
         self._requests = 0
         self._resolved: Mapping[str, Sequence[str]] = {}
 
@@ -139,6 +140,7 @@ class GlusterCall(ApiSender):
             body=body,
             idempotency_key=f"{self._key}/{self._requests}" if self._key else "",
             shows_warnings=self._shows_warnings,
+            force_is_consent=self.force_is_consent,
         )
         reply = await self._ask(request)
         if isinstance(reply.body, ErrorBody):

@@ -33,7 +33,7 @@ from gd2raft.rpc.server import RpcServer
 from gd2raft.rpc.service import Method
 from gd2raft.store.interface import StoreError
 from gd2raft.timeouts import scaled
-from gd2raft.transaction.messages import CommandCall, Done, NotLeader, StepCall
+from gd2raft.transaction.messages import CommandCall, Done, NotLeader, StepCall, Unchecked
 
 PING_S, PING_LATE_S = 8.0, 0.9
 ALIVE_S, ALIVE_AT_ONCE_S = 2.0, 0.1
@@ -42,6 +42,7 @@ STEP_PATIENCE_S = 1.0
 """Time for which a step retries its connection. A newly invited peer may have just refused one."""
 COMMAND_REFUSED = "command"
 FAMILIES = (
+    Unchecked,
     plan.NotFound,
     plan.Conflict,
     plan.Moved,
@@ -140,6 +141,9 @@ class PeerClient:
             call.digest,
             [methods.ExpectMessage(e.key, e.modified) for e in call.expect],
             [methods.HostMessage(host, list(ips)) for host, ips in call.resolved.items()],
+            call.checks.effects,
+            list(call.checks.consent),
+            list(call.checks.accepted),
         )
         try:
             reply = await self._call(leader, methods.COMMAND_RUN, message, timeout_s)

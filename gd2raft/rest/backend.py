@@ -11,7 +11,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.findings import Finding
-from gd2raft.core.guards.harms import Concern
+from gd2raft.core.guards.consent import NONE, Consent
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import Command, CommandError, Request, View
 from gd2raft.core.pool.links import Survey
@@ -20,7 +20,6 @@ from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.transactions.effects import Preview
 from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.volumes import jobs
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.queries.kind import Answered as Answered
@@ -55,9 +54,7 @@ class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
     idempotency_key: str = ""
     expect: tuple[Expect, ...] = ()
     shows_warnings: bool = True
-    open_files: Consent = Consent.WARN
-    asks_about_all: bool = False
-    """`open_files` applies to every harm (core/guards/harms.py)."""
+    consent: Consent = NONE
     shows_progress: bool = False
     """The client repeats its request while the command walks a brick, so it is answered early."""
 
@@ -149,12 +146,17 @@ class Simulation(Protocol):
         """Resolve host names in DNS, so that the view also finds peers by these names."""
         ...
 
-    async def run(self, name: str, request: Request, consent: Consent) -> Preview:
-        """Simulate the command with this name. Raises CommandError, also for `consent`."""
+    async def run(
+        self, name: str, request: Request, consent: Consent, *, will_ask: bool = False
+    ) -> Preview:
+        """Simulate the command with this name. Raises CommandError.
+
+        If the caller `will_ask` a person, the result lists the harms instead of being refused.
+        """
         ...
 
-    async def examine(self, name: str, request: Request, consent: Consent) -> list[Concern]:
-        """Return what the rules find, without applying the command. Raises CommandError."""
+    async def examine(self, name: str, request: Request, consent: Consent) -> list[str]:
+        """Return the command's warnings without applying it. Raises CommandError."""
         ...
 
 

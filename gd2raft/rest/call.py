@@ -42,6 +42,7 @@ class Call(ApiSender):
     """
 
     shows_warnings = True
+    force_is_consent = True
 
     def __init__(
         self,

@@ -11,8 +11,7 @@ from gd2raft.core.plan import BadExtension, Command, CommandError, Moved, NotFou
 from gd2raft.core.storage import devices as device_records
 from gd2raft.core.transactions import walks
 from gd2raft.core.volumes import jobs as records
-from gd2raft.core.volumes.open_files import Consent
-from gd2raft.rest import body, schemas
+from gd2raft.rest import body, consent, schemas
 from gd2raft.rest.backend import Done, RequestContext
 from gd2raft.rest.call import REVISION_MAX, Call
 from gd2raft.rest.dry_run import DRY_RUN, is_dry_run
@@ -113,7 +112,7 @@ async def run(
     given.update({in_path[name]: value for name, value in call.fields.items()})
     if reply.fill is not None:
         given |= reply.fill(call)
-    request = body.to_request(command.request, given)
+    request, accepted = consent.translated(call, command, body.to_request(command.request, given))
     context = RequestContext(
         request_id=call.request_id,
         user=call.user,
@@ -122,18 +121,18 @@ async def run(
         idempotency_key=call.idempotency_key() if call.method in ("POST", "DELETE") else "",
         expect=await expected(call),
         shows_warnings=call.shows_warnings,
-        open_files=consent_of(call),
-        asks_about_all=_is_set(call, "X-Gluster-All-Harms"),
+        consent=accepted,
         shows_progress=_is_set(call, "X-Gluster-Progress"),
     )
     if is_dry_run(call):
         await call.api.linearizable(call.limits.catch_up_s)
-        return Reply(
-            body=await call.api.simulation().run(command.name, request, context.open_files)
-        )
+        simulation = call.api.simulation()
+        will_ask = consent.will_ask(call)
+        return Reply(body=await simulation.run(command.name, request, accepted, will_ask=will_ask))
     try:
         done = await call.api.run(command.name, request, context)
     except CommandError as error:
+        consent.as_question(call, error)
         if not (context.shows_progress and walks.is_unfinished(error)):
             raise
         return Reply(status=202, body=error.fields, headers={"X-Gluster-Progress": "true"})
@@ -147,18 +146,6 @@ def _is_set(call: Call, header: str) -> bool:
     if (text := call.headers.get(header, "false")) not in ("true", "false"):
         raise Refused(f"{header} {text[:40]!r} is neither true nor false", code="bad-header")
     return text == "true"
-
-
-def consent_of(call: Call, default: Consent = Consent.WARN) -> Consent:
-    text = call.headers.get("X-Gluster-Open-Files", default.value)
-    try:
-        return Consent(text)
-    except ValueError:
-        raise Refused(
-            f"X-Gluster-Open-Files {text[:40]!r} is not a known value",
-            hint="use ask, warn or accept",
-            code="bad-header",
-        ) from None
 
 
 async def reply_with_job(call: Call, command: Command[Any], done: Done) -> Reply:

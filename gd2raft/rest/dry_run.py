@@ -17,7 +17,8 @@ from gd2raft.rest.routes import Endpoint, Parameter
 DRY_RUN = Parameter(
     "dry-run",
     "With `true`, check the request and change nothing. The status is then 200, and the body has "
-    "the fields `dry-run`, `command`, `checked`, `effects`, `storage`, `changes` and `steps`.",
+    "the fields `dry-run`, `command`, `checked`, `effects`, `storage`, `harms`, `accept`, "
+    "`changes` and `steps`.",
     type="boolean",
 )
 

@@ -28,6 +28,7 @@ class LocalRequest(msgspec.Struct, frozen=True, kw_only=True):
     body: Mapping[str, Any] | None = None
     idempotency_key: str = ""
     shows_warnings: bool = False
+    force_is_consent: bool = True
 
 
 class LocalCall(Call):
@@ -45,6 +46,7 @@ class LocalCall(Call):
         )
         self.user = request.user
         self.shows_warnings = request.shows_warnings
+        self.force_is_consent = request.force_is_consent
         self._body = request.body
 
     async def body(self, *, any_type: bool = False) -> bytes:

@@ -222,18 +222,18 @@ def _parameters(endpoint: Endpoint) -> list[Json]:
         found.append(
             _header(
                 "X-Gluster-Open-Files",
-                "What happens if the command gives mounts a new graph while files are open. `ask` "
-                "refuses it, and `accept` runs it. The default, `warn`, runs it unless the volume "
-                "has the option user.protect-open-files.",
+                "`accept` accepts the harm `open-files`, and `warn` does so unless the volume has "
+                "the option user.protect-open-files. `ask` accepts nothing, and makes a dry run list "
+                "the harms instead of being refused.",
                 "^(ask|warn|accept)$",
             )
         )
         found.append(
             _header(
-                "X-Gluster-All-Harms",
-                "With `true`, `X-Gluster-Open-Files: ask` also refuses a command that can harm data "
-                "or programs in another way. The error's code is then `needs-consent`.",
-                "^(true|false)$",
+                "X-Gluster-Accept",
+                "The harms that the command may cause, separated by commas. Each is the name of a "
+                "harm, or a token from the field `accept` of a refusal or a dry run.",
+                "^((loss|open-files|mounts|split-brain|exposure)(:[a-z0-9-]{1,40})?,?){0,512}$",
             )
         )
         found.append(

@@ -229,6 +229,9 @@ class HostMessage(Message, frozen=True, array_like=True):
 class CommandMessage(Message, frozen=True, array_like=True):
     """A command for the leader to run. `request` is JSON. `expect` holds the conditions under which
     it may run (If-Match).
+
+    The leader runs only a plan whose effects have the digest `effects`, unless that is empty.
+    `consent` lists the harms that the caller accepts, and `accepted` those that were found.
     """
 
     id: Label
@@ -241,6 +244,9 @@ class CommandMessage(Message, frozen=True, array_like=True):
     digest: Name
     expect: Annotated[list[ExpectMessage], Meta(max_length=8192)] = []
     resolved: Annotated[list[HostMessage], Meta(max_length=1024)] = []
+    effects: Name = ""
+    consent: Names = []
+    accepted: Names = []
 
 
 class DoneMessage(Message, frozen=True, array_like=True):

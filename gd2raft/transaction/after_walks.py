@@ -39,7 +39,7 @@ async def wake(
         if not needed <= membership.online():
             return None
         risks = (
-            await check_clients(machine.plan, replay.consent, is_final=False)
+            await check_clients(machine.plan, replay.tokens, is_final=False)
             if replay and check_clients
             else ()
         )

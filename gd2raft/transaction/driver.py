@@ -15,6 +15,7 @@ from gd2raft.core import events, model
 from gd2raft.core.kv import Commit, Put, TooLarge
 from gd2raft.core.plan import (
     Command,
+    CommandError,
     OutcomeUnknown,
     Refused,
     Step,
@@ -110,7 +111,7 @@ class Driver:
             return None
         try:
             await self._check_clients(machine.plan, consent, is_final=True)
-        except Refused as error:
+        except CommandError as error:
             return as_problem(error)
         return None
 

@@ -25,10 +25,9 @@ from gd2raft.core.plan import (
 from gd2raft.core.transactions import walks
 from gd2raft.core.transactions.phases import Phase, Transaction
 from gd2raft.core.transactions.requests import digest, encoded
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.store.interface import Store, StoreError, StoreStatus
 from gd2raft.timeouts import scaled
-from gd2raft.transaction.messages import CommandCall, Done, NotLeader
+from gd2raft.transaction.messages import OF_RELEASE_1_4, Checks, CommandCall, Done, NotLeader
 from gd2raft.transaction.results import check_key, remembered, result_of, stuck
 
 ELECTION_WAIT_S = 3.0
@@ -84,7 +83,7 @@ class Initiator:
         idempotency_key: str = "",
         expect: tuple[Expect, ...] = (),
         resolved: Mapping[str, tuple[str, ...]] | None = None,
-        consent: Consent = Consent.WARN,
+        checks: Checks = OF_RELEASE_1_4,
         waits_for_walks: bool = True,
     ) -> Done:
         """Run a command exactly once.
@@ -103,7 +102,7 @@ class Initiator:
             digest=digest(command, request) if idempotency_key else "",
             expect=expect,
             resolved=dict(resolved or {}),
-            consent=consent,
+            checks=checks,
         )
         deadline = time.monotonic() + timeout_s
         if self._store.status().disk_full:

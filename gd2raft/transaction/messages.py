@@ -4,10 +4,36 @@ from typing import Any, Protocol
 
 import msgspec
 
+from gd2raft.core.guards.consent import OPEN_FILES_HEADER, Consent
 from gd2raft.core.kv import Expect
-from gd2raft.core.plan import CommandError, Plan, Refused
+from gd2raft.core.plan import CommandError, Conflict, Plan, Refused
 from gd2raft.core.transactions.phases import StepOutcome, StepProblem
-from gd2raft.core.volumes.open_files import Consent
+
+NO_PLAN = "none"
+"""The `effects` of an initiator that expects the leader to refuse the command."""
+
+
+class Checks(msgspec.Struct, frozen=True, array_like=True):
+    """What the initiator's rules have seen, and what its caller has accepted.
+
+    `effects` is the digest of the plan that was checked (commands/plan_effects.py). `consent` is
+    for the files that clients open while the steps run. `accepted` holds the kinds of the harms
+    that were found and accepted, for the event.
+    """
+
+    effects: str
+    consent: tuple[str, ...] = ()
+    accepted: tuple[str, ...] = ()
+
+
+OF_RELEASE_1_4 = Checks("", tuple(OPEN_FILES_HEADER["warn"]))
+"""An initiator of release 1.4 reports none of this, and has let open files pass with a warning."""
+
+
+class Unchecked(Conflict):
+    """The leader's plan has other effects than the one that was checked. Nothing was changed."""
+
+    code = "unchecked"
 
 
 class CommandCall(msgspec.Struct, frozen=True, array_like=True):
@@ -26,7 +52,7 @@ class CommandCall(msgspec.Struct, frozen=True, array_like=True):
     digest: str = ""
     expect: tuple[Expect, ...] = ()  # If-Match: keys that must still be at these revisions
     resolved: dict[str, tuple[str, ...]] = {}  # Addresses of the request's names (model.View)
-    consent: Consent = Consent.WARN  # For the files that clients open while the steps run
+    checks: Checks = OF_RELEASE_1_4
 
 
 class Done(msgspec.Struct, frozen=True, array_like=True):
@@ -60,7 +86,7 @@ class RunStep(Protocol):
 
 
 class CheckClients(Protocol):
-    """Returns warnings about the open files that a plan endangers, or raises Refused.
+    """Returns warnings about the open files that a plan endangers, or raises CommandError.
 
     `is_final` means that the plan's steps have run, and that its commit comes next.
     """

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
+from gd2raft.commands.plan_effects import digest_of
 from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Expect
 from gd2raft.core.plan import (
@@ -29,7 +30,7 @@ from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.transactions.transaction import TransactionMachine
 from gd2raft.membership import Membership
 from gd2raft.store.state_watch import StateWatch
-from gd2raft.transaction.messages import CommandCall
+from gd2raft.transaction.messages import CommandCall, Unchecked
 from gd2raft.transaction.plan_checks import broken_plans, check_size, checked_plan
 
 
@@ -108,6 +109,12 @@ class Planner:
 
         plan = checked_plan(view, command, request, Ids(draw, ids.now), self._step_kinds)
         plan = walks.respected(view.glance, plan, call.id)
+        checks = call.checks
+        if checks.effects and checks.effects != digest_of(view.glance, plan):
+            raise Unchecked("the leader plans something else than this peer has checked")
+        about = command_events.about(view.glance, plan, command.audited, request)
+        if checks.accepted:
+            about["accepted"] = ",".join(checks.accepted)
         record = Transaction(
             id=call.id,
             command=call.command,
@@ -118,11 +125,11 @@ class Planner:
             request_id=call.request_id,
             user=call.user,
             digest=call.digest,
-            about=command_events.about(view.glance, plan, command.audited, request),
+            about=about,
         )
         check_size(record)
         replay = Replay(
-            request=call.request, resolved=call.resolved, ids=tuple(drawn), consent=call.consent
+            request=call.request, resolved=call.resolved, ids=tuple(drawn), accepted=checks.consent
         )
         return self._machine(record, plan, view.expectations, replay)
 

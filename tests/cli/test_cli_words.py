@@ -159,8 +159,14 @@ def test_a_name_may_be_a_keyword_and_the_server_validates_it():
 
 def test_keywords_take_precedence_over_optional_names():
     assert parse(FORCE, ["v1", "force"]).names == ("v1",)
-    assert parse(FORCE, ["v1", "key", "--force"]) == (("v1", "key"), (), {"force": True})
+    assert parse(FORCE, ["v1", "key", "--force"]) == (("v1", "key"), (), {"force": True}, ())
     assert parse(FORCE, ["v1", "--", "force"]).names == ("v1", "force")
+
+
+def test_every_command_takes_the_words_that_accept_harms():
+    parsed = parse(FORCE, ["v1", "accept-mounts", "--accept-loss", "key"])
+    assert (parsed.names, parsed.accepted) == (("v1", "key"), ("mounts", "loss"))
+    assert parse(FORCE, ["accept-loss", "--", "accept-mounts"]).accepted == ()
 
 
 def test_too_many_arguments_are_refused():

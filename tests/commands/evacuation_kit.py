@@ -12,16 +12,16 @@ from devices_kit import GIB, device, spaces
 from pool_kit import Pool, host, peer_id, peer_record
 
 from gd2raft.core import model
-from gd2raft.core.guards import harms
+from gd2raft.core.guards.consent import NONE, Consent, settle
 from gd2raft.core.guards.harms import Concern
 from gd2raft.core.kv import Commit, Expect
 from gd2raft.core.plan import Moved, Plan, delete, make_commit
 from gd2raft.core.storage import devices
+from gd2raft.core.transactions.simulation import view_after
 from gd2raft.core.volumes import new_copies
 from gd2raft.core.volumes.brick_survey import BrickReport, revision_of, started_volumes
 from gd2raft.core.volumes.free_space import Usage
 from gd2raft.core.volumes.heal_sources import Marks
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.daemon.admission import built_in
 from gd2raft.daemon.admission.guards import Guards, all_effects
 from gd2raft.daemon.admission.replica_reachability import NewCopies
@@ -37,7 +37,8 @@ class Fleet:
     """The leader's FeatureContext. Each peer has one device, and is in its entry of `zones`.
 
     `stopped` and `stale` hold brick ids. `listening` holds the peers whose bricks outlive a daemon.
-    `in_use` holds the names of the volumes with an open file. `firewalled`, `disks`, `unusable`
+    `in_use` holds the names of the volumes with an open database, `logging` of those with an open
+    log, and `mounted` of those with a client. `firewalled`, `disks`, `unusable`
     and `without_snapshots` are keyed by peer id.
     """
 
@@ -48,6 +49,8 @@ class Fleet:
         self.stale: set[str] = set()
         self.listening: set[str] = set()
         self.in_use: set[str] = set()
+        self.logging: set[str] = set()
+        self.mounted: set[str] = set()
         self.firewalled: set[str] = set()
         self.without_snapshots: set[str] = set()
         self.disks: dict[str, Usage] = {}
@@ -143,16 +146,18 @@ class Fleet:
     async def _commit(self, commit: Commit, timeout_s: float) -> None:
         self.pool.commit(commit)
 
-    async def examine(self, plan: Plan, request: Any, consent: Consent) -> list[Concern]:
+    async def examine(self, plan: Plan, consent: Consent) -> list[Concern]:
         """Return what the daemon's own rules find."""
         context: Any = self
         copies = NewCopies(Mock(), Mock(context=self), Mock())
-        guards = Guards(built_in.rules(copies, context, registry().rules))
+        guards = Guards(built_in.rules(copies, context, Mock(), registry().rules))
         caller = Caller(
-            request=request, consent=consent, began=loop_time(), timeout_s=self.timeout_s
+            later=view_after(self.view(), plan),
+            consent=consent,
+            began=loop_time(),
+            timeout_s=self.timeout_s,
         )
-        found = await guards.check(context, all_effects(self.view(), plan), caller)
-        return [*found, *await guards.foresee(context, plan, caller)]
+        return await guards.examine(context, plan, all_effects(self.view(), plan), caller)
 
     async def is_alive(self, peer: model.Peer) -> bool:
         return True
@@ -162,11 +167,11 @@ class Fleet:
         command: str,
         request: Any,
         timeout_s: float,
-        consent: Consent = Consent.ASK,
+        consent: Consent = NONE,
         expect: Sequence[Expect] = (),
     ) -> None:
         plan = self.pool.plan(command, **msgspec.structs.asdict(request))
-        harms.settle(await self.examine(plan, request, consent), consent, asks_about_all=True)
+        settle(self.view(), await self.examine(plan, consent), consent)
         if any(self.pool.get(each.key).modified != each.modified for each in expect):
             raise Moved("the order has changed")
         before = {brick.id for brick in self.volume(request.volume).bricks()}
@@ -178,7 +183,7 @@ class Fleet:
         self, volume: model.Volume, name: str, arguments: Any, *, peers: Any, timeout_s: float
     ) -> dict[str, Answered]:
         self.queries[name] += len(peers)
-        answers = dict.fromkeys(peers, Answered(error="the peer is offline"))
+        answers = dict.fromkeys(peers, Answered(error="the peer is offline", disconnected=True))
         for peer in set(peers) & self.pool.online:
             if name == "zone-copies":
                 answers[peer] = Answered(value=msgspec.to_builtins(self._reports_of(peer)))
@@ -199,8 +204,11 @@ class Fleet:
                 answers[peer] = Answered(value={"listening": brick.peer_id in self.listening})
             elif name == "open-files":
                 files = {"1": {"path": "/db"}} if volume.name in self.in_use else {}
+                if volume.name in self.logging and not arguments["lasting"]:
+                    files = {"2": {"path": "/log"}}
+                found = {"files": files, "mounts": ["app1"] if volume.name in self.mounted else []}
                 paths = [brick.path for brick in volume.bricks() if brick.peer_id == peer]
-                answers[peer] = Answered(value={"open": {"files": files}, "bricks": paths})
+                answers[peer] = Answered(value={"open": found, "bricks": paths})
             elif name == "brick-copies":
                 own = [brick for brick in volume.bricks() if brick.peer_id == peer]
                 reports = {brick.id: self._report(volume, brick) for brick in own}

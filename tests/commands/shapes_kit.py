@@ -8,10 +8,14 @@ import msgspec
 from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 
+from gd2raft.commands.plan_effects import effects_of
 from gd2raft.core import model
+from gd2raft.core.guards.consent import NONE, Consent, settle
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.plan import Request
-from gd2raft.extension.admission import Admission, Review
+from gd2raft.core.plan import Plan
+from gd2raft.core.transactions.simulation import view_after
+from gd2raft.daemon.admission.guards import Guards
+from gd2raft.extension.rule import Caller, Rule
 from gd2raft.queries.kind import Answered
 
 
@@ -82,11 +86,11 @@ def report_offline(pool: Pool, number: int, since: float = 0.0) -> None:
 
 
 class Initiator:
-    """Reviews requests. `disks` has the answers by brick number, and other bricks are silent."""
+    """Applies rules. `disks` has the answers by brick number, and other bricks are silent."""
 
-    def __init__(self, entries: Iterable[Admission], disks: Mapping[int, msgspec.Struct]) -> None:
+    def __init__(self, rules: Iterable[Rule], disks: Mapping[int, msgspec.Struct]) -> None:
         self.pool = Pool(8)
-        self.entries = entries
+        self.rules = rules
         self.disks = disks
         self.asked: list[Mapping[str, Any]] = []
 
@@ -108,16 +112,12 @@ class Initiator:
             return {peers[0]: Answered(error="no answer")}
         return {peers[0]: Answered(value=msgspec.to_builtins(answer))}
 
-    def review(
-        self, request: Request, before: model.Volume | None, after: model.Volume, user: str = ""
-    ) -> Review:
-        review = Review(request, user, before, after, [])
+    def check(self, plan: Plan, consent: Consent = NONE) -> list[str]:
+        """Return the warnings of the rules about a plan. Raises Refused."""
         context: Any = self
-
-        async def run() -> None:
-            for entry in self.entries:
-                if entry.review and entry.applies_to(request):
-                    await entry.review(context, request, review)
-
-        asyncio.run(run())
-        return review
+        view = self.view()
+        caller = Caller(later=view_after(view, plan), consent=consent)
+        found = asyncio.run(
+            Guards(self.rules).examine(context, plan, effects_of(view, plan), caller)
+        )
+        return settle(view, found, consent).warnings

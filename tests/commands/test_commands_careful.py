@@ -32,7 +32,7 @@ def test_clients_cache_no_lookups_only_while_a_job_is_being_prepared(pool: Pool)
 
 def test_our_mover_is_refused_without_redundancy_and_for_an_unclear_value(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
-    for value, why in (("on", "without redundancy"), ("onn", "must be on or off")):
+    for value, why in (("on", "without redundancy"), ("onn", "not a valid boolean")):
         with pytest.raises(Refused, match=why):
             pool.plan("volume-set", volume="v", options={CAREFUL: value})
 

@@ -96,7 +96,6 @@ def of_bricks(pool: Pool) -> model.Volume:
     ("options", "command", "change"),
     [
         ({"auth.reject": "10.0.0.9"}, "volume-reset", {"options": ["auth.reject"]}),
-        ({"auth.reject": "10.0.0.9"}, "volume-reset", {"all": True}),
         # The surrounding networks are rejected on its account.
         ({"auth.allow": "fd00::/64"}, "volume-set", {"options": {"auth.allow": "fd00::/16"}}),
     ],

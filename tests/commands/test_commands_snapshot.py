@@ -9,7 +9,8 @@ from snapshot_kit import do, names, refusal, started, survey, take, volume
 
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.volumes.generations import rewritten
-from gd2raft.features.snapshot import admission, health, records
+from gd2raft.features.snapshot import health, records
+from gd2raft.features.snapshot.commands.restore import side_effects
 
 pytestmark = pytest.mark.fast
 
@@ -258,5 +259,5 @@ def test_a_snapshot_of_a_dispersed_volume_is_reported_unless_it_was_drained() ->
     pool.store(old.key, old := msgspec.structs.replace(old, drained=False))
     (finding,) = (found for check in health.CHECKS for found in check.find(pool.view()))
     assert finding.code == "SNAPSHOT_UNSAFE" and finding.what.endswith("corrupt data: old")
-    assert admission.restore_effects(pool.view(), new) == []
-    assert "may contain corrupt data" in admission.restore_effects(pool.view(), old)[0]
+    assert side_effects(pool.view(), new) == []
+    assert "may contain corrupt data" in side_effects(pool.view(), old)[0]

@@ -99,7 +99,8 @@ def test_tls_options_of_a_started_volume_apply_from_its_next_start() -> None:
         return [volume.options.get("server.ssl"), running(volume).get("server.ssl")]
 
     assert after("volume-set", options=own) == ["on", "off"]
-    assert after("volume-reset", all=True) == [None, None]
+    assert after("volume-reset", all=True) == ["on", "off"]
+    assert after("volume-reset", options=list(own)) == [None, None]
     assert after("volume-set", options=own) == ["on", "off"]
     assert after("volume-stop") == after("volume-start") == ["on", "on"]
     assert after("volume-reset", options=list(own)) == [None, "on"]

@@ -9,6 +9,7 @@ from pool_kit import peer_id
 from snapshot_kit import do, take
 
 from bench.advice.follower import commands_in
+from gd2raft.core.guards.consent import NONE
 from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.storage import devices, drains
 from gd2raft.core.volumes.free_space import Bounds, Usage
@@ -105,7 +106,7 @@ def test_a_sparse_file_that_would_fill_the_new_device_holds_the_move_up() -> Non
     assert not fleet.moved and "does not fit" in status(fleet).stays[0].what
 
 
-def test_the_move_that_ends_the_restore_of_a_snapshot_waits_for_consent() -> None:
+def test_a_move_that_ends_the_restore_of_a_snapshot_in_place_needs_no_consent() -> None:
     fleet = Fleet(6)
     fleet.create("v", (1, 2, 3), replica=3)
     take(fleet.pool)
@@ -113,9 +114,6 @@ def test_the_move_that_ends_the_restore_of_a_snapshot_waits_for_consent() -> Non
     for _ in range(4):
         fleet.rounds()
         fleet.fill()
-    assert fleet.moved == ["v"] and "no longer restored in place: s" in blocked(fleet)
-    fleet.drain(2, 3, accept=["v"])
-    fleet.rounds()
     assert fleet.moved == ["v", "v"]
 
 
@@ -252,17 +250,24 @@ def test_a_peer_that_is_switched_off_is_not_advised_to_give_up_redundancy(shape:
 
 
 @pytest.mark.parametrize("is_scheduled", [False, True])
-def test_a_move_that_makes_scheduled_snapshots_fail_waits_for_consent(is_scheduled: bool) -> None:
+def test_a_move_that_makes_scheduled_snapshots_fail_has_a_remark(is_scheduled: bool) -> None:
     fleet = in_directories("v")
     fleet.without_snapshots.add(peer_id(4))
     if is_scheduled:
         do(fleet.pool, "snapshot-schedule", volume="v", daily=1)
     fleet.drain(3, to="node4")
+    path = fleet.brick(3).path
+    move = {
+        "src_peerid": "node3",
+        "src_brickpath": path,
+        "dst_peerid": "node4",
+        "dst_brickpath": path,
+    }
+    found = asyncio.run(
+        fleet.examine(fleet.pool.plan("volume-replace-brick", volume="v", **move), NONE)
+    )
+    assert any("scheduled snapshots" in remark for remark in found) == is_scheduled
     fleet.rounds()
-    if is_scheduled:
-        assert not fleet.moved and "scheduled snapshots" in status(fleet).stays[0].what
-        fleet.without_snapshots.clear()
-        fleet.rounds()
     assert fleet.peers_of() == {1, 2, 4}
 
 

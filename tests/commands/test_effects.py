@@ -15,12 +15,12 @@ from gd2raft.commands.plan_effects import effects_of
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.guards import harms
+from gd2raft.core.guards.consent import NONE
 from gd2raft.core.guards.effects import BricksGivenUp
 from gd2raft.core.guards.harms import Harm
 from gd2raft.core.monitoring import feature_checks
 from gd2raft.core.plan import (
     Command,
-    Conflict,
     Ids,
     Plan,
     Refused,
@@ -35,7 +35,6 @@ from gd2raft.core.transactions.effects import preview
 from gd2raft.core.volumes import jobs, known_damage
 from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
 from gd2raft.core.volumes.generations import left_behind, rewritten
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.daemon.registry import Registry, registry
 from gd2raft.extension.feature import Feature
 from gd2raft.features.check import records as checks
@@ -74,14 +73,13 @@ def storage(pool: Pool, command: str, **fields: Any) -> str:
 
 
 def concerns(fleet: Fleet, command: str, **fields: Any) -> list[harms.Concern]:
-    request = fleet.pool.request(command, **fields)
-    return asyncio.run(fleet.examine(fleet.pool.plan(command, **fields), request, Consent.WARN))
+    return asyncio.run(fleet.examine(fleet.pool.plan(command, **fields), NONE))
 
 
 @pytest.mark.parametrize(
     ("command", "fields", "expected"),
     [
-        ("volume-set", {"options": {"user.a": "b"}}, ""),
+        ("volume-set", {"options": {"user.a": "b"}}, "OptionsChanged"),
         ("volume-stop", {}, ""),
         ("volume-replace-brick", MOVE, "BricksChanged BricksGivenUp BricksFilled BricksOffline"),
         ("volume-reset-brick-start", THIRD, "BricksGivenUp BricksOffline"),
@@ -121,14 +119,21 @@ def test_the_successor_of_a_peer_does_not_change_the_bricks() -> None:
     assert not effects_of(pool.view(), Plan(changes=(stored, gone), result={"peer": "new"}))
 
 
-def test_ending_a_running_check_is_a_harm() -> None:
+def test_ending_a_running_check_is_a_harm_once_it_has_found_something() -> None:
+    def about_check() -> list[harms.Concern]:
+        found = concerns(fleet, "rebalance-start", volume="v")
+        return [each for each in found if "ends the running check" in str(each)]
+
     fleet = Fleet(3)
     fleet.pool.volume("v", "node1:/b", "node2:/b")
     do(fleet.pool, "volume-start", volume="v")
-    assert not concerns(fleet, "rebalance-start", volume="v")
+    assert not about_check()
     do(fleet.pool, "volume-check", volume="v")
-    (harm,) = concerns(fleet, "rebalance-start", volume="v")
-    assert isinstance(harm, Harm) and "ends the running check" in harm.text
+    assert [type(each) for each in about_check()] == [str]
+    run = checks.run_of(fleet.view(), "v")
+    progress = replace(run.progress, counts={"missing-copy": 1})
+    fleet.pool.store(checks.RUNS + "v", replace(run, progress=progress))
+    assert [type(each) for each in about_check()] == [Harm]
 
 
 class Shuffle(Request, frozen=True):
@@ -274,20 +279,28 @@ def test_a_kept_last_copy_is_a_harm_however_its_brick_goes() -> None:
         assert "2 items that a repair kept" in harm.text
         return harm.text
 
+    def remark_of(command: str, **fields: Any) -> str:
+        found = concerns(fleet, command, **fields)
+        assert not any(isinstance(each, Harm) for each in found)
+        return " ".join(found)
+
     later = "destroyed once the new brick is full"
     move = {"volume": "v", "src_peerid": "node2", "src_brickpath": brick.path}
     assert later in harm_of("volume-replace-brick", **move)
     assert later in harm_of("device-edit", peer="node2", device="/disk", state="failed")
-    assert "save it" in harm_of(
+    assert "save it" in remark_of(
         "volume-reset-brick-start", volume="v", peerid="node2", path=brick.path
     )
+    fleet.switch_off(2)
+    assert later in remark_of("volume-replace-brick", **move), "the copy is out of reach already"
+    fleet.pool.online.add(peer_id(2))
     fleet.drain(2)
     fleet.rounds()
     assert not fleet.moved
     do(fleet.pool, "volume-stop", volume="v")
     assert "is destroyed" in harm_of("snapshot-restore", snapshot="s")
     do(fleet.pool, "snapshot-delete", snapshot="s")
-    assert "is destroyed" in harm_of("volume-delete", volume="v")
+    assert "is destroyed" in remark_of("volume-delete", volume="v")
 
 
 def test_a_device_stays_while_it_holds_the_last_copy_of_a_snapshot() -> None:
@@ -307,19 +320,3 @@ def test_a_device_stays_while_it_holds_the_last_copy_of_a_snapshot() -> None:
     for copy in disk_copies.of_peer(fleet.view(), brick.peer_id):
         fleet.pool.store(copy.key, replace(copy, lost=True))
     assert fleet.pool.plan("device-remove", **target, force=True)
-
-
-def test_a_harm_is_a_question_only_for_a_caller_that_can_answer_it() -> None:
-    found = ["a remark", Harm("it may not fit", "delete files")]
-    printed = ["a remark", "it may not fit; delete files"]
-    assert harms.settle(found, Consent.ASK, asks_about_all=False) == printed
-    assert harms.settle(found, Consent.WARN, asks_about_all=True) == printed
-    assert harms.settle(found[:1], Consent.ASK, asks_about_all=True) == printed[:1]
-    with pytest.raises(Conflict, match=r"a file is open.*it may not fit") as raised:
-        harms.settle(
-            [*found, Harm("a file is open", open_files="/db")], Consent.ASK, asks_about_all=True
-        )
-    assert raised.value.code == "open-files"
-    with pytest.raises(Conflict, match="it may not fit") as raised:
-        harms.settle(found, Consent.ASK, asks_about_all=True)
-    assert raised.value.code == "needs-consent"

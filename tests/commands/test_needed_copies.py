@@ -14,16 +14,14 @@ from shapes_kit import report_brick, shaped
 from gd2raft.commands.plan_effects import later_effects
 from gd2raft.commands.step_kinds import BRICK_SPARE, BrickSpare
 from gd2raft.core import model
-from gd2raft.core.guards import harms
+from gd2raft.core.guards.consent import NONE, UNATTENDED, Consent, settle
 from gd2raft.core.guards.effects import NewGraph
 from gd2raft.core.monitoring.conditions import POOL, Condition, Conditions, key_of
-from gd2raft.core.plan import Change, Conflict, Plan, Request, put
+from gd2raft.core.plan import Change, Conflict, Plan, put
 from gd2raft.core.records import Maintenance
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.rating import Damaged, Fault, Unconfirmed
-from gd2raft.daemon.admission import device_moves
 from gd2raft.gluster import spare_copies
 from gd2raft.gluster.survey import Surveyor
 from gd2raft.rest.heketi import operations
@@ -295,9 +293,7 @@ def test_failing_a_device_says_which_bricks_stay_and_which_mounts_switch() -> No
     edit = {"peer": host(2), "device": "/disk", "state": "failed"}
     plan = fleet.pool.plan("device-edit", **edit)
     assert switched_later(fleet, plan) == ["v"]
-    assert device_moves.ENTRY.cautions is not None
-    request = fleet.pool.request("device-edit", **edit)
-    warnings = " ".join(device_moves.ENTRY.cautions(fleet.view(), request))
+    warnings = " ".join(plan.concerns)
     assert "of volume single stays, because it has no other copy" in warnings
     assert "of volume v stays until the rest of its set is online" in warnings
     second = devices.Device(
@@ -313,18 +309,18 @@ def switched_later(fleet: Fleet, plan: Plan) -> list[str]:
 
 
 def admit(fleet: Fleet, plan: Plan, consent: Consent) -> list[str]:
-    found = asyncio.run(fleet.examine(plan, Request(), consent))
-    return harms.settle(found, consent, asks_about_all=True)
+    found = asyncio.run(fleet.examine(plan, consent))
+    return settle(fleet.view(), found, consent).warnings
 
 
 def test_failing_a_device_asks_first_if_its_moves_would_endanger_open_files() -> None:
     fleet = replicated(4)
     plan = fleet.pool.plan("device-edit", peer=host(2), device="/disk", state="failed")
-    assert admit(fleet, plan, Consent.ASK) == []
+    assert admit(fleet, plan, NONE) == []
     fleet.in_use.add("v")
     with pytest.raises(Conflict, match="/db"):
-        admit(fleet, plan, Consent.ASK)
-    (warning,) = admit(fleet, plan, Consent.WARN)
+        admit(fleet, plan, NONE)
+    (warning,) = admit(fleet, plan, UNATTENDED)
     assert "/db" in warning
 
 

@@ -1,5 +1,6 @@
 """Placement spreads a set evenly over the zones, and avoids peers in maintenance."""
 
+import asyncio
 from collections import Counter
 from typing import Any
 
@@ -11,10 +12,10 @@ from pool_kit import peer_id
 from gd2raft.commands import sizing
 from gd2raft.commands.peer_selection import PeerSelection, selected_peers
 from gd2raft.core.findings import Finding
+from gd2raft.core.guards.consent import NONE
 from gd2raft.core.monitoring import causes, health_checks
 from gd2raft.core.plan import NotFound, Refused
 from gd2raft.core.records import Maintenance
-from gd2raft.daemon.admission import zone_overlaps
 from gd2raft.features.zones.rest import zone_infos
 
 pytestmark = pytest.mark.fast
@@ -76,15 +77,16 @@ def test_a_zone_that_breaks_a_set_is_warned_of_and_is_a_notice_unless_strict(
     fleet.create("v", (1, 2, 3), replica=3, **strict)
 
     def edit(zone: str) -> tuple[list[str], list[tuple[str, str]]]:
+        remarks = asyncio.run(
+            fleet.examine(fleet.pool.plan("peer-edit", peer="node2", zone=zone), NONE)
+        )
         fleet.pool.do("peer-edit", None, peer="node2", zone=zone)
-        request = fleet.pool.request("peer-edit", peer="node2", zone=zone)
-        hooks = [entry.cautions for entry in zone_overlaps.ENTRIES if entry.applies_to(request)]
         seen = health_checks.PoolObservation(
             quorum=True, leader="l", voters=3, online=fleet.online()
         )
         found = health_checks.findings(fleet.view(), seen)
         return (
-            [text for hook in hooks if hook for text in hook(fleet.view(), request)],
+            remarks,
             [(each.what, each.severity.value) for each in found if each.code == "ZONE_OVERLAP"],
         )
 

@@ -1,8 +1,8 @@
 """A command is refused if it starts a copy that is certain not to fit."""
 
-import asyncio
 import os
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -11,7 +11,6 @@ from pool_kit import Pool, peer_id
 from shapes_kit import Initiator, replaced, report_brick, shaped, shrinking, with_brick
 
 from gd2raft.commands.job_start import new_job
-from gd2raft.commands.plan_effects import effects_of
 from gd2raft.commands.remove_brick_start import RemoveBrickStart
 from gd2raft.commands.step_kinds import SET_ASIDE, SetAside
 from gd2raft.commands.volume_reset_brick_refill import VolumeResetBrickRefill
@@ -21,10 +20,9 @@ from gd2raft.core.plan import Plan, Refused, Request, put
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.daemon.admission import free_space
-from gd2raft.daemon.admission.guards import Guards
-from gd2raft.extension.rule import Caller
+from gd2raft.daemon.registry import registry
 from gd2raft.gluster.evidence import brick_disks
-from gd2raft.gluster_cli.call import USER as GLUSTER_USER
+from gd2raft.rest import consent
 
 pytestmark = pytest.mark.fast
 FILLED = Usage(disk="sda", capacity=1000, free=200, size=Bounds(800, 800), inodes=Bounds(9, 9))
@@ -47,7 +45,7 @@ def request(command: str, **fields: Any) -> Request:
 
 class Examiner(Initiator):
     def warnings(
-        self, request: Request, before: Volume, after: Volume, user: str = ""
+        self, request: Request, before: Volume, after: Volume, by_gluster: bool = False
     ) -> list[str]:
         """Apply the rules to a plan that stores `after`, and that has what else the command needs."""
         self.pool.store(model.volume_key("v"), before)
@@ -62,13 +60,15 @@ class Examiner(Initiator):
         plan = Plan(
             before=steps, changes=(put(self.view(), model.volume_key("v"), after), *changes)
         )
-        caller = Caller(request=request, user=user)
-        checks = Guards(free_space.RULES).check(self, effects_of(self.view(), plan), caller)
-        return list(map(str, asyncio.run(checks)))
+        command = next(
+            each for each in registry().commands.values() if each.request is type(request)
+        )
+        call = SimpleNamespace(headers={}, force_is_consent=not by_gluster)
+        return self.check(plan, consent.translated(call, command, request)[1])
 
 
 def peer(**disks: Usage) -> Examiner:
-    return Examiner((), {int(name[1:]): usage for name, usage in disks.items()})
+    return Examiner(free_space.RULES, {int(name[1:]): usage for name, usage in disks.items()})
 
 
 @pytest.mark.parametrize(
@@ -93,7 +93,7 @@ def test_a_copy_that_cannot_fit_needs_force(command, fields, before, after):
 def test_the_force_that_gluster_always_sends_does_not_apply():
     forced = request("volume-replace-brick", **MOVE, force=True)
     with pytest.raises(Refused):
-        peer(b3=FILLED, b7=SMALL).warnings(forced, shaped(), replaced(shaped()), GLUSTER_USER)
+        peer(b3=FILLED, b7=SMALL).warnings(forced, shaped(), replaced(shaped()), by_gluster=True)
 
 
 def test_a_copy_that_may_fit_only_warns():
@@ -115,7 +115,7 @@ def test_a_brick_on_a_shared_disk_needs_only_the_space_of_its_own_files(own_size
                 self.disks = {3: replace(shared, size=Bounds(0, own_size))} if own_size else {}
             return await super().query_peers(sender, query, arguments, **more)
 
-    found = Measuring((), {3: shared, 7: SMALL}).warnings(
+    found = Measuring(free_space.RULES, {3: shared, 7: SMALL}).warnings(
         request("volume-replace-brick", **MOVE), shaped(), replaced(shaped())
     )
     assert ["may not fit" in text for text in found] == [True] * warns

@@ -8,9 +8,9 @@ from evacuation_kit import Fleet
 from pool_kit import host, peer_id
 
 from gd2raft.core import model
-from gd2raft.core.guards import harms
-from gd2raft.core.plan import Conflict, Plan, Request
-from gd2raft.core.volumes.open_files import PROTECT, Consent
+from gd2raft.core.guards.consent import NONE, OPEN_FILES_HEADER, UNATTENDED, Consent, settle
+from gd2raft.core.plan import Conflict, Plan
+from gd2raft.core.volumes.open_files import PROTECT
 from gd2raft.daemon.admission import graph_switch
 from gd2raft.daemon.admission.graph_switch import ELECTION_S, ERRORS, SPLIT_BRAIN, WAIT_S
 from gd2raft.gluster.rebalance.brick_readiness import AGAIN_S
@@ -41,13 +41,13 @@ class Initiator(Fleet):
             self.waited_s = loop.now - 100.0
             loop.close()
 
-    def admit(self, plan: Plan, consent: Consent = Consent.ASK, timeout_s: float = 60):
+    def admit(self, plan: Plan, consent: Consent = NONE, timeout_s: float = 60):
         self.timeout_s = timeout_s
-        found = self.run(self.examine(plan, Request(), consent))
-        return harms.settle(found, consent, asks_about_all=False)
+        found = self.run(self.examine(plan, consent))
+        return settle(self.view(), found, consent).warnings
 
     def new_graph(self) -> Plan:
-        return self.pool.plan("volume-set", volume="v", options={"features.shard": "on"})
+        return self.pool.plan("volume-set", volume="v", options={"performance.io-cache": "on"})
 
     def eviction(self) -> dict[str, str]:
         return {"volume": "v", "src_peerid": host(2), "src_brickpath": self.brick(2).path}
@@ -78,9 +78,34 @@ def test_open_files_refuse_a_new_graph_unless_the_caller_consents(peer):
     with pytest.raises(Conflict, match="/db"):
         peer.admit(plan)
     with pytest.raises(Conflict, match="/db"):
-        peer.run(graph_switch.look_again(peer, plan, Consent.ASK, is_final=False))
-    (warning,) = peer.admit(plan, Consent.WARN)
+        peer.run(graph_switch.look_again(peer, plan, NONE, is_final=False))
+    (warning,) = peer.admit(plan, UNATTENDED)
     assert "/db" in warning
+
+
+def test_a_log_file_is_only_a_remark_unless_the_volume_is_protected(peer):
+    peer.create("v", (1, 2, 3), replica=3)
+    peer.logging.add("v")
+    (warning,) = peer.admit(peer.new_graph())
+    assert "/log" in warning
+    peer.protect()
+    with pytest.raises(Conflict, match="/log") as raised:
+        peer.admit(peer.new_graph(), UNATTENDED)
+    assert raised.value.code == "open-files-protected"
+
+
+def test_a_missing_daemon_is_a_harm_only_while_a_mount_uses_its_brick(peer):
+    peer.create("v", (1, 2), replica=2)
+    plan = peer.new_graph()
+    peer.switch_off(2)
+    peer.mounted.add("v")
+    assert SPLIT_BRAIN in peer.admit(plan)[0], "the server is dead"
+    peer.listening.add(peer_id(2))
+    with pytest.raises(Conflict) as raised:
+        peer.admit(plan)
+    assert raised.value.fields["harms"] == "split-brain"
+    peer.mounted.clear()
+    assert SPLIT_BRAIN in peer.admit(plan)[0]
 
 
 def test_a_script_may_fail_a_device_of_a_protected_volume(peer):
@@ -88,13 +113,13 @@ def test_a_script_may_fail_a_device_of_a_protected_volume(peer):
     peer.protect()
     peer.in_use.add("v")
     plan = peer.pool.plan("device-edit", peer=host(2), device="/disk", state="failed")
-    (warning,) = peer.admit(plan, Consent.WARN)
-    assert "/db" in warning
+    (warning,) = peer.admit(plan)
+    assert "stays for now" in warning and "/db" in warning
 
 
 @pytest.mark.parametrize(
     ("consent", "is_refused", "is_refused_if_protected"),
-    [(Consent.ASK, True, True), (Consent.WARN, False, True), (Consent.ACCEPT, False, False)],
+    [(NONE, True, True), (UNATTENDED, False, True), (OPEN_FILES_HEADER["accept"], False, False)],
 )
 def test_the_last_look_refuses_a_file_that_was_opened_since(
     peer, consent, is_refused, is_refused_if_protected
@@ -141,7 +166,7 @@ def test_a_daemon_that_has_just_crashed_is_awaited_until_it_returns(peer):
     plan = peer.new_graph()
     peer.switch_off(3)
     peer.crashed.add(peer_id(2))
-    (warning,) = peer.admit(plan)
+    warning = peer.admit(plan)[0]
     assert "node2" in warning and "node3" in warning and ERRORS in warning
     peer.return_after_s = 4.0
     assert peer.admit(plan) == []

@@ -121,7 +121,7 @@ def test_a_client_without_warnings_waits_for_finish_but_not_for_warnings() -> No
 
 
 def test_a_hook_that_crashes_after_the_command_does_not_hide_its_outcome() -> None:
-    entry = Admission(requests=(Paint,), explain=crash, warnings=crash)
+    entry = Admission(requests=(Paint,), failed=crash, warnings=crash)
     assert "a check after it failed" in Initiator(entry).run(Paint()).warnings[-1]
     with pytest.raises(Failed, match="the step failed"):
         Initiator(entry, error=Failed("the step failed")).run(Paint())
@@ -132,7 +132,7 @@ def test_a_failure_is_explained() -> None:
         error.hint = "open the tin"
 
     with pytest.raises(Failed) as raised:
-        Initiator(Admission(requests=(Paint,), explain=explain), error=Failed("dry")).run(Paint())
+        Initiator(Admission(requests=(Paint,), failed=explain), error=Failed("dry")).run(Paint())
     assert raised.value.hint == "open the tin"
 
 

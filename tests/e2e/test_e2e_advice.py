@@ -174,5 +174,9 @@ def test_webhook_secrets_are_not_echoed_and_plain_http_gets_a_warning(
     peer = make_pool(1, "namespaces").start()[0]
     assert "hush" not in peer.gd2("webhook", "add", "http://ann:hush@localhost/").err
     for host, warned in ((peer.address, True), ("localhost", False), ("[::1]", False)):
-        added = peer.gd2_done("webhook", "add", f"http://{host}:9/", "token", "hush")
-        assert ("unencrypted" in added.err) == warned
+        add = ("webhook", "add", f"http://{host}:9/", "token", "hush")
+        added = peer.gd2(*add)
+        assert (bool(added.code), "unencrypted" in added.err) == (warned, warned)
+        assert "hush" not in added.err
+        if warned:
+            peer.gd2_done(*add, "accept-exposure")

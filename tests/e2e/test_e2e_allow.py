@@ -73,3 +73,42 @@ def test_a_client_is_admitted_once_the_bricks_initial_allow_list_is_reset(
     assert not writes(pool, client, client.address)
     pool[0].gd2_done("volume", "reset", "v", "auth.reject")
     until(lambda: writes(pool, client, client.address), "the client is admitted")
+
+
+def test_options_that_would_end_a_mount_are_refused_until_that_is_accepted(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1, "namespaces", spare=1).start()
+    peer, client = pool[0], pool.spare[0]
+    pool.made("v")
+    pool.online("v")
+    local = pool.mount("v")
+    target = client.directory / "mnt"
+    target.mkdir()
+    log = f"log-file={client.directory}/mount.log"
+    run_well(client, ["mount", "-t", "glusterfs", "-o", log, f"{peer.address}:/v", target])
+
+    def is_mounted() -> bool:
+        script = 'mountpoint -q "$0" && touch "$0/file"'
+        return client.run(["sh", "-c", script, target]).returncode == 0
+
+    assert is_mounted()
+    for option in (
+        ("auth.allow", "10.77.9.9"),
+        ("auth.allow", "web9"),
+        ("auth.allow", f"/dir({client.address})"),
+        ("auth.reject", client.address),
+    ):
+        for ran in (
+            peer.gd2("volume", "set", "v", *option),
+            peer.gluster("volume", "set", "v", *option),
+        ):
+            assert ran.code and f"the mounts on {client.address} under" in ran.prose
+    peer.gd2_done("volume", "set", "v", "auth.allow", f"10.77.9.9,web9,{client.address}")
+    peer.gd2_done("volume", "set", "v", "performance.io-thread-count", "8")
+    assert "auth.allow" in peer.gd2_done("volume", "reset", "v").err
+    assert is_mounted()
+
+    peer.gd2_done("volume", "set", "v", "auth.allow", "10.77.9.9", "accept-mounts")
+    until(lambda: not is_mounted(), "the mount has ended")
+    (local.path / "file").write_text("a mount on a peer has the password")

@@ -1,20 +1,24 @@
-"""Every way of causing an effect meets the same rule, and a warning means what the caller needs.
+"""Every way of causing an effect meets the same rule, and a harm stops every caller.
 
 The daemons get one more rule for each effect. A file tells these rules what to say.
 """
 
 import functools
 import json
+import re
+import shlex
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 from kit.disks import shell
 from kit.heketi import Heketi, HeketiError
-from kit.peer import Peer, at_terminal
+from kit.peer import Peer, Ran, at_terminal
 from kit.pool import NO_SPINNING, Pool, open_pool
 from kit.snapshot_volumes import DISK
 from kit.waiting import until
+
+from gd2raft.core.guards.harms import Kind
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -30,7 +34,9 @@ async def probe(context, effect, caller):
         return []
     if verdict == "refuse":
         raise Refused(f"the probe refuses {{name}}")
-    return [harms.Harm(f"the probe warns of {{name}}")]
+    kind = harms.Kind(verdict)
+    code = "open-files" if verdict == "open-files" else "needs-consent"
+    return [harms.Harm(f"the probe warns of {{name}}", kind=kind, code=code)]
 usual = built_in.rules
 own = [Rule(effect=each, summary="", check=probe) for each in typing.get_args(effects.Effect)]
 built_in.rules = lambda *parts: [*own, *usual(*parts)]
@@ -170,6 +176,13 @@ def ways_of(site: Site, effect: str) -> list[Callable[[], str]]:
                 grown,
                 heketi("POST", f"/volumes/{volume_id}/expand", {"expand_size": 1}),
             ]
+        case "OptionsChanged":
+            return [
+                *typed("volume", "set", "v", "user.a", "b"),
+                *typed("volume", "reset", "v"),
+                functools.partial(site.pool_file, "d", {"options": {"user.a": "b"}}),
+                heketi("POST", f"/volumes/{volume_id}/clone", {"name": "w"}),
+            ]
         case "FilesMigrated":
             shrink = typed("volume", "remove-brick", "d", f"{site.peer.address}:{DISK}/d", "start")
             return [*typed("volume", "rebalance", "d", "start"), *shrink]
@@ -187,7 +200,7 @@ def ways_of(site: Site, effect: str) -> list[Callable[[], str]]:
     "effect",
     [
         *("BricksGivenUp", "BricksFilled", "BricksOffline", "BricksChanged", "NewGraph"),
-        *("FilesMigrated", "ContentsSaved", "ContentsReplaced", "DisksGivenUp"),
+        *("FilesMigrated", "ContentsSaved", "ContentsReplaced", "DisksGivenUp", "OptionsChanged"),
     ],
 )
 def test_all_ways_get_the_same_refusal(site: Site, effect: str) -> None:
@@ -198,10 +211,78 @@ def test_all_ways_get_the_same_refusal(site: Site, effect: str) -> None:
     assert site.peer.volumes() == before and len(site.peer.peers()) == 4
 
 
-def test_a_warning_asks_a_person_holds_a_drain_and_delays_no_failed_device(site: Site) -> None:
+@pytest.mark.parametrize("kind", Kind)
+def test_a_harm_stops_every_way_and_each_refusal_shows_a_way_forward(
+    site: Site, kind: Kind
+) -> None:
+    peer = site.peer
+    others = [each for each in Kind if each is not kind]
+    other_words = [f"accept-{each}" for each in others]
+    standing = ",".join(each for each in others if each.can_stand)
+    harm = "the probe warns of OptionsChanged"
+
+    def note() -> str:
+        return peer.get("/v1/volumes/d")["options"].get("user.note", "")
+
+    def follow(printed: str) -> None:
+        peer.gd2_done(*shlex.split(printed)[1:])
+
+    def run_printed(refused: Ran) -> None:
+        assert refused.code == 5 and harm in refused.prose
+        follow(re.search("to accept it: (.*?)( answered by|$)", refused.prose)[1])
+
+    site.says("refuse", "nothing")
+    peer.gd2_done("cluster", "set", "accept", standing)
+    site.says(kind, "OptionsChanged")
+    change = ("volume", "set", "d", "user.note")
+    assert peer.gd2(*change, f"{kind}-gd2", *other_words).code == 5
+    run_printed(peer.gd2(*change, f"{kind}-gd2"))
+    assert note() == f"{kind}-gd2"
+    assert f"accepted {kind}" in site.gd2("events", "d").replace("=", " ").replace(": ", " ")
+
+    code, shown = at_terminal(peer, "n", *change, f"{kind}-terminal")
+    assert code and harm[1:] in shown and note() == f"{kind}-gd2"
+    assert at_terminal(peer, "y", *change, f"{kind}-terminal")[0] == 0
+    assert note() == f"{kind}-terminal"
+
+    request = ("POST", "/v1/volumes/d/options", {"options": {"user.note": f"{kind}-rest"}})
+    refused = peer.call(*request, accept=",".join(others))
+    assert refused.status == 409 and refused.body["errors"][0]["fields"]["harms"] == kind
+    assert peer.call(*request, accept=kind).status == 200
+
+    file = peer.directory / "pool.yaml"
+    volumes = {"d": {"options": {"user.note": f"{kind}-file"}}}
+    file.write_text(json.dumps({"options": {"evacuation.per-peer": "3"}, "volumes": volumes}))
+    assert peer.gd2("apply", "-f", file, *other_words).code == 5
+    assert "3" not in site.gd2("volume", "get", "all", "evacuation.per-peer"), "nothing has run"
+    run_printed(peer.gd2("apply", "-f", file))
+    assert note() == f"{kind}-file"
+    peer.gd2_done("volume", "reset", "all", "evacuation.per-peer")
+
+    create = ("POST", "/volumes", {"size": 1, "name": "h", "glustervolumeoptions": ["user.a b"]})
+    by_gluster = site.gluster(*change, f"{kind}-gluster")
+    by_heketi = site.by_heketi(*create)
+    assert harm in by_gluster and harm in by_heketi and note() == f"{kind}-file"
+    site.says(kind, "BricksFilled")
+    assert "probe warns" in site.drain() and site.brick(site.pool[2])
+    site.says(kind, "OptionsChanged")
+    if not kind.can_stand:
+        assert f"`gd2` and add accept-{kind}" in by_gluster and "accept-loss" in by_heketi
+        return
+    follow(re.search("`(gd2 volume set .*?)`", by_gluster)[1])
+    assert peer.gluster(*change, f"{kind}-gluster").code == 0 and note() == f"{kind}-gluster"
+    follow(re.search("`(gd2 cluster set .*?)`", by_heketi)[1])
+    created = site.heketi.do(*create)
+    site.says("refuse", "nothing")
+    site.heketi.do("DELETE", f"/volumes/{created['id']}")
+    peer.gd2_done("volume", "reset", "d", "user.accept")
+    peer.gd2_done("volume", "reset", "all", "accept")
+
+
+def test_a_harm_asks_a_person_holds_a_drain_and_delays_no_failed_device(site: Site) -> None:
     pool = site.pool
     warning = "the probe warns of BricksFilled"
-    site.says("warn", "BricksFilled")
+    site.says("loss", "BricksFilled")
     code, shown = at_terminal(site.peer, "n", *site.replacement())
     assert code and warning[1:] in shown and "Continue?" in shown
     assert warning in site.drain() and site.brick(pool[2])
@@ -211,14 +292,17 @@ def test_a_warning_asks_a_person_holds_a_drain_and_delays_no_failed_device(site:
     until(lambda: site.peer.get("/v1/drain")["state"] == "done", "the drain is done", 2 * WAIT_S)
     site.peer.gd2_done("peer", "drain", pool[2].address, "cancel")
 
-    assert warning in site.peer.gd2_done("device", "set", site.device(pool[3]), "failed").prose
+    assert (
+        warning
+        in site.peer.gd2_done("device", "set", site.device(pool[3]), "failed", "accept-loss").prose
+    )
     until(lambda: site.brick(pool[2]), "the brick leaves the failed device", WAIT_S)
     site.peer.gd2_done("volume", "heal", "v", "--wait")
-    assert warning in site.peer.gd2_done(*site.replacement()).prose
+    assert warning in site.peer.gd2_done(*site.replacement(), "accept-loss").prose
 
 
-def test_a_schedule_goes_ahead_despite_a_warning_and_records_it(site: Site) -> None:
-    site.says("warn", "ContentsSaved")
+def test_a_schedule_goes_ahead_despite_a_harm_and_records_it(site: Site) -> None:
+    site.says("loss", "ContentsSaved")
     site.peer.gd2_done("snapshot", "schedule", "v", "--daily", "1")
     until(lambda: site.peer.get("/v1/snapshots"), "the snapshot is taken", WAIT_S)
     until(lambda: "probe warns" in site.pool.leader().log_tail(), "the warning is logged")

@@ -50,7 +50,7 @@ def test_a_hung_brick_is_unhealthy_until_it_resumes(make_pool: MakePool) -> None
     assert pool.online("v") == {peer.brick("v"): pid}
     peer.gd2_done("volume", "isolate-brick", "v", peer.brick("v"), "force")
     assert pool.online("v") != {peer.brick("v"): pid}
-    assert "counts as off" in peer.gd2_done("volume", "set", "v", OPTION, "onn").prose
+    assert "not a valid boolean" in peer.gd2("volume", "set", "v", OPTION, "onn").prose
 
 
 @pytest.fixture

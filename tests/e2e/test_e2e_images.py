@@ -109,9 +109,8 @@ def test_a_preview_of_a_new_graph_names_an_image_that_is_open_with_o_direct(
 ) -> None:
     pool = make_pool(3).start().form()
     with running_guest(pool):
-        assert names_guest(
-            pool[0].gd2_done("--dry-run", "volume", "set", "vms", "performance.io-cache", "on").out
-        )
+        refused = pool[0].gd2("--dry-run", "volume", "set", "vms", "performance.io-cache", "on")
+        assert refused.code and names_guest(refused.err)
 
 
 @pytest.mark.long
@@ -125,8 +124,8 @@ def test_an_image_is_named_before_and_after_an_add_brick_that_follows_a_rolling_
             pool[0].gd2_done("peer", "maintenance", peer.address, "enter")
             pool[0].gd2_done("peer", "maintenance", peer.address, "exit", "--wait")
         assert guest.errors == []
-        assert names_guest(pool[1].gd2_done("--dry-run", *grow).out)
-        assert names_guest(pool[1].gd2_done(*grow).err)
+        assert names_guest(pool[1].gd2(*grow).err)
+        assert names_guest(pool[1].gd2_done(*grow, "accept-open-files").err)
         until(lambda: guest.errors, "GlusterFS has failed to move the image's lock")
         pause(CLOSED_S + 2 * SETTLE_S)
         health_says(pool[2], "OPEN_FILES_AT_RISK", "/disk.img")

@@ -3,6 +3,9 @@
 import contextlib
 import json
 import os
+import sqlite3
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +14,7 @@ from kit.judges import Counter, Judges, verdict
 from kit.moves import known_at, other_address
 from kit.peer import PEER_PORT, REST_PORT, Peer, at_terminal
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
+from kit.traffic import writing
 from kit.waiting import pause, until
 
 from bench.common.browser import open_page
@@ -20,6 +24,7 @@ from gd2raft.features.open_files.evidence import CLOSED_S, SETTLE_S
 pytestmark = pytest.mark.real
 
 NEW_GRAPH = ("volume", "set", "v", "performance.io-cache", "on")
+ACCEPT = "accept-open-files"
 BOTH = "2 files (/counter, /rows.db) through the mounts on "
 NO_TIME = "import gd2raft.gluster.evidence.open_files as o; o.BRICK_S = o.ALL_FILES_S = 0"
 AS_THE_DAEMON = """
@@ -60,8 +65,13 @@ def test_programs_that_follow_the_warning_after_add_brick_lose_nothing(
     pool, mount = mounted(make_pool, **shape)
     grow = ("volume", "add-brick", "v", *(peer.brick("more") for peer in pool.peers), "force")
     with contextlib.closing(Judges(mount.path)) as judges:
-        assert BOTH in pool[1].gd2_done("--dry-run", *grow).prose
-        warning = pool[1].gd2_done(*grow).err
+        for refused in (
+            pool[1].gd2("--dry-run", *grow),
+            pool[1].gd2(*grow),
+            pool[1].gluster(*grow),
+        ):
+            assert refused.code and BOTH in refused.prose
+        warning = pool[1].gd2_done(*grow, ACCEPT).err
         assert BOTH in warning and f"{Path('/proc/self/comm').read_text().strip()} on " in warning
         until(lambda: BOTH in at_risk(pool[2]), "health names the files")
         assert not pool[2].get("/v1/health")["healthy"]
@@ -78,6 +88,66 @@ def test_programs_that_follow_the_warning_after_add_brick_lose_nothing(
         until(lambda: not at_risk(pool[2]), "the finding is gone")
         judges.work()
     assert verdict(pool.mount("v").path) == (20, 10)
+
+
+@pytest.mark.parametrize("shape", [{"replica": 3}, {"disperse": 3}], ids=str)
+def test_logs_readers_and_saves_need_no_consent_but_short_database_commands_do(
+    make_pool: MakePool, shape: dict[str, int]
+) -> None:
+    pool, mount = mounted(make_pool, **shape)
+    (mount.path / "large").write_bytes(bytes(1 << 20))
+    with (
+        writing(mount.path, every_s=0.05) as writer,
+        (mount.path / "log").open("ab", buffering=0) as log,
+        (mount.path / "large").open("rb") as reader,
+    ):
+        writer.more()
+        log.write(b"line")
+        os.posix_fadvise(reader.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        reader.read()
+        assert "restart the programs" in pool[1].gd2_done(*NEW_GRAPH).err
+
+    def commit_until(stop: threading.Event) -> None:
+        while not stop.is_set():
+            with contextlib.closing(sqlite3.connect(mount.path / "db")) as database, database:
+                database.execute("create table if not exists t (x)")
+                database.execute("insert into t values (1)")
+
+    stop = threading.Event()
+    with ThreadPoolExecutor() as threads:
+        committing = threads.submit(commit_until, stop)
+        until(lambda: (pool[0].brick_directory("v") / "db").exists(), "the database exists")
+        refused = pool[1].gd2("volume", "reset", "v", NEW_GRAPH[3])
+        stop.set()
+        committing.result()
+    assert refused.code == 5 and "/db" in refused.prose
+
+
+@pytest.mark.parametrize("shape", [{"replica": 3}, {"disperse": 3}], ids=str)
+def test_a_file_that_self_heal_has_open_needs_no_consent(
+    make_pool: MakePool, shape: dict[str, int]
+) -> None:
+    pool, mount = mounted(make_pool, **shape)
+    smallest_steps = (
+        "cluster.self-heal-window-size" if "replica" in shape else "disperse.self-heal-window-size"
+    )
+    slow = (
+        "debug.delay-gen",
+        "posix",
+        "delay-gen.enable",
+        "write",
+        "delay-gen.delay-percentage",
+        "100",
+    )
+    (mount.path / "large").write_bytes(os.urandom(64 << 20))
+    pool[0].gd2_done("volume", "set", "v", smallest_steps, "1", *slow)
+    pool[0].gd2_done("volume", "reset-brick", "v", pool[2].brick("v"), "refill")
+    copy = pool[2].brick_directory("v") / "large"
+    until(
+        lambda: copy.exists() and copy.stat().st_blocks > 256, "self-heal is copying the file", 60
+    )
+    assert "/large" in pool[1].gd2_done("--dry-run", *NEW_GRAPH).prose
+    assert copy.stat().st_blocks * 512 < 32 << 20, "it is still copying"
 
 
 def opens_lazily(mount: Mount) -> bool:
@@ -97,7 +167,7 @@ def test_lazy_open_is_off_only_until_the_files_that_a_switch_reveals_are_closed(
     assert opens_lazily(mount) and pool[0].get(option)["value"] == "yes"
     unused = os.open(mount.path / "unused", os.O_RDWR)
     with os.fdopen(unused):
-        assert "unknown" not in pool[0].gd2_done(*NEW_GRAPH).err
+        assert "unknown" not in pool[0].gd2_done(*NEW_GRAPH, ACCEPT).err
         await_switch(mount)
         with (mount.path / "later").open("a"):
             assert "1 file (/unused)" in until(lambda: at_risk(pool[0]), "health names the file")
@@ -114,6 +184,7 @@ def test_the_loss_is_never_silent_even_after_restarts_of_a_brick_and_of_all_daem
 ) -> None:
     pool, mount = mounted(make_pool)
     with contextlib.closing(Judges(mount.path)) as judges:
+        pool[0].gd2_done("volume", "set", "v", "user.accept", "open-files")
         assert BOTH in pool[0].gluster(*NEW_GRAPH).out
         await_switch(mount)
         until(lambda: BOTH in at_risk(pool[0]), "health names the files")
@@ -155,7 +226,7 @@ def test_idle_files_are_still_reported_after_tls_has_restarted_every_brick(
 ) -> None:
     pool, mount = mounted(make_pool)
     with contextlib.closing(Judges(mount.path)):
-        assert BOTH in pool[0].gd2_done("volume", "tls", "v", "on").err
+        assert BOTH in pool[0].gd2_done("volume", "tls", "v", "on", ACCEPT).err
         pause(CLOSED_S + 3 * SETTLE_S)
         assert BOTH in at_risk(pool[0])
     mount.detach()
@@ -167,7 +238,7 @@ def test_a_protected_volume_refuses_scripts_but_a_person_can_confirm(
 ) -> None:
     pool, mount = mounted(make_pool)
     peer = pool[1]
-    assert "did you mean" in peer.gd2_done("volume", "set", "v", "user.protect-open-file", "on").err
+    assert "did you mean" in peer.gd2("volume", "set", "v", "user.protect-open-file", "on").err
     peer.gd2_done("volume", "set", "v", "user.protect-open-files", "on")
     spec = peer.gd2_done("--json", "spec").json
     spec["volumes"]["v"]["options"]["performance.io-cache"] = "on"
@@ -180,7 +251,7 @@ def test_a_protected_volume_refuses_scripts_but_a_person_can_confirm(
             assert ran.code and BOTH in ran.prose
         for words in (NEW_GRAPH, ("apply", "-f", file)):
             ran = peer.gd2("--dry-run", *words)
-            assert ran.code and "user.protect-open-files" in ran.prose
+            assert ran.code and ACCEPT in ran.prose
         assert BOTH in peer.gd2_done("diff", "-f", file).prose
         code, shown = at_terminal(peer, "n", "--dry-run", *NEW_GRAPH)
         assert code == 0 and "Continue?" not in shown
@@ -196,7 +267,7 @@ def test_a_protected_volume_refuses_scripts_but_a_person_can_confirm(
     assert not peer.gd2_done("volume", "reset", "v", NEW_GRAPH[3]).err
 
 
-def test_a_survey_that_runs_out_of_time_warns_and_refuses_on_a_protected_volume(
+def test_a_survey_that_runs_out_of_time_is_a_harm(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1)
@@ -207,7 +278,8 @@ def test_a_survey_that_runs_out_of_time_warns_and_refuses_on_a_protected_volume(
         refused = peer.gd2(*NEW_GRAPH)
         assert refused.code and "unknown which files are open" in refused.prose
         peer.gd2_done("volume", "set", "v", "user.protect-open-files", "off")
-        assert "unknown which files are open" in peer.gd2_done(*NEW_GRAPH).prose
+        assert peer.gd2(*NEW_GRAPH).code == 5
+        assert "unknown which files are open" in peer.gd2_done(*NEW_GRAPH, ACCEPT).prose
         until(lambda: "an unknown number of files" in at_risk(peer), "health warns")
         peer.altered("pass")
         peer.restart()

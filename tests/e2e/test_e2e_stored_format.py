@@ -162,7 +162,7 @@ def test_health_and_a_check_report_what_an_earlier_release_has_accepted(
     pool = make_pool(1)
     peer = pool[0]
     peer.altered(
-        "from gd2raft.daemon.admission import data_fit; data_fit.ENTRIES = ()",
+        "from gd2raft.daemon.admission import data_fit; data_fit.RULES = ()",
         after_imports=True,
     )
     pool.start()

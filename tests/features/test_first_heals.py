@@ -60,8 +60,8 @@ def test_a_volume_is_not_healed_while_marks_remain_or_a_crash_may_have_erased_th
 )
 def test_a_misspelled_value_gets_no_automatic_repair(value, repairs) -> None:
     pool = started()
-    pool.do("volume-set", volume="v", options={due_checks.AUTOMATIC_REPAIR: value})
-    assert due_checks.may_repair(pool.view(), pool.view().volume("v")) == repairs
+    stored = replace(pool.view().volume("v"), options={due_checks.AUTOMATIC_REPAIR: value})
+    assert due_checks.may_repair(pool.view(), stored) == repairs
 
 
 def test_the_record_ends_after_a_quiet_time_that_an_emptied_brick_starts_over(monkeypatch) -> None:

@@ -8,7 +8,7 @@ import pytest
 from devices_kit import refused
 from msgspec.structs import replace
 from pool_kit import Pool, peer_id
-from shapes_kit import replaced, shaped, with_brick
+from shapes_kit import shaped
 
 from gd2raft.core import model
 from gd2raft.core.amend import Departure
@@ -154,24 +154,3 @@ def test_the_record_of_a_restore_is_deleted_with_its_volume():
     pool.store(records.RESTORES + "v", pool.planned())
     (change,) = commands.delete_volume(pool.view(), None, deletion).changes
     assert (change.key, change.record) == (records.RESTORES + "v", None)
-
-
-@pytest.mark.parametrize(
-    ("volume", "usage", "warns"),
-    [
-        (shaped(), {}, False),
-        (replaced(shaped(), 3, 2, id="b7"), {}, True),
-        (with_brick(shaped(), "b3", reset=True), {}, True),
-        (with_brick(shaped(), "b3", epoch=1), {}, True),
-        (with_brick(shaped(), "b3", epoch=1), {"last": 0}, False),
-        (with_brick(shaped(), "b3", epoch=1), {"volume": "other"}, False),
-    ],
-)
-def test_a_command_warns_if_a_brick_leaves_with_last_copies(volume, usage, warns):
-    pool = Keepers(volume)
-    kept = records.BrickUsage(volume="v", brick="b3", path="/b3", last=2)
-    pool.store(records.USAGE + peer_id(3), records.Usage(bricks=(replace(kept, **usage),)))
-    request = pool.request("volume-reset-brick-start", volume="v", peerid="node3", path="/b3")
-    for entry in admission.ENTRIES[1:]:
-        warnings = " ".join(entry.cautions(pool.view(), request))
-        assert ("node3:/b3" in warnings and "2 items" in warnings) == warns

@@ -8,8 +8,7 @@ from plans_kit import MINIMAL, Planner
 
 from gd2cli.tree import WordsCommand
 from gd2raft.core.storage import devices
-from gd2raft.features.snapshot import reserve
-from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule
+from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule, plan_schedule
 
 pytestmark = pytest.mark.fast
 
@@ -56,6 +55,6 @@ def test_a_schedule_on_thin_pools_without_a_reserve_causes_a_warning(
     disk = device(1, provisioner="lvm", size=100 * GIB)
     planner.pool.store(devices.device_key(disk.id), disk)
     planner.apply(f"volumes: {{v: {{size: 10GiB, {factor}snapshot-schedule: {{daily: 7}}}}}}")
-    assert reserve.WARNINGS.cautions is not None
-    warnings = list(reserve.WARNINGS.cautions(planner.view, SnapshotSchedule(volume="v")))
+    request = SnapshotSchedule(volume="v", daily=3)
+    warnings = plan_schedule(planner.view, request, planner.pool.ids()).concerns
     assert ["snapshot-factor 1.5" in text for text in warnings] == [True] * warned

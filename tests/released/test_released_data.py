@@ -154,7 +154,11 @@ def differences(release: Release, log: Salvaged) -> Iterator[str]:
         for route, before in release.answers().items():
             answer = rest.ask("GET", route)
             assert answer.status == 200, (route, answer.body)
-            yield from lacks(before, json.loads(answer.body), route)
+            now = json.loads(answer.body)
+            if route.endswith("/options"):  # The list also has the options that have come since.
+                listed = {each.get("name", each.get("key")) for each in before}
+                now = [each for each in now if each.get("name", each.get("key")) in listed]
+            yield from lacks(before, now, route)
     finally:
         rest.close()
 

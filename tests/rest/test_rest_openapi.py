@@ -258,7 +258,7 @@ def test_the_described_parameters_are_the_accepted_ones(rest: Rest) -> None:
         p["name"] for p in document["paths"]["/v1/volumes/{volume}/start"]["post"]["parameters"]
     }
     headers = {"X-Request-Id", "Idempotency-Key", "If-Match", "X-Gluster-Open-Files"}
-    headers.add("X-Gluster-All-Harms")
+    headers.add("X-Gluster-Accept")
     assert start == {"volume", "timeout", "dry-run", "X-Gluster-Progress", *headers}
 
 

@@ -19,7 +19,7 @@ from gd2volgen.tables import option_table
 
 pytestmark = pytest.mark.fast
 
-TABLE = {**option_table().options, **{option.name: option for option in OWN_OPTIONS}}
+TABLE = {**option_table().options, **OWN_OPTIONS}
 ODD_DEFAULTS = ("cluster.server-quorum-type",)
 """glusterd itself shows "off" for this option, but accepts "none" or "server"."""
 

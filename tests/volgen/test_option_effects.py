@@ -14,7 +14,13 @@ from gd2volgen.tables import option_table
 pytestmark = pytest.mark.fast
 
 DAEMON, VOLGEN = Path(gd2raft.__file__).parent, Path(gd2volgen.__file__).parent
-ONLY_VALIDATE_OR_WARN = ("gluster_cli", "takeover", "option_checks.py", "command_warnings.py")
+ONLY_VALIDATE_OR_WARN = (
+    "gluster_cli",
+    "takeover",
+    "option_checks.py",
+    "volume_remarks.py",
+    "own_options.py",
+)
 OPTIONS = option_table().options
 
 

@@ -21,6 +21,7 @@ lazy from gd2cli.transport.client import Response
 
 Json = Mapping[str, Any]
 DESTRUCTIVE = "allow-destructive"
+WARNING = "warning: "
 JOB_POLL_S = 1.0
 ATTEMPTS = 3
 RESUME = "fix the cause and run `gd2 apply` again, which continues with the remaining actions"
@@ -50,10 +51,10 @@ def apply(session: Session, words: Parsed) -> None:
             "add -y",
         )
     source = _read(words)
-    if not session.can_ask():  # A protected volume then refuses the plan, before any change.
-        session.client.open_files = "warn"
     plan = _plan(session, source)
     _check_id(plan, words.text("plan") or plan["id"])
+    if not session.can_ask():
+        _check_harmless(plan, source)
     if session.settings.dry_run or not plan["actions"]:
         session.show_data(_public(plan), lambda _: plan_text(plan, source.name, session.paint))
         return
@@ -113,6 +114,25 @@ def _check_id(plan: Json, expected: str) -> None:
         )
 
 
+def _check_harmless(plan: Json, source: PoolFile) -> None:
+    """Refuse the whole plan, so that no command runs before one that needs consent."""
+    if not (harmful := [action for action in plan["actions"] if action.get("harms")]):
+        return
+    lines = []
+    for action in harmful:
+        warnings = (text for text in action["effects"] if text.startswith(WARNING))
+        lines += [(source.where(action["at"]), text.removeprefix(WARNING)) for text in warnings]
+    harms = list(dict.fromkeys(harm for action in harmful for harm in action["harms"]))
+    problem = Problem(
+        f"nothing was done: the plan needs consent to {', '.join(harms)}",
+        lines=lines,
+        hint="remove the cause, or accept the harm",
+        exit_code=CONFLICT,
+    )
+    problem.harms = harms
+    raise problem
+
+
 def _check_allowed(plan: Json, source: PoolFile, allowed: bool) -> None:
     found = {a["destructive"]: source.where(a["at"]) for a in plan["actions"] if a["destructive"]}
     if found and not allowed:
@@ -168,6 +188,7 @@ def _run(session: Session, source: PoolFile, actions: list[Json], results: list[
 
 def _send(session: Session, action: Json, attempts: int = ATTEMPTS) -> Response:
     """Send a request, and repeat it if it was undone only because the leader changed."""
+    session.client.accepted.update(action.get("accept", ()))  # The confirmed plan has shown them.
     try:
         return session.write(
             action["method"], *action["path"], body=action["body"], if_match=action["if-match"]

@@ -61,7 +61,6 @@ class Limits:
 
     def apply_group(self, volume: str, group: str) -> None:
         """Apply an option group, unless that would endanger the open files of other claims."""
-        self._client.open_files = "ask"
         self._client.write("POST", "volumes", volume, "options", body={"group": group})
 
     def _option(self, volume: str, name: str) -> str:

@@ -33,6 +33,8 @@ REFUSALS = {
     "quota-disabled": Status.FAILED_PRECONDITION,
     "bad-option": Status.FAILED_PRECONDITION,
     "open-files": Status.FAILED_PRECONDITION,
+    "open-files-protected": Status.FAILED_PRECONDITION,
+    "needs-consent": Status.FAILED_PRECONDITION,
     "too-many-limits": Status.RESOURCE_EXHAUSTED,
 }
 

@@ -91,9 +91,10 @@ class Client:
         self.writing = self.has_written = self.has_heard = False
         self.silent: set[Endpoint] = set()
         self.walking = ""  # The id of the transaction for whose walks a write is waiting.
-        self.open_files = ""
-        self.asks_about_all = False
-        """What a write should do if it endangers open files: "ask", "accept" or the default."""
+        self.accepted: set[str] = set()
+        """The harms that writes may cause, by name or by the tokens of a question."""
+        self.will_ask = False
+        """A person can be asked about harms, so a dry run lists them instead of being refused."""
 
     def endpoints(self) -> list[Endpoint]:
         """Return the endpoints to try, with those that timed out earlier in this run last."""
@@ -316,10 +317,10 @@ class _Attempt:
         if self.write:
             headers["Idempotency-Key"] = self.key
             headers[PROGRESS] = "true"
-        if self.write and self.client.open_files:
-            headers["X-Gluster-Open-Files"] = self.client.open_files
-        if self.write and self.client.asks_about_all:
-            headers["X-Gluster-All-Harms"] = "true"
+        if self.write and self.client.accepted:
+            headers["X-Gluster-Accept"] = ",".join(sorted(self.client.accepted))
+        if self.write and self.client.will_ask:
+            headers["X-Gluster-Open-Files"] = "ask"
         return Request(self.method, self.path + self._query(), headers, self.body)
 
     def _query(self) -> str:

@@ -99,6 +99,11 @@ static bool decode_gd2_frames_frames(zcbor_state_t *state, struct gd2_frames_fra
 static bool decode_gd2_step_message_frames(zcbor_state_t *state, struct gd2_step_message_frames *result);
 static bool decode_gd2_command_message_expect(zcbor_state_t *state, struct gd2_command_message_expect *result);
 static bool decode_gd2_command_message_resolved(zcbor_state_t *state, struct gd2_command_message_resolved *result);
+static bool decode_repeated_gd2_command_message_effects(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_command_message_consent_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_command_message_consent(zcbor_state_t *state, struct gd2_command_message_consent *result);
+static bool decode_repeated_gd2_command_message_accepted_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_command_message_accepted(zcbor_state_t *state, struct gd2_command_message_accepted *result);
 static bool decode_gd2_peer_state_notices(zcbor_state_t *state, struct gd2_peer_state_notices *result);
 static bool decode_gd2_peer_state_undecided(zcbor_state_t *state, struct gd2_peer_state_undecided *result);
 static bool decode_gd2_reach_query_checks(zcbor_state_t *state, struct gd2_reach_query_checks *result);
@@ -1208,6 +1213,81 @@ static bool decode_gd2_command_message_resolved(
 	return res;
 }
 
+static bool decode_repeated_gd2_command_message_effects(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_command_message_consent_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_command_message_consent(
+		zcbor_state_t *state, struct gd2_command_message_consent *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 1024, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_command_message_consent_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_command_message_consent_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_command_message_accepted_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_command_message_accepted(
+		zcbor_state_t *state, struct gd2_command_message_accepted *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 1024, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_command_message_accepted_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_command_message_accepted_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_gd2_peer_state_notices(
 		zcbor_state_t *state, struct gd2_peer_state_notices *result)
 {
@@ -1960,6 +2040,9 @@ static bool decode_gd2_command_message(
 	&& ((*result).digest.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
 	&& ((*result).expect_present = ((decode_gd2_command_message_expect(state, (&(*result).expect)))), 1)
 	&& ((*result).resolved_present = ((decode_gd2_command_message_resolved(state, (&(*result).resolved)))), 1)
+	&& zcbor_present_decode(&((*result).effects_present), (zcbor_decoder_t *)decode_repeated_gd2_command_message_effects, state, (&(*result).effects))
+	&& ((*result).consent_present = ((decode_gd2_command_message_consent(state, (&(*result).consent)))), 1)
+	&& ((*result).accepted_present = ((decode_gd2_command_message_accepted(state, (&(*result).accepted)))), 1)
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -1967,6 +2050,7 @@ static bool decode_gd2_command_message(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		zcbor_any_skip(state, NULL);
+		decode_repeated_gd2_command_message_effects(state, (&(*result).effects));
 	}
 
 	log_result(state, res, __func__);

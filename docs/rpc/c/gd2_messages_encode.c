@@ -99,6 +99,11 @@ static bool encode_gd2_frames_frames(zcbor_state_t *state, const struct gd2_fram
 static bool encode_gd2_step_message_frames(zcbor_state_t *state, const struct gd2_step_message_frames *input);
 static bool encode_gd2_command_message_expect(zcbor_state_t *state, const struct gd2_command_message_expect *input);
 static bool encode_gd2_command_message_resolved(zcbor_state_t *state, const struct gd2_command_message_resolved *input);
+static bool encode_repeated_gd2_command_message_effects(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_command_message_consent_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_command_message_consent(zcbor_state_t *state, const struct gd2_command_message_consent *input);
+static bool encode_repeated_gd2_command_message_accepted_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_command_message_accepted(zcbor_state_t *state, const struct gd2_command_message_accepted *input);
 static bool encode_gd2_peer_state_notices(zcbor_state_t *state, const struct gd2_peer_state_notices *input);
 static bool encode_gd2_peer_state_undecided(zcbor_state_t *state, const struct gd2_peer_state_undecided *input);
 static bool encode_gd2_reach_query_checks(zcbor_state_t *state, const struct gd2_reach_query_checks *input);
@@ -1054,6 +1059,67 @@ static bool encode_gd2_command_message_resolved(
 	return res;
 }
 
+static bool encode_repeated_gd2_command_message_effects(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_command_message_consent_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_command_message_consent(
+		zcbor_state_t *state, const struct gd2_command_message_consent *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 1024) && ((zcbor_multi_encode_minmax(0, 1024, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_command_message_consent_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 1024))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_command_message_accepted_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_command_message_accepted(
+		zcbor_state_t *state, const struct gd2_command_message_accepted *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 1024) && ((zcbor_multi_encode_minmax(0, 1024, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_command_message_accepted_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 1024))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_gd2_peer_state_notices(
 		zcbor_state_t *state, const struct gd2_peer_state_notices *input)
 {
@@ -1569,7 +1635,7 @@ static bool encode_gd2_command_message(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 74) && (((((((*input).id.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 77) && (((((((*input).id.len >= 0)
 	&& ((*input).id.len <= 4096)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).id))))
 	&& (((((*input).command.len >= 0)
@@ -1594,7 +1660,10 @@ static bool encode_gd2_command_message(
 	&& (zcbor_tstr_encode(state, (&(*input).digest))))
 	&& (!(*input).expect_present || encode_gd2_command_message_expect(state, (&(*input).expect)))
 	&& (!(*input).resolved_present || encode_gd2_command_message_resolved(state, (&(*input).resolved)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 74))));
+	&& (!(*input).effects_present || encode_repeated_gd2_command_message_effects(state, (&(*input).effects)))
+	&& (!(*input).consent_present || encode_gd2_command_message_consent(state, (&(*input).consent)))
+	&& (!(*input).accepted_present || encode_gd2_command_message_accepted(state, (&(*input).accepted)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 77))));
 
 	log_result(state, res, __func__);
 	return res;

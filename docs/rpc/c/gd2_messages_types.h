@@ -515,6 +515,16 @@ struct gd2_command_message_resolved {
 	size_t items_count;
 };
 
+struct gd2_command_message_consent {
+	struct zcbor_string items[1024];
+	size_t items_count;
+};
+
+struct gd2_command_message_accepted {
+	struct zcbor_string items[1024];
+	size_t items_count;
+};
+
 struct gd2_command_message {
 	struct zcbor_string id;
 	struct zcbor_string command;
@@ -528,6 +538,12 @@ struct gd2_command_message {
 	bool expect_present;
 	struct gd2_command_message_resolved resolved;
 	bool resolved_present;
+	struct zcbor_string effects;
+	bool effects_present;
+	struct gd2_command_message_consent consent;
+	bool consent_present;
+	struct gd2_command_message_accepted accepted;
+	bool accepted_present;
 	size_t unknown_count;
 };
 

@@ -111,11 +111,40 @@ class BricksChanged(msgspec.Struct, frozen=True):
     """A volume gains or loses bricks, or a brick changes its place.
 
     `volume` is None for a new volume. `bricks` holds those of `after` that are new in their places.
+    `admits_files` means that their directories need not be empty, and `expects_files` that the
+    caller has called them used ones.
     """
 
     volume: model.Volume | None
     after: model.Volume
     bricks: Bricks
+    admits_files: bool = False
+    expects_files: bool = False
+
+
+class OptionsChanged(msgspec.Struct, frozen=True):
+    """A volume's options change, or a new volume gets its first ones.
+
+    `volume` is None for a new volume. `names` holds the options that are set, changed or removed.
+    `with_contents` means that they come with the files of a snapshot or of another volume.
+    """
+
+    volume: model.Volume | None
+    after: model.Volume
+    names: frozenset[str]
+    with_contents: bool = False
+
+    @property
+    def running(self) -> model.Volume | None:
+        """The record before the plan, if the volume is started and stays so."""
+        states = {self.after.state, self.volume.state if self.volume else None}
+        return self.volume if states == {model.VolumeState.STARTED} else None
+
+
+class ZoneChanged(msgspec.Struct, frozen=True):
+    """A peer's zone is changed, or a peer takes over the bricks of another."""
+
+    peer_id: str
 
 
 class NewGraph(msgspec.Struct, frozen=True):
@@ -138,5 +167,17 @@ Effect = (
     | ContentsReplaced
     | BricksOffline
     | BricksChanged
+    | OptionsChanged
+    | ZoneChanged
     | NewGraph
 )
+
+
+def volume_name(effect: Effect) -> str:
+    """Return the name of the volume that an effect concerns, or "" if it concerns a peer."""
+    match effect:
+        case DisksGivenUp() | ZoneChanged():
+            return ""
+        case ContentsSaved() | BricksGivenUp():
+            return effect.volume.name
+    return effect.after.name

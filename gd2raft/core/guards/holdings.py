@@ -12,6 +12,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.guards.effects import BricksGivenUp, DisksGivenUp, Fate
 from gd2raft.core.guards.harms import Concern, Harm
 from gd2raft.core.paths import within
+from gd2raft.core.plan import Refused
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY
@@ -68,6 +69,17 @@ def register(sources: Iterable[HoldingSource]) -> None:
 def on_disks(view: model.View, disks: DisksGivenUp) -> list[Holding]:
     finders = [source.on_disks for source in _SOURCES if source.on_disks]
     return [holding for find in finders for holding in find(view, disks)]
+
+
+def check_disks(view: model.View, disks: DisksGivenUp, *, may_drop_copies: bool) -> None:
+    """Raise Refused if the disks hold a last copy, or any copy unless `may_drop_copies`."""
+    needed = [each for each in on_disks(view, disks) if each.is_last_copy or not may_drop_copies]
+    if not needed:
+        return
+    holding = max(needed, key=lambda each: each.is_last_copy)
+    host = view.host(disks.peer_id)
+    where = f"device {host}:{disks.device.path}" if disks.device else f"peer {host}"
+    raise Refused(f"{where} holds {holding.what}", hint=holding.advice, code=holding.code, http=403)
 
 
 def beside_brick(view: model.View, effect: BricksGivenUp, brick: model.Brick) -> Iterator[str]:

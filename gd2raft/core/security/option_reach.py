@@ -38,7 +38,7 @@ _NAMES: Mapping[Reach, str] = {
         debug.trace debug.error-gen debug.delay-gen features.cloudsync-storetype
     """,
     "volume": """
-        cluster.rsync-hash-regex cluster.extra-hash-regex cluster.dht-xattr-name
+        accept cluster.rsync-hash-regex cluster.extra-hash-regex cluster.dht-xattr-name
         cluster.local-volume-name cluster.switch-pattern cluster.read-subvolume
         performance.cache-priority performance.xattr-cache-list auth.allow auth.reject
         auth.ssl-allow ssl.cipher-list ssl.ec-curve features.snapshot-directory features.quota

@@ -13,10 +13,10 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.guards.consent import NONE, UNATTENDED, Consent
 from gd2raft.core.plan import CommandError
 from gd2raft.core.records import Drain
 from gd2raft.core.storage import devices, disk_copies, zones
-from gd2raft.core.volumes.open_files import Consent
 
 HOLDS = f"{model.FEATURES}drain/holds/"
 """With the id of a brick in a directory, the key of its Hold. Other bricks have it in their Space."""
@@ -79,14 +79,14 @@ def is_given_up(drain: Drain, brick: model.Brick) -> bool:
 def consent(
     view: model.View, volume: model.Volume, brick: model.Brick, *, is_urgent: bool
 ) -> Consent:
-    """Return what a warning means for a move. It `is_urgent` if waiting leaves its set a copy short."""
-    return Consent.WARN if is_urgent or is_accepted(view, volume, brick) else Consent.ASK
+    """Return the harms that a move may cause. It `is_urgent` if waiting leaves its set a copy short."""
+    return UNATTENDED if is_urgent or is_accepted(view, volume, brick) else NONE
 
 
 def cause_of(error: CommandError) -> Cause:
     """Return why a brick stays whose move has ended with this error."""
     if error.code in ("open-files", "open-files-protected"):
-        return Cause(error.fields.get("harm", error.message), Reason.OPEN_FILES)
+        return Cause(error.message, Reason.OPEN_FILES)
     if error.code == "needs-consent":
         return Cause(error.message, Reason.WARNING)
     reason = Reason.MOUNT_POINT if error.code == "other-mount-point" else Reason.REFUSED

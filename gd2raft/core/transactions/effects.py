@@ -34,7 +34,8 @@ class Preview(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
 
     `checked` is false for a request that has no plan, such as starting a self-heal. Only its
     permissions, its body and the volume in its path were checked. `storage` repeats those of the
-    `effects` that say what becomes of the files on bricks that are given up.
+    `effects` that say what becomes of the files on bricks that are given up. `harms` names the
+    harms that still need consent, and the tokens in `accept` accept exactly those.
     """
 
     dry_run: bool = True
@@ -42,6 +43,8 @@ class Preview(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
     checked: bool = True
     effects: list[str] = []
     storage: list[str] = []
+    harms: list[str] = []
+    accept: list[str] = []
     changes: list[PlannedChange] = []
     steps: list[PlannedStep] = []
 

@@ -13,10 +13,10 @@ lazy import lzma
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.guards.consent import OPEN_FILES_HEADER, Consent
 from gd2raft.core.hooks import Hook
 from gd2raft.core.kv import VALUE_BYTES_MAX, Versioned
 from gd2raft.core.plan import Plan
-from gd2raft.core.volumes.open_files import Consent
 
 RESULTS_KEPT = 1000
 """How many results are kept for repeated Idempotency-Keys and for initiators whose leader died."""
@@ -114,7 +114,12 @@ class Replay(msgspec.Struct, frozen=True, kw_only=True):
     request: bytes
     resolved: dict[str, tuple[str, ...]]
     ids: tuple[str, ...]
-    consent: Consent
+    accepted: tuple[str, ...] = ()
+    consent: str = "ask"  # Release 1.4 stores and requires this instead of `accepted`.
+
+    @property
+    def tokens(self) -> Consent:
+        return OPEN_FILES_HEADER[self.consent].union(self.accepted)
 
 
 class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):

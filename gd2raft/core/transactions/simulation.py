@@ -70,3 +70,10 @@ def _settled(change: Change) -> Change:
     """Release the space of a removed brick at once, as its peer would a moment later."""
     leaving = change.key.startswith(model.SPACES) and (change.record or {}).get("leaving")
     return Change(change.key) if leaving else change
+
+
+def view_after(view: model.View, plan: Plan) -> model.View:
+    """Return the state as a plan would leave it, without the facts that its steps supply."""
+    state = SimulatedState(view.reader)
+    state.carry_out(plan, [{} for barrier in plan.before for _ in barrier])
+    return model.View(state, here=view.here)

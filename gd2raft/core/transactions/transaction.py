@@ -26,6 +26,7 @@ from typing import Any
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.guards.consent import Consent
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.plan import Barrier, Change, Plan, Step, StepKind, make_commit
 from gd2raft.core.transactions.endings import (
@@ -48,7 +49,6 @@ from gd2raft.core.transactions.phases import (
     Transaction,
     details_of,
 )
-from gd2raft.core.volumes.open_files import Consent
 
 
 class Propose(msgspec.Struct, frozen=True):
@@ -148,7 +148,7 @@ class TransactionMachine:
     def consent_to_commit(self) -> Consent | None:
         """Return the caller's consent while the last steps before the commit run, or else None."""
         is_last = self._at is _At.PREPARING and self._barrier == len(self.plan.before) - 1
-        return self._replay.consent if is_last and self._replay else None
+        return self._replay.tokens if is_last and self._replay else None
 
     # entering
 

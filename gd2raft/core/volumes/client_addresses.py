@@ -147,6 +147,30 @@ def allowed_anywhere(options: Mapping[str, str], address: str) -> bool:
     return _lists(options.get(ALLOW, "*"), [address])
 
 
+def directories_for(options: Mapping[str, str], hosts: Collection[str]) -> set[str]:
+    """Return the directories that the machine known as `hosts` may mount. "*" stands for all.
+
+    >>> directories_for({ALLOW: "/a(web),/b(db|web)", REJECT: "/b(10.*)"}, ["web", "10.0.0.1"])
+    {'/a'}
+    >>> directories_for({}, ["10.0.0.1"]), directories_for({REJECT: "/b(10.*)"}, ["10.0.0.1"])
+    ({'*'}, {'* but /b'})
+    """
+
+    def listing(value: str) -> set[str]:
+        if "(" not in value:
+            return {"*"} if _lists(value, hosts) else set()
+        entries = _OF_DIRECTORY.finditer(value)
+        return {"/" + entry[1].strip("/") for entry in entries if _lists(entry[2], hosts)}
+
+    admitted = listing(options.get(ALLOW, "*"))
+    barred = listing(options.get(REJECT, ""))
+    if "*" in barred:
+        return set()
+    if "*" in admitted and barred:
+        return {f"* but {' '.join(sorted(barred))}"}
+    return admitted - barred
+
+
 def may_admit(value: str, address: str) -> bool:
     """Return whether auth.allow lists the address for any directory, or has any host name."""
     return bool(host_names(value)) or _lists(value, [address])

@@ -6,7 +6,7 @@ of their own, because the plans of commands depend on `Filling`, and would confl
 """
 
 from gd2raft.core import model
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes import own_options
 
 FILLING = f"{model.FEATURES}check/filling/"
 """With a volume's name, the key of its `Filling`."""
@@ -92,5 +92,5 @@ def compared(view: model.View, volume: model.Volume) -> frozenset[int]:
 
 def awaited_by_commands(view: model.View, volume: model.Volume) -> list[model.Brick]:
     """Return the bricks on which a typed command must not rely. A misspelled value protects."""
-    is_waived = truth(volume.options.get(AWAIT_COMPARISON, "on")) is False
+    is_waived = not own_options.is_on(volume.options, AWAIT_COMPARISON)
     return [] if is_waived else uncompared(view, volume)

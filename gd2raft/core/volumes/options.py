@@ -12,6 +12,7 @@ from typing import Literal
 
 import msgspec
 
+from gd2raft.core.guards import consent
 from gd2raft.core.records import VolumeType
 from gd2raft.core.volumes import client_addresses
 from gd2raft.core.volumes.option_values import (
@@ -129,8 +130,12 @@ def validate(
         value = next((word for word in option.values if word.lower() == value.lower()), value)
     try:
         check_value(option.type, value, option.values, option.min, option.max)
+        if option.name in (consent.POOL_OPTION, consent.VOLUME_OPTION):
+            consent.check_standing(value)
         if option.type == "address-list":
             client_addresses.check(value, rejects=option.name == client_addresses.REJECT)
+    except consent.NotStanding as error:
+        raise OptionRefused(f"option {option.name}: {error}") from None
     except (ValueRefused, client_addresses.AddressRefused) as error:
         raise OptionRefused(f"option {option.name}: {value!r} {error}") from None
     if option.name == TRASH_DIRECTORY and ("/" in value or value in (".", "..", ".glusterfs")):

@@ -1,13 +1,28 @@
-"""Describes the volume options that gd2raft has in addition to GlusterFS's.
+"""The table of the volume options that gd2raft has in addition to GlusterFS's.
 
 They are named `user.*`, which glusterd stores without reading, so a volume that has them can return
-to glusterd. This table serves only `gd2 volume set help` and the dashboard. The code that obeys an
-option also reads and checks its value.
+to glusterd.
 """
 
-from gd2raft.core.volumes.options import Option
+from collections.abc import Mapping
 
-OWN_OPTIONS = (
+from gd2raft.core.guards import consent
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.options import Option, OptionRefused, validate
+from gd2raft.core.wording import closest
+
+PREFIX = "user."
+SIMILARITY = 0.85
+"""Another name that is this close to one of ours is taken for a misspelling."""
+
+_ROWS = (
+    Option(
+        name=consent.VOLUME_OPTION,
+        type="str",
+        default="none",
+        help="The harms that every command may cause to this volume, separated by commas, or none. This is "
+        "for clients that cannot accept a harm themselves, such as `gluster` and heketi.",
+    ),
     Option(
         name="user.automatic-repair",
         type="bool",
@@ -40,8 +55,8 @@ OWN_OPTIONS = (
         name="user.protect-open-files",
         type="bool",
         default="off",
-        help="Refuse a command that would endanger open files, unless a person confirms it. Set "
-        "this on every volume that holds a database.",
+        help="Count every open file as the harm open-files, and not only those that stay open for "
+        "reading and writing. No standing consent accepts it.",
     ),
     Option(
         name="user.watch-speed",
@@ -51,3 +66,46 @@ OWN_OPTIONS = (
         "health can name a slow one.",
     ),
 )
+OWN_OPTIONS = {option.name: option for option in _ROWS}
+
+_WAIVERS = (consent.VOLUME_OPTION, "user.await-comparison", "user.watch-speed")
+"""Their defaults are their safest values."""
+_ACCESS = (
+    "auth.",
+    "ssl.",
+    "client.ssl",
+    "server.ssl",
+    "server.root-squash",
+    "server.all-squash",
+    "server.anon",
+)
+_SAFER_OFF = ("user.automatic-repair", "user.isolate-hung-bricks")
+
+
+def checked(name: str, value: str) -> str:
+    """Return the value to store for any `user.*` option. Raises OptionRefused."""
+    if (option := OWN_OPTIONS.get(name)) is None:
+        known = (each.removeprefix(PREFIX) for each in OWN_OPTIONS)
+        if near := closest(name.removeprefix(PREFIX), known, cutoff=SIMILARITY):
+            raise OptionRefused(f"option {name} does not exist; did you mean {PREFIX}{near[0]}?")
+        return value
+    return validate(option, value, "distribute")
+
+
+def is_on(options: Mapping[str, str], name: str) -> bool:
+    """Return a switch. A value that was stored unchecked, and is neither, counts as the safer one."""
+    value = truth(options.get(name, OWN_OPTIONS[name].default))
+    return name not in _SAFER_OFF if value is None else value
+
+
+def protections(options: Mapping[str, str]) -> set[str]:
+    """Return the protections and the limits on access, which a reset of all options leaves alone."""
+    own = (name for name in options if name in OWN_OPTIONS and name not in _WAIVERS)
+    access = (name for name in options if name.startswith(_ACCESS))
+    return {*own, *(name for name in access if _limits(name, options[name]))}
+
+
+def _limits(name: str, value: str) -> bool:
+    if name.endswith(("allow", "reject")):
+        return value != "*" or name.endswith("reject")
+    return truth(value) is not False or not name.endswith(("ssl", "squash"))

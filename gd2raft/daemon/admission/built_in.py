@@ -10,14 +10,15 @@ from gd2raft.daemon.admission import (
     client_compatibility,
     command_warnings,
     data_fit,
-    device_moves,
     free_space,
     graph_switch,
     undurable_bricks,
     unmounted,
     volume_options,
+    volume_remarks,
     zone_overlaps,
 )
+from gd2raft.daemon.admission.client_access import ClientAccess
 from gd2raft.daemon.admission.connectivity import Connectivity
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
@@ -25,40 +26,43 @@ from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.rule import Rule
 from gd2raft.feature_context import FeatureContext
+from gd2raft.peers.names import Names
 from gd2raft.peers.peer_client import PeerClient
-from gd2raft.peers.reach import Reach
 
 
 def entries(
     config: Config,
     peer_lookup: PeerLookup,
-    reach: Reach,
+    names: Names,
     network: NetworkChecks,
 ) -> list[Admission]:
     return [
         *peer_lookup.entries(),
         Admission(requests=(VolumeCreate,), host_names=_brick_hosts),
         *volume_options.group_expansion(config.hooksdir),  # The checks below need all options.
-        *client_compatibility.ENTRIES,
-        volume_options.USER_XLATORS,
+        data_fit.shard_detection(names.addresses),
         unmounted.ENTRY,
-        device_moves.ENTRY,
-        *zone_overlaps.ENTRIES,
         free_space.ENTRY,
-        *data_fit.ENTRIES,
         undurable_bricks.ENTRY,
         *applied_options.ENTRIES,
-        *command_warnings.client_list_entries(reach),
         *Connectivity(network).entries(),
         *command_warnings.ENTRIES,
     ]
 
 
-def rules(new_copies: NewCopies, peers: PeerClient, registered: Iterable[Rule]) -> list[Rule]:
+def rules(
+    new_copies: NewCopies, peers: PeerClient, names: Names, registered: Iterable[Rule]
+) -> list[Rule]:
     """Add the rules that need parts of the daemon. Open files come last, after any wait."""
     return [
         new_copies.rule(),
+        *client_compatibility.RULES,
+        volume_options.USER_XLATORS,
+        *data_fit.RULES,
+        ClientAccess(names).rule(),
         *registered,
+        *zone_overlaps.RULES,
+        *volume_remarks.RULES,
         *graph_switch.NeededDaemons(peers).rules(),
         graph_switch.OPEN_FILES,
     ]

@@ -1,4 +1,4 @@
-"""Refuses changes that would break a client that has the volume mounted.
+"""Finds changes that would break a client that has the volume mounted.
 
 The bricks know every client, whichever peer served its volfile, so only the volume's own peers are
 queried.
@@ -6,45 +6,38 @@ queried.
 
 from collections.abc import Iterable
 
-from gd2raft.commands import lookup
-from gd2raft.commands.volume_expand import VolumeExpand
-from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
+from gd2raft.core.guards.effects import BricksChanged, OptionsChanged
+from gd2raft.core.guards.harms import Harm, Kind
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.volumes import options
 from gd2raft.core.volumes.gluster_versions import needed_of_clients, release
-from gd2raft.core.volumes.volume_services import is_service
-from gd2raft.daemon.admission.volume_options import option_names
-from gd2raft.extension.admission import Admission
+from gd2raft.core.wording import listed
+from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
-from gd2raft.queries.built_in import BRICK_STATUS
+from gd2raft.gluster.evidence.mounts import mounted
 from gd2volgen.tables import option_table
 
-ASK_S = 10.0
 NAMES_SHOWN = 5
 EVERY_CLIENT = 40100
 """Options up to this op-version (GlusterFS 4.1) are not checked. That covers nearly all of them."""
 
 
-async def check_options(context: FeatureContext, request: VolumeSet) -> None:
-    """Refuse an option that a mounted client is too old for, because that client would exit.
-
-    The plan reports everything else that is wrong with the request.
-    """
+async def _check_options(context: FeatureContext, effect: OptionsChanged, _: Caller) -> list[str]:
+    """Refuse an option that a mounted client is too old for, because that client would exit."""
     view = View(context.view().reader, options=option_table())
-    newest = _newest(view, option_names(context, request))
-    if newest is None or not EVERY_CLIENT < newest.op_version <= lookup.op_version(view):
-        return
-    volume = view.volume(request.volume)
-    if volume is None or volume.state is not model.VolumeState.STARTED:
-        return
+    newest = _newest(view, effect.names & effect.after.options.keys())
+    if (volume := effect.running) is None or newest is None or newest.op_version <= EVERY_CLIENT:
+        return []
     if newest.op_version <= max(
         needed_of_clients(view.options, volume.options).values(), default=0
     ):
-        return
+        return []
     old = [
         f"client {host} has {release(version)}"
-        for host, version in sorted(await _clients(context, volume))
+        for host, version in sorted(
+            {(each.host, each.op_version) for each in await mounted(context, volume)}
+        )
         if 0 < version < newest.op_version
     ]
     if old:
@@ -55,29 +48,32 @@ async def check_options(context: FeatureContext, request: VolumeSet) -> None:
             f"`gd2 volume status {volume.name} clients` lists all clients",
             code="old-client",
         )
+    return []
 
 
-async def check_copies(context: FeatureContext, request: VolumeExpand) -> None:
-    """Refuse to take a mounted volume from one copy to three or more, unless it is forced.
+async def _check_copies(context: FeatureContext, effect: BricksChanged, _: Caller) -> list[Harm]:
+    """Find the mounts of a volume that goes from one copy to three or more.
 
     A client moves its open files to the new graph by gfid, which requires a quorum of copies that
     have the files. Only a lookup by name creates the missing copies.
     """
-    volume = context.view().volume(request.volume)
-    if request.force or request.replica < 3 or volume is None or volume.kind != "distribute":
-        return
+    volume = effect.volume
+    copies = effect.after.set_size
+    if volume is None or volume.kind != "distribute" or copies < 3:
+        return []
     if volume.state is not model.VolumeState.STARTED:
-        return
-    if hosts := sorted({host for host, _ in await _clients(context, volume)}):
-        more = f" and {len(hosts) - NAMES_SHOWN} more" if hosts[NAMES_SHOWN:] else ""
-        raise Refused(
-            f"volume {volume.name} is mounted on {', '.join(hosts[:NAMES_SHOWN])}{more}. Going "
-            f"from one copy to {request.replica} in one step makes open files there fail until "
-            "they are reopened",
-            hint="unmount the volume, or add force; to keep files open, go to replica 2 first, "
-            "wait until `heal info` is empty, then raise the count again",
-            code="copies-first",
-        )
+        return []
+    if not (hosts := sorted({client.host for client in await mounted(context, volume)})):
+        return []
+    text = (
+        f"volume {volume.name} is mounted on {listed(hosts, NAMES_SHOWN)}. Going from one copy to "
+        f"{copies} in one step makes open files there fail until they are reopened"
+    )
+    advice = (
+        "unmount the volume; to keep files open, go to replica 2 first, wait until `heal info` is "
+        "empty, then raise the count again"
+    )
+    return [Harm(text, advice, Kind.MOUNTS, code="copies-first", subjects=tuple(hosts))]
 
 
 def _newest(view: View, names: Iterable[str]) -> options.Option | None:
@@ -91,18 +87,15 @@ def _newest(view: View, names: Iterable[str]) -> options.Option | None:
     return max((o for o in found if o.client), key=lambda o: o.op_version, default=None)
 
 
-async def _clients(context: FeatureContext, volume: model.Volume) -> set[tuple[str, int]]:
-    """Return the address and op-version of each client of the bricks that answer."""
-    replies = await BRICK_STATUS.send(context, volume, {"of": "clients"}, timeout_s=ASK_S)
-    return {
-        (str(client.get("hostname", "")).rpartition(":")[0], int(client.get("opversion", 0)))
-        for brick in replies.merged().values()
-        for client in brick.get("client", ())
-        if not is_service(client.get("name"), context.services)
-    }
-
-
-ENTRIES = (
-    Admission(requests=(VolumeSet,), prepare=check_options),
-    Admission(requests=(VolumeExpand,), prepare=check_copies),
+RULES = (
+    Rule(
+        effect=OptionsChanged,
+        summary="Every mounted client is new enough for the options.",
+        check=_check_options,
+    ),
+    Rule(
+        effect=BricksChanged,
+        summary="Going from one copy to three under a mount is the harm `mounts`.",
+        check=_check_copies,
+    ),
 )

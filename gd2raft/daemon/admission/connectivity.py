@@ -15,7 +15,7 @@ from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates, next_bricks
-from gd2raft.core.plan import Failed, Refused
+from gd2raft.core.plan import CommandError, Refused
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.daemon.admission.volume_options import has_option
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
@@ -37,7 +37,7 @@ class Connectivity:
             Admission(requests=(PeersAdd,), warnings=self._check_peers),
             Admission(
                 requests=(VolumeStart, VolumeExpand, VolumeReplaceBrick, VolumeResetBrickCommit),
-                explain=self._explain_failed_fill,
+                failed=self._explain_failed_fill,
                 warnings=self._check_bricks,
             ),
             Admission(requests=(VolumeSet, VolumeReset), warnings=self._check_address_family),
@@ -83,7 +83,7 @@ class Connectivity:
         return await self._network.check_bricks(request.volume) if changed else []
 
     async def _explain_failed_fill(
-        self, context: FeatureContext, request: StartsBricks, error: Failed
+        self, context: FeatureContext, request: StartsBricks, error: CommandError
     ) -> None:
         """Add connectivity problems to the hint if self-heal could not populate a new brick."""
         if error.fields.get("step") != FILL_REPLICA.name:

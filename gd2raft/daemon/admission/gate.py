@@ -2,36 +2,44 @@
 
 The gate plans a command on this peer's state, runs the rules on the plan's effects, and passes the
 command to the leader. What the checks have found describes the volumes as they were then. The
-leader is therefore asked to plan only on those revisions, and otherwise the checks are repeated.
+leader is therefore asked to plan only on those revisions, and to run only a plan with the same
+effects. Otherwise the checks are repeated. An exception in the plan or in a rule stops the command.
 """
 
 import asyncio
 import contextlib
 import time
 import uuid
+from collections.abc import Sequence
 
 import msgspec
 
+from gd2raft.commands.plan_effects import digest_of
 from gd2raft.core import model
-from gd2raft.core.guards import harms
+from gd2raft.core.guards.consent import Consent, judge, kinds_of, settle
+from gd2raft.core.guards.harms import Kind
 from gd2raft.core.kv import ABSENT, Expect
-from gd2raft.core.plan import LOCK_WAIT_S, Conflict, Ids, Moved, Plan, Request, View
+from gd2raft.core.plan import LOCK_WAIT_S, Conflict, Ids, Moved, Plan, Refused, Request, View
 from gd2raft.core.transactions.requests import has_found_fields
-from gd2raft.core.volumes.open_files import Consent
+from gd2raft.core.transactions.simulation import view_after
 from gd2raft.daemon.admission.guards import all_effects
 from gd2raft.daemon.admission.runner import AdmissionRunner, Outdated, Resolved
 from gd2raft.daemon.registry import Registry
-from gd2raft.extension.rule import Caller
+from gd2raft.extension.rule import Caller, accepts_loss
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import installed
 from gd2raft.rest.backend import RequestContext
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import loop_time
-from gd2raft.transaction.messages import Done
+from gd2raft.transaction.initiator import no_leader, transaction_id
+from gd2raft.transaction.messages import NO_PLAN, Checks, Done, Unchecked
+from gd2raft.transaction.plan_checks import broken_plans
 from gd2volgen.tables import option_table_of
 
 CATCH_UP_S = 2.0
 LOCK_POLL_S = 0.05
+AGREE_S = 5.0
+"""How long the leader may accept a command that this peer's own plan refuses."""
 VOLUME_LOCK = "volume/"
 
 
@@ -68,8 +76,7 @@ class Gate:
             received=loop_time(),
             expect=(*expect, *shared),
             shows_warnings=False,
-            open_files=consent,
-            asks_about_all=True,
+            consent=consent,
         )
         try:
             done = await self.run(command, request, context)
@@ -112,38 +119,42 @@ class Gate:
         since: int,
     ) -> Done:
         """Check and send the command. Raises Outdated if a volume has changed after `since`."""
-        admission = self._admission
-        plan = await self._expected_plan(command, request, resolved)
-        effects = all_effects(self._context.view(), plan)
-        has_evidence = admission.guards.examines(effects) or has_found_fields(type(request))
-        locks = plan.locks if plan and has_evidence else ()
+        plan = await self._expected_plan(command, request, resolved, context)
+        if not isinstance(plan, Plan):
+            # The leader words the refusal, or returns the result of an earlier attempt.
+            try:
+                return await self._send(command, request, resolved, context, Checks(NO_PLAN))
+            except Unchecked:
+                again = await self._expected_plan(command, request, resolved, context)
+                if isinstance(again, Refused) and loop_time() - context.received > AGREE_S:
+                    raise again from None
+                raise Outdated(()) from None
+        view = self._context.view()
+        with broken_plans(self._registry.commands[command], context.request_id):
+            effects = all_effects(view, plan)
+            digest = digest_of(view, plan)
+            later = view_after(view, plan)
+        guards = self._admission.guards
+        has_evidence = guards.examines(effects) or has_found_fields(type(request))
+        locks = plan.locks if has_evidence else ()
         dated = self._revisions(locks)
         if any(each.modified > since for each in dated):
             raise Outdated(locks)
-        request, warnings = await admission.review(self._context, request, plan, context.user)
         caller = Caller(
-            request=request,
-            user=context.user,
-            consent=context.open_files,
-            began=loop_time(),
-            timeout_s=context.timeout_s,
+            later=later, consent=context.consent, began=loop_time(), timeout_s=context.timeout_s
         )
-        found = await admission.guards.check(self._context, effects, caller)
-        found += await admission.guards.foresee(self._context, plan, caller)
-        warnings += harms.settle(found, caller.consent, asks_about_all=context.asks_about_all)
+        found = await guards.examine(self._context, plan, effects, caller)
+        status = self._context.store.status()
+        if not status.quorum and judge(later, found, context.consent).unaccepted:
+            raise no_leader(status)  # Consent would not help, and a script should try again.
+        verdict = settle(view, found, context.consent, later)
+        accepted = {*kinds_of(verdict.accepted), *([Kind.LOSS] if accepts_loss(request) else ())}
+        checks = Checks(digest, tuple(sorted(context.consent)), tuple(sorted(accepted)))
         try:
-            done = await self._pool.member.initiator.run(
-                command,
-                request,
-                request_id=context.request_id,
-                user=context.user,
-                timeout_s=max(0.1, _time_left_s(context)),
-                idempotency_key=context.idempotency_key,
-                expect=(*context.expect, *dated),
-                resolved=resolved,
-                consent=context.open_files,
-                waits_for_walks=not context.shows_progress,
-            )
+            done = await self._send(command, request, resolved, context, checks, dated)
+        except Unchecked:
+            await self._catch_up()
+            raise Outdated(locks) from None
         except Moved:
             await self._catch_up()
             store = self._context.store
@@ -151,8 +162,30 @@ class Gate:
             if is_callers or not dated:
                 raise
             raise Outdated(locks) from None
-        warnings = [text for text in warnings if text not in done.warnings]
+        warnings = [text for text in verdict.warnings if text not in done.warnings]
         return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
+
+    async def _send(
+        self,
+        command: str,
+        request: Request,
+        resolved: Resolved,
+        context: RequestContext,
+        checks: Checks,
+        dated: Sequence[Expect] = (),
+    ) -> Done:
+        return await self._pool.member.initiator.run(
+            command,
+            request,
+            request_id=context.request_id,
+            user=context.user,
+            timeout_s=max(0.1, _time_left_s(context)),
+            idempotency_key=context.idempotency_key,
+            expect=(*context.expect, *dated),
+            resolved=resolved,
+            checks=checks,
+            waits_for_walks=not context.shows_progress,
+        )
 
     def _revisions(self, locks: tuple[str, ...]) -> list[Expect]:
         """Return the present revisions of the volumes with these locks."""
@@ -184,25 +217,34 @@ class Gate:
         return store.revision != revision
 
     async def _expected_plan(
-        self, command: str, request: Request, resolved: Resolved
-    ) -> Plan | None:
-        """Return the plan that the leader is likely to make, or None if it will refuse."""
-        has_volumes = self._context.view().reader.get(model.VOLUMES_GUARD) is not None
-        if not has_volumes and not self._admission.reviews(request):
+        self, command: str, request: Request, resolved: Resolved, context: RequestContext
+    ) -> Plan | Refused | None:
+        """Return the plan that the leader is likely to make, or this peer's refusal.
+
+        The result is None for a repeated request whose command has already begun. A harm that has
+        arisen since must not hide its outcome.
+        """
+        identity = transaction_id(context.user, context.idempotency_key)
+        if any(
+            self._context.store.get(at + identity) for at in (model.RESULTS, model.TRANSACTIONS)
+        ):
             return None
-        plan = self._plan(command, request, resolved, self._context.online())
-        # A refusal on an old state must not let a command that the leader accepts pass unchecked.
-        if plan is None and await self._catch_up():
-            plan = self._plan(command, request, resolved, self._context.online())
-        if plan is None:  # The leader may accept it, once an offline peer has returned.
-            everyone = frozenset(peer.id for peer in self._context.view().peers())
-            plan = self._plan(command, request, resolved, everyone)
+
+        def planned(online: frozenset[str]) -> Plan | Refused:
+            try:
+                with broken_plans(self._registry.commands[command], context.request_id):
+                    return self._plan(command, request, resolved, online)
+            except Refused as refusal:
+                return refusal
+
+        plan = planned(self._context.online())
+        if isinstance(plan, Refused) and await self._catch_up():
+            plan = planned(self._context.online())
         return plan
 
     def _plan(
         self, command: str, request: Request, resolved: Resolved, online: frozenset[str]
-    ) -> Plan | None:
-        """Plan the command on this peer's state. Reporting any error is left to the leader."""
+    ) -> Plan:
         real = self._context.view()
         view = View(
             real.reader,
@@ -213,11 +255,10 @@ class Gate:
             resolved=resolved,
             changed_keys=real.changed_keys,
         )
-        with contextlib.suppress(Exception, SystemExit, KeyboardInterrupt):
-            ids = Ids(lambda: str(uuid.uuid4()), time.time())
-            plan = self._registry.commands[command].plan(view, request, ids)
-            return plan if isinstance(plan, Plan) else None
-        return None
+        ids = Ids(lambda: str(uuid.uuid4()), time.time())
+        plan = self._registry.commands[command].plan(view, request, ids)
+        assert isinstance(plan, Plan), "internal error: the command did not return a Plan"
+        return plan
 
 
 def _revision(reader: model.Reader, key: str) -> int:

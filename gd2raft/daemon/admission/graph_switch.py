@@ -2,29 +2,32 @@
 
 A new graph has two dangers. Files that are open can lose changes (core/volumes/open_files.py). Also,
 the graph reconnects to every brick and asks the brick's daemon for its port. If the volume cannot
-spare a brick whose daemon is restarting, the command waits. If the daemon stays offline, the command
-runs anyway and returns a warning.
+spare a brick whose daemon is restarting, the command waits. If the daemon stays offline while its
+brick still runs, that is a harm.
 """
 
 import asyncio
 import contextlib
+from collections.abc import Iterable
 
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
-from gd2raft.core.guards import harms
+from gd2raft.core.guards.consent import Consent, covers, settle, standing
 from gd2raft.core.guards.effects import BricksGivenUp, NewGraph
-from gd2raft.core.guards.harms import Harm
-from gd2raft.core.plan import Plan, Request
-from gd2raft.core.unknown import Incomplete, at_least
+from gd2raft.core.guards.harms import Concern, Harm, Kind
+from gd2raft.core.plan import Plan
+from gd2raft.core.transactions.simulation import view_after
+from gd2raft.core.unknown import at_least
 from gd2raft.core.volumes import open_files
 from gd2raft.core.volumes.availability import can_spare, usable
-from gd2raft.core.volumes.open_files import Consent, OpenFiles
+from gd2raft.core.volumes.open_files import OpenFiles
 from gd2raft.core.wording import listed
 from gd2raft.daemon.admission.guards import Guards
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import client_graph
-from gd2raft.gluster.evidence.open_files import Survey, survey
+from gd2raft.gluster.evidence import brick_ports
+from gd2raft.gluster.evidence.open_files import Late, Survey, survey
 from gd2raft.gluster.mount_readiness import without_port
 from gd2raft.gluster.rebalance.brick_readiness import AGAIN_S
 from gd2raft.peers.peer_client import PeerClient
@@ -34,9 +37,9 @@ WAIT_S = 10.0
 """Long enough for an upgrade, or for systemd to restart the daemon after a crash."""
 ELECTION_S = 2.0
 """The wait without a quorum. The command will be refused after that, so do not delay it further."""
-SURVEYS_S = 25.0
+SURVEYS_S = 30.0
 """No volume is examined later than this after the checks began, which includes WAIT_S."""
-NOT_SURVEYED = Incomplete(OpenFiles(), "the volume could not be examined in time")
+NOT_SURVEYED = Late(OpenFiles(), "the volume could not be examined in time")
 ERRORS = "operations on their files may fail"
 SPLIT_BRAIN = (
     "let self-heal finish before stopping another daemon or brick, or the copies will diverge"
@@ -63,7 +66,7 @@ class NeededDaemons:
 
     async def _before_new_graph(
         self, context: FeatureContext, effect: NewGraph, caller: Caller
-    ) -> list[Harm]:
+    ) -> list[Concern]:
         volume = effect.volume
         leaving = _leaving(volume, effect.after)
         lost = await self._await_daemons(context, volume, leaving, effect.moved, caller)
@@ -71,12 +74,18 @@ class NeededDaemons:
             return []
         hosts = listed(sorted({context.view().host(brick.peer_id) for brick in lost}), 5)
         is_usable = usable(volume, {brick.id for brick in lost})
-        return [
-            Harm(
-                f"clients of volume {volume.name} cannot reach the bricks of {hosts} until the "
-                f"daemon there is back: {SPLIT_BRAIN if is_usable and not leaving else ERRORS}"
-            )
-        ]
+        can_diverge = is_usable and not leaving
+        text = (
+            f"clients of volume {volume.name} cannot reach the bricks of {hosts} until the "
+            f"daemon there is back: {SPLIT_BRAIN if can_diverge else ERRORS}"
+        )
+        # Mounts have lost a dead server's bricks already, and it may be what the command replaces.
+        asked = (brick_ports.is_listening(context, volume, brick) for brick in lost[:ASKED_MAX])
+        is_serving = volume.kind != "distribute" and any(await asyncio.gather(*asked))
+        if not is_serving or not at_least(await survey(context, volume, among=[])).mounts:
+            return [text]
+        kind = Kind.SPLIT_BRAIN if can_diverge else Kind.MOUNTS
+        return [Harm(text, f"start the daemon on {hosts} first", kind)]
 
     async def _before_removal(
         self, context: FeatureContext, effect: BricksGivenUp, caller: Caller
@@ -134,45 +143,72 @@ def _leaving(volume: model.Volume, after: model.Volume) -> set[str]:
     return {brick.id for brick in volume.bricks()} - {brick.id for brick in after.bricks()}
 
 
-async def _survey(context: FeatureContext, volume: model.Volume, caller: Caller) -> Survey:
-    # A program that only saves files would otherwise hold up whoever waits for a quiet moment.
-    lasting = caller.consent is Consent.ASK and not open_files.is_protected(volume)
+async def _survey(
+    context: FeatureContext, volume: model.Volume, caller: Caller, *, lasting: bool
+) -> Survey:
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout_at(caller.began + SURVEYS_S):
             return await survey(context, volume, lasting=lasting)
     return NOT_SURVEYED
 
 
-def _harms(volume: model.Volume, which: str) -> list[Harm]:
-    if not which:
-        return []
-    text = (
-        f"this command gives the mounts of volume {volume.name} a new graph, after which open files "
-        f"can lose changes, and locked ones such as the images of virtual machines can become "
-        f"unusable: {which}"
+def _describe(volume: model.Volume, which: str) -> str:
+    return (
+        f"the mounts of volume {volume.name} get a new graph, after which open files can lose "
+        f"changes, and locked ones such as the images of virtual machines can become unusable: {which}"
     )
-    advice = "restart the programs that use them"
-    return [Harm(text, advice, open_files=which, is_protected=open_files.is_protected(volume))]
+
+
+def _harm(volume: model.Volume, which: str, subjects: Iterable[str]) -> Harm:
+    text = _describe(volume, which)
+    advice = "stop the programs that use these files, and repeat the command"
+    if open_files.is_protected(volume):
+        advice += f"; {open_files.PROTECT} is on"
+        return Harm(text, advice, Kind.OPEN_FILES, code="open-files-protected", subjects=("any",))
+    return Harm(text, advice, Kind.OPEN_FILES, code="open-files", subjects=tuple(sorted(subjects)))
 
 
 async def _check_open_files(
     context: FeatureContext, effect: NewGraph, caller: Caller
-) -> list[Harm]:
+) -> list[Concern]:
+    """Apply the strict rule to a protected volume, and the narrow one to any other.
+
+    Under the narrow rule, offline bricks permit the command, because it may be their replacement.
+    """
     volume = effect.volume
-    return _harms(volume, open_files.files_at_risk(volume, await _survey(context, volume, caller)))
+    found = await _survey(context, volume, caller, lasting=False)
+    if not (which := open_files.files_at_risk(volume, found)):
+        return []
+    if open_files.is_protected(volume):
+        return [_harm(volume, which, ())]
+    if at_least(found).files:
+        found = await _survey(context, volume, caller, lasting=True)
+        if (endangered := at_least(found)).files:
+            return [_harm(volume, endangered.describe(), endangered.files)]
+    if isinstance(found, Late):
+        return [_harm(volume, open_files.files_at_risk(volume, found), ["unknown"])]
+    return [f"{_describe(volume, which)}; restart the programs that use them"]
 
 
 async def _check_newly_opened(
     context: FeatureContext, effect: NewGraph, caller: Caller
 ) -> list[Harm]:
     """Count only the files that are seen, because the command may have stopped a brick by now."""
-    seen = at_least(await _survey(context, effect.volume, caller))
-    return _harms(effect.volume, seen.describe() if seen.files else "")
+    volume = effect.volume
+    if covers(
+        caller.consent | standing(caller.later, volume.name),
+        _harm(volume, "", ["any file"])._replace(volume=volume.name),
+    ):
+        return []
+    lasting = not open_files.is_protected(volume)
+    seen = at_least(await _survey(context, volume, caller, lasting=lasting))
+    return [_harm(volume, seen.describe(), seen.files)] if seen.files else []
 
 
 OPEN_FILES = Rule(
     effect=NewGraph,
-    summary="Open files are a harm. The leader looks again after a walk and just before the commit.",
+    summary="A file that stays open for reading and writing is the harm `open-files`. The leader "
+    "looks again after a walk and just before the commit.",
     check=_check_open_files,
 )
 _NEWLY_OPENED = Rule(effect=NewGraph, summary=OPEN_FILES.summary, check=_check_newly_opened)
@@ -181,16 +217,14 @@ _NEWLY_OPENED = Rule(effect=NewGraph, summary=OPEN_FILES.summary, check=_check_n
 async def look_again(
     context: FeatureContext, plan: Plan, consent: Consent, *, is_final: bool
 ) -> list[str]:
-    """Judge the open files on the leader, after a walk or just before the commit. Raises Conflict.
+    """Judge the open files on the leader, after a walk or just before the commit.
 
-    A program can open its database while the steps run, and no record shows that.
+    A program can open its database while the steps run, and no record shows that. Raises
+    CommandError.
     """
     view = context.view()
-    is_protected = any(map(open_files.is_protected, client_graph.concerned(view, plan)))
-    could_refuse = consent is Consent.ASK or (consent is Consent.WARN and is_protected)
-    if is_final and not could_refuse:
+    if not (effects := client_graph.new_graphs(view, plan)):
         return []
     guards = Guards([_NEWLY_OPENED if is_final else OPEN_FILES])
-    caller = Caller(request=Request(), consent=consent, began=loop_time())
-    found = await guards.check(context, client_graph.new_graphs(view, plan), caller)
-    return harms.settle(found, consent, asks_about_all=False)
+    caller = Caller(later=view_after(view, plan), consent=consent, began=loop_time())
+    return settle(caller.later, await guards.check(context, effects, caller), consent).warnings

@@ -5,22 +5,26 @@ import functools
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+import structlog
 from msgspec.structs import replace
 
 from gd2raft.commands.plan_effects import effects_of, later_effects
 from gd2raft.core import model
-from gd2raft.core.guards.effects import Effect, NewGraph
+from gd2raft.core.guards.consent import UNATTENDED, covers
+from gd2raft.core.guards.effects import Effect, NewGraph, volume_name
 from gd2raft.core.guards.harms import Concern, Harm
-from gd2raft.core.plan import Command, Ids, Plan, Refused, View
+from gd2raft.core.plan import Command, CommandError, Failed, Ids, Plan, Refused, View
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.client_graph import new_graphs
 
 CHECKS_AT_ONCE = 16
-WARNINGS_MAX = 5
-"""The most warnings of one rule that are shown."""
+REMARKS_MAX = 5
+"""The most remarks of one rule that are shown."""
 LATER_MAX = 16
 """The most later moves that a rule examines. Open files are looked up for all of them."""
+
+log = structlog.get_logger("admission")
 
 
 def guarded(command: Command[Any], rules: Iterable[Rule]) -> Command[Any]:
@@ -39,8 +43,8 @@ def guarded(command: Command[Any], rules: Iterable[Rule]) -> Command[Any]:
     return replace(command, plan=plan)
 
 
-def all_effects(view: model.View, plan: Plan | None) -> list[Effect]:
-    return [*effects_of(view, plan), *new_graphs(view, plan)] if plan else []
+def all_effects(view: model.View, plan: Plan) -> list[Effect]:
+    return [*effects_of(view, plan), *new_graphs(view, plan)]
 
 
 class Guards:
@@ -50,10 +54,18 @@ class Guards:
     def examines(self, effects: Sequence[Effect]) -> bool:
         return any(isinstance(effect, rule.effect) for rule in self._rules for effect in effects)
 
+    async def examine(
+        self, context: FeatureContext, plan: Plan, effects: Sequence[Effect], caller: Caller
+    ) -> list[Concern]:
+        """Return everything that the plan and the rules have found. Raises CommandError."""
+        found = [*plan.concerns, *await self.check(context, effects, caller)]
+        found += await self._foresee(context, plan, caller)
+        return list(dict.fromkeys(filter(None, found)))
+
     async def check(
         self, context: FeatureContext, effects: Sequence[Effect], caller: Caller
     ) -> list[Concern]:
-        """Return what the rules have found, in their order. Raises Refused."""
+        """Return what the rules have found, in their order. Raises CommandError."""
         found: list[Concern] = []
         for rule in self._rules:
             own = [effect for effect in effects if isinstance(effect, rule.effect)]
@@ -61,23 +73,18 @@ class Guards:
             if refusal := next((each for each in outcomes if isinstance(each, Refused)), None):
                 raise refusal
             found += _shortened([each for each in outcomes if not isinstance(each, Refused)])
-        return list(dict.fromkeys(found))
+        return found
 
-    async def foresee(
-        self, context: FeatureContext, plan: Plan | None, caller: Caller
-    ) -> list[Concern]:
-        """Return the warnings of the moves that a plan starts, as nobody can be asked later.
-
-        Nothing is refused here, because each move passes the rules again.
-        """
-        effects = later_effects(context.view(), plan) if plan else []
+    async def _foresee(self, context: FeatureContext, plan: Plan, caller: Caller) -> list[Concern]:
+        """Return what the moves that a plan starts would cause, as nobody can be asked later."""
+        effects = later_effects(context.view(), plan)
         found: list[Concern] = []
         for rule in self._rules if effects else ():
             own = [effect for effect in effects if isinstance(effect, rule.effect)]
             examined = own if rule.effect is NewGraph else own[:LATER_MAX]
             outcomes = await _outcomes(context, rule, examined, caller)
             found += _shortened([_as_forecast(each) for each in outcomes])
-        return list(dict.fromkeys(found))
+        return found
 
 
 async def _outcomes(
@@ -91,28 +98,44 @@ async def _outcomes(
         assert rule.check is not None
         async with few:
             try:
-                return list(filter(None, await rule.check(context, effect, caller)))
+                found = list(filter(None, await rule.check(context, effect, caller)))
             except Refused as refusal:
                 return [refusal]
+            except CommandError:
+                raise
+            except Exception as error:
+                raise _broken(rule, error) from error
+        name = volume_name(effect)
+        return [each._replace(volume=name) if isinstance(each, Harm) else each for each in found]
 
     return [each for found in await asyncio.gather(*map(check, effects)) for each in found]
 
 
+def _broken(rule: Rule, error: Exception) -> Failed:
+    """Log the exception of a rule. What the rule would have found is unknown, so nothing may run."""
+    report = "please report this bug (see `gd2 support-bundle --help`)"
+    log.error(f"internal error in a rule; {report}", rule=rule.summary, exc_info=error)
+    return Failed(
+        f"internal error in a safety check, nothing was done: {type(error).__name__}",
+        hint=f"the daemon's log has the details; {report}",
+        code="internal",
+    )
+
+
 def _as_forecast(outcome: Concern | Refused) -> Concern:
+    """Each move passes the rules again, so only a harm that it will not wait for remains one."""
     if isinstance(outcome, Refused):
         return f"a brick stays for now, because {outcome.message}"
-    return outcome._replace(is_protected=False) if isinstance(outcome, Harm) else outcome
+    if isinstance(outcome, Harm) and not covers(UNATTENDED, outcome):
+        return f"a brick stays for now, because {outcome.text}"
+    return outcome
 
 
 def _shortened(found: list[Concern]) -> list[Concern]:
-    """Keep the warnings that hold a caller up, in preference to the others."""
-    found = sorted(dict.fromkeys(found), key=_mildness)
-    if len(found) <= WARNINGS_MAX:
-        return found
-    return [*found[:WARNINGS_MAX], f"there are {len(found) - WARNINGS_MAX} more such warnings"]
-
-
-def _mildness(concern: Concern) -> int:
-    if not isinstance(concern, Harm):
-        return 2
-    return 0 if concern.is_protected else 1
+    """Keep every harm, because one that is left out would need no consent."""
+    unique = list(dict.fromkeys(found))
+    harms = [each for each in unique if isinstance(each, Harm)]
+    remarks = [each for each in unique if not isinstance(each, Harm)]
+    if (more := len(remarks) - REMARKS_MAX) > 0:
+        remarks[REMARKS_MAX:] = [f"there are {more} more such warnings"]
+    return [*harms, *remarks]

@@ -15,8 +15,9 @@ from gd2raft.core.guards.effects import (
 )
 from gd2raft.core.guards.harms import Concern, Harm
 from gd2raft.core.plan import Barrier, Plan, Refused, Request, View
+from gd2raft.core.storage import evacuation
 from gd2raft.core.volumes import known_damage
-from gd2raft.extension.rule import Caller, Rule, accepts_loss, is_forced
+from gd2raft.extension.rule import Caller, Rule, accepts_loss
 from gd2raft.feature_context import FeatureContext
 
 
@@ -62,17 +63,9 @@ def _check_neighbours(view: View, effect: BricksGivenUp, request: Request, plan:
 
 
 def _check_disks(view: View, effect: DisksGivenUp, request: Request, plan: Plan) -> Plan:
-    """Not even `force` drops a last copy, because the disk may still work or return."""
-    is_peer = effect.device is None
-    may_drop = is_forced(request) and not (is_peer and effect.peer_id in view.online)
-    found = holdings.on_disks(view, effect)
-    needed = [each for each in found if each.is_last_copy or not may_drop]
-    if not needed:
-        return plan
-    holding = max(needed, key=lambda each: each.is_last_copy)
-    host = view.host(effect.peer_id)
-    where = f"device {host}:{effect.device.path}" if effect.device else f"peer {host}"
-    raise Refused(f"{where} holds {holding.what}", hint=holding.advice, code=holding.code, http=403)
+    """Nothing overrides this, because the disk may still work or return."""
+    holdings.check_disks(view, effect, may_drop_copies=True)
+    return plan
 
 
 def _check_undamaged(view: View, effect: FilesMigrated, request: Request, plan: Plan) -> Plan:
@@ -86,8 +79,17 @@ async def _warn_of_holdings(
     context: FeatureContext, effect: BricksGivenUp, _: Caller
 ) -> list[Concern]:
     found: list[Concern] = []
+    view = context.view()
     for brick in effect.bricks:
-        found += holdings.on_brick(context.view(), effect.volume, brick, effect.fates[brick.id])
+        fate = effect.fates[brick.id]
+        stays_in_volume = fate in (Fate.SET_ASIDE, Fate.STOPPED)
+        is_intended = effect.after is None
+        is_gone = evacuation.is_dead(view, brick, context.online())
+        for concern in holdings.on_brick(view, effect.volume, brick, fate):
+            if isinstance(concern, Harm) and (stays_in_volume or is_intended or is_gone):
+                found.append(concern.text)
+            else:
+                found.append(concern)
     return found
 
 
@@ -135,17 +137,17 @@ RULES = (
     ),
     Rule(
         effect=BricksGivenUp,
-        summary="Anything else on the bricks is named, and a last copy is a harm.",
+        summary="Anything else on the bricks is named, and a last copy is the harm `loss`.",
         check=_warn_of_holdings,
     ),
     Rule(
         effect=ContentsReplaced,
-        summary="Anything else on the bricks is named, and a last copy is a harm.",
+        summary="Anything else on the bricks is named, and a last copy is the harm `loss`.",
         check=_warn_of_overwritten_holdings,
     ),
     Rule(
         effect=DisksGivenUp,
-        summary="The disks hold no last copy. Other copies need `force`.",
+        summary="The disks hold no last copy.",
         amend=_check_disks,
     ),
     Rule(
@@ -155,7 +157,7 @@ RULES = (
     ),
     Rule(
         effect=BricksFilled,
-        summary="A source with wrong data is a harm.",
+        summary="A source with wrong data is the harm `loss`.",
         check=_warn_of_spreading_damage,
     ),
 )

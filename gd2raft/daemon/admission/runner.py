@@ -7,9 +7,9 @@ import structlog
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.plan import Failed, Plan, Refused, Request
+from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.daemon.admission.guards import Guards
-from gd2raft.extension.admission import Admission, Review
+from gd2raft.extension.admission import Admission
 from gd2raft.extension.rule import Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.transaction.messages import Done
@@ -80,15 +80,10 @@ class AdmissionRunner:
                 done = await execute(request, resolved)
             except Outdated:
                 request = await self._prepare_again(entries, request)
-            except Failed as error:
+            except (Failed, Refused) as error:
                 for entry in entries:
-                    if entry.explain:
-                        await _run_final_hook(entry.explain(context, request, error))
-                raise
-            except Refused:
-                for entry in entries:
-                    if entry.refused:
-                        await _run_final_hook(entry.refused(context, request))
+                    if entry.failed:
+                        await _run_final_hook(entry.failed(context, request, error))
                 raise
         for entry in entries:
             if entry.finish:
@@ -96,7 +91,6 @@ class AdmissionRunner:
         for entry in entries:
             if entry.warnings and shows_warnings:
                 warnings += await _run_final_hook(entry.warnings(context, request))
-        warnings += await _run_final_hook(self.cautions(context.view(), request))
         return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
 
     async def _prepare_again(self, entries: Iterable[Admission], request: Request) -> Request:
@@ -105,32 +99,6 @@ class AdmissionRunner:
             if entry.prepare and not entry.preview:
                 request = await entry.prepare(self.context, request) or request
         return request
-
-    def reviews(self, request: Request) -> bool:
-        return any(entry.review and entry.applies_to(request) for entry in self._entries)
-
-    async def review(
-        self, context: FeatureContext, request: Request, plan: Plan | None, user: str = ""
-    ) -> tuple[Request, list[str]]:
-        """Return the request with what the disks showed and the warnings. Raises CommandError."""
-        warnings: list[str] = []
-        changes = (*plan.changes, *plan.last) if plan else ()
-        stored = {c.key: c.record for c in changes if c.key.startswith(model.VOLUMES) and c.record}
-        hooks = [each.review for each in self._entries if each.review and each.applies_to(request)]
-        for hook in hooks:
-            for key, record in stored.items():
-                after = msgspec.convert(record, model.Volume)
-                # A volume that exists only in a simulation has no bricks yet.
-                before = context.view().volume(after.name) if context.store.get(key) else None
-                review = Review(request, user, before, after, warnings)
-                await hook(context, request, review)
-                request = review.request
-        return request, warnings
-
-    async def cautions(self, view: model.View, request: Request) -> list[str]:
-        """Return the warnings that follow from `view`, which shows the state after the command."""
-        hooks = (entry.cautions for entry in self._entries if entry.applies_to(request))
-        return [text for hook in filter(None, hooks) for text in hook(view, request) if text]
 
     async def preview(self, context: FeatureContext, request: Request) -> tuple[Request, Resolved]:
         """Prepare the request for a dry run on the state that `context` shows."""

@@ -1,23 +1,23 @@
-"""Expands option groups from files, and checks `volume set` for user xlators."""
+"""Expands option groups from files, and checks that user xlators are installed."""
 
 import asyncio
-import contextlib
 
 import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_reset import VolumeReset
-from gd2raft.commands.volume_set import VolumeSet, group_options
+from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
-from gd2raft.core.plan import NotFound, Refused, View
+from gd2raft.core.guards.effects import OptionsChanged
+from gd2raft.core.plan import Refused, View
 from gd2raft.core.volumes import tcp_timeouts
 from gd2raft.core.volumes.options import user_xlators
 from gd2raft.extension.admission import Admission
+from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import option_groups
 from gd2raft.gluster.evidence import xlators
-from gd2volgen.tables import option_table
 
 QUERY_S = 10.0
 
@@ -25,14 +25,6 @@ QUERY_S = 10.0
 def has_option(request: VolumeCreate | VolumeSet | VolumeReset, option: str) -> bool:
     """Return whether the request names the option by its full or its short name."""
     return not {option, option.partition(".")[2]}.isdisjoint(request.options)
-
-
-def option_names(context: FeatureContext, request: VolumeSet) -> list[str]:
-    """Return the names of all options that the request sets, including those of its group."""
-    names = list(request.options)
-    with contextlib.suppress(NotFound):  # The leader may already know the group.
-        names += group_options(View(context.view().reader, options=option_table()), request.group)
-    return names
 
 
 def group_expansion(hooksdir: str) -> tuple[Admission, ...]:
@@ -56,12 +48,13 @@ def group_expansion(hooksdir: str) -> tuple[Admission, ...]:
     )
 
 
-async def _check_user_xlators(context: FeatureContext, request: VolumeSet) -> None:
+async def _check_user_xlators(
+    context: FeatureContext, effect: OptionsChanged, _: Caller
+) -> list[str]:
     """Refuse a user xlator that a peer lacks. A stopped volume is checked when it starts."""
-    options = list(user_xlators(option_names(context, request)))
-    volume = context.view().volume(request.volume) if options else None
-    if volume is None or volume.state is not model.VolumeState.STARTED:
-        return
+    options = list(user_xlators(sorted(effect.names & effect.after.options.keys())))
+    if not options or (volume := effect.running) is None:
+        return []
     replies = await xlators.MISSING.send(
         context, volume, xlators.Options(options), timeout_s=QUERY_S
     )
@@ -72,6 +65,11 @@ async def _check_user_xlators(context: FeatureContext, request: VolumeSet) -> No
                 hint="install it on all peers of the volume first",
                 code="bad-option",
             )
+    return []
 
 
-USER_XLATORS = Admission(requests=(VolumeSet,), prepare=_check_user_xlators)
+USER_XLATORS = Rule(
+    effect=OptionsChanged,
+    summary="Every peer of a started volume has its user xlators.",
+    check=_check_user_xlators,
+)

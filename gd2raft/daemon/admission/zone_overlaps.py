@@ -2,14 +2,11 @@
 
 from collections.abc import Iterable
 
-from gd2raft.commands.peer_edit import PeerEdit
-from gd2raft.commands.peer_replace import PeerReplace
-from gd2raft.commands.volume_create import VolumeCreate
-from gd2raft.commands.volume_expand import VolumeExpand
-from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
+from gd2raft.core.guards.effects import BricksChanged, ZoneChanged
 from gd2raft.core.storage import zones
-from gd2raft.extension.admission import Admission
+from gd2raft.extension.rule import Caller, Rule
+from gd2raft.feature_context import FeatureContext
 
 WARNINGS_MAX = 5
 
@@ -33,28 +30,17 @@ def _warn_about_volumes(view: model.View, names: Iterable[str], peer_id: str = "
     return warnings
 
 
-def _warn_about_peer(view: model.View, peer_id: str) -> list[str]:
-    return _warn_about_volumes(view, view.bricks_of(peer_id).volumes, peer_id)
+async def _on_peer(_: FeatureContext, effect: ZoneChanged, caller: Caller) -> list[str]:
+    volumes = caller.later.bricks_of(effect.peer_id).volumes
+    return _warn_about_volumes(caller.later, volumes, effect.peer_id)
 
 
-def _warn_after_peer_edit(view: model.View, request: PeerEdit) -> list[str]:
-    peer = view.find_peer(request.peer) if request.zone else None
-    return _warn_about_peer(view, peer.id) if peer else []
+async def _on_bricks(_: FeatureContext, effect: BricksChanged, caller: Caller) -> list[str]:
+    return _warn_about_volumes(caller.later, [effect.after.name]) if effect.bricks else []
 
 
-def _warn_after_peer_replace(view: model.View, request: PeerReplace) -> list[str]:
-    return _warn_about_peer(view, request.found.id) if request.found else []
-
-
-ENTRIES = (
-    Admission(requests=(PeerEdit,), cautions=_warn_after_peer_edit),
-    Admission(requests=(PeerReplace,), cautions=_warn_after_peer_replace),
-    Admission(
-        requests=(VolumeCreate,),
-        cautions=lambda view, request: _warn_about_volumes(view, [request.name]),
-    ),
-    Admission(
-        requests=(VolumeExpand, VolumeReplaceBrick),
-        cautions=lambda view, request: _warn_about_volumes(view, [request.volume]),
-    ),
+SUMMARY = "A set that could no longer lose a zone is named."
+RULES = (
+    Rule(effect=ZoneChanged, summary=SUMMARY, check=_on_peer),
+    Rule(effect=BricksChanged, summary=SUMMARY, check=_on_bricks),
 )

@@ -209,7 +209,7 @@ class Parts:
             self.machine,
             lambda volume: volume_clients(volume, pool.peer_id, self.local.processes, self.sunrpc),
         )
-        admission = self._make_admission(config, pool, reach)
+        admission = self._make_admission(config, pool)
         gate = Gate(pool, admission, self.registry)
         self.local.context.connect_gate(gate)
         self.api = DaemonApi(
@@ -295,9 +295,7 @@ class Parts:
         )
         self.local.queries.add(Query.of(HISTORY, self.observer.history.answer))
 
-    def _make_admission(
-        self, config: Config, pool: PoolMembership, reach: Reach
-    ) -> AdmissionRunner:
+    def _make_admission(self, config: Config, pool: PoolMembership) -> AdmissionRunner:
         peer_lookup = PeerLookup(
             config,
             pool,
@@ -307,8 +305,8 @@ class Parts:
             self.own_info.instance,
         )
         new_copies = NewCopies(config, self.local.queries, self.link.names)
-        own = built_in.entries(config, peer_lookup, reach, self.network)
-        rules = built_in.rules(new_copies, self.link.peers, self.registry.rules)
+        own = built_in.entries(config, peer_lookup, self.link.names, self.network)
+        rules = built_in.rules(new_copies, self.link.peers, self.link.names, self.registry.rules)
         return AdmissionRunner(
             self.local.context, self.link.names.addresses, (*own, *self.registry.admission), rules
         )

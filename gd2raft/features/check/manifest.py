@@ -1,13 +1,7 @@
 """Lists what volume checks and repairs add to the daemon."""
 
-from gd2raft.commands.volume_set import VolumeSet
-from gd2raft.core import model
 from gd2raft.core.amend import combined
 from gd2raft.core.keyspace import KeySpace
-from gd2raft.core.volumes import new_copies
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.wording import misspellings
-from gd2raft.extension.admission import Admission
 from gd2raft.extension.feature import Feature
 from gd2raft.features.check import (
     after_crash,
@@ -15,7 +9,6 @@ from gd2raft.features.check import (
     commands,
     damaged_bricks,
     departures,
-    due_checks,
     first_heals,
     first_start,
     former_bricks,
@@ -35,20 +28,6 @@ from gd2raft.features.check import (
     upkeep,
 )
 
-
-def _misspelled_switch(view: model.View, request: VolumeSet) -> list[str]:
-    effects = {
-        due_checks.AUTOMATIC_REPAIR: "turns automatic repairs off",
-        new_copies.AWAIT_COMPARISON: "counts as on",
-    }
-    warnings = []
-    for option, effect in effects.items():
-        if truth(request.options.get(option, "on")) is None:
-            warnings.append(f"{option} should be on or off, and any other value {effect}")
-        warnings += misspellings(request.options, option)
-    return warnings
-
-
 FEATURE = Feature(
     name="check",
     requires=("bitrot",),
@@ -61,10 +40,7 @@ FEATURE = Feature(
         departures.AMENDMENTS,
     ),
     follow_ups=commands.FOLLOW_UPS,
-    admission=(
-        Admission(requests=(VolumeSet,), cautions=_misspelled_switch),
-        top_directories.ADMISSION,
-    ),
+    admission=(top_directories.ADMISSION,),
     health=(*monitoring.CHECKS, refill_room.CHECK, former_bricks.CHECK),
     damage=(damaged_bricks.SOURCE, inherited.SOURCE),
     rules=(*inherited.RULES, running_checks.RULE),

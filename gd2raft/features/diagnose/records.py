@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from gd2raft.commands.volume_delete import VolumeDelete
 from gd2raft.core import model, plan
 from gd2raft.core.keyspace import KeySpace
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes import own_options
 
 SLOW = f"{model.FEATURES}diagnose/slow/"
 OPTION = "user.watch-speed"
@@ -34,7 +34,7 @@ KEY_SPACES = (KeySpace(SLOW, Outliers),)
 
 
 def is_watched(volume: model.Volume) -> bool:
-    is_off = truth(volume.options.get(OPTION, "on")) is False
+    is_off = not own_options.is_on(volume.options, OPTION)
     return volume.state is model.VolumeState.STARTED and not is_off
 
 

@@ -5,12 +5,11 @@ import contextlib
 
 from gd2raft.commands.volume_replace_brick import COMMAND as REPLACE
 from gd2raft.core.findings import brick_name
-from gd2raft.core.guards import harms
+from gd2raft.core.guards.consent import NONE
 from gd2raft.core.plan import CommandError, Refused
 from gd2raft.core.storage import devices, drains
 from gd2raft.core.unknown import Incomplete
 from gd2raft.core.volumes import removal
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.features.drain.commands import DRAIN, PeerDrain
 from gd2raft.features.drain.forecast import Forecast, Move
 from gd2raft.features.drain.stays import Stay
@@ -45,7 +44,7 @@ async def examined(call: Call, order: PeerDrain, predicted: Forecast) -> tuple[F
     if not predicted.moves:
         return predicted, 0
     simulation = call.api.simulation()
-    await simulation.run(DRAIN.name, order, Consent.ACCEPT)
+    await simulation.run(DRAIN.name, order, NONE)
     outcomes: dict[str, Move | Stay] = {}
     few = asyncio.Semaphore(EXAMINED_AT_ONCE)
 
@@ -77,9 +76,8 @@ async def _outcome(call: Call, simulation: Simulation, move: Move) -> Move | Sta
         if move.dead:
             await _check_sources(call, move)
         request = await drain_targets.move_request(call, volume, brick, drain)
-        found = await simulation.examine(REPLACE.name, request, consent)
-        warnings = harms.settle(found, consent, asks_about_all=True)
-        if move.endangered and consent is Consent.ASK:
+        warnings = await simulation.examine(REPLACE.name, request, consent)
+        if move.endangered and not consent:
             return Stay(drains.Reason.WARNING, volume, brick, drains.zone_warning(move.endangered))
     except CommandError as error:
         if error.code in WAITS:

@@ -1,17 +1,12 @@
 """Isolates this peer's hung bricks where a volume asks for that."""
 
-from collections.abc import Iterator
-
 import structlog
 
-from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import CommandError
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.wording import misspellings
-from gd2raft.extension.admission import Admission
+from gd2raft.core.volumes import own_options
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.maintenance import isolation
@@ -57,7 +52,7 @@ class HungBricks:
 
 
 def _is_unattended(volume: model.Volume) -> bool:
-    return bool(truth(volume.options.get(OPTION, "off")))
+    return own_options.is_on(volume.options, OPTION)
 
 
 def _may_isolate(view: model.View, served: isolation.Served) -> bool:
@@ -67,18 +62,11 @@ def _may_isolate(view: model.View, served: isolation.Served) -> bool:
     return _is_unattended(volume) and others.isdisjoint(faults) and not served.obstacles(view)
 
 
-def _misspelled(view: model.View, request: VolumeSet) -> Iterator[str]:
-    yield from misspellings(request.options, OPTION)
-    if truth(request.options.get(OPTION, "off")) is None:
-        yield f"{OPTION} is neither on nor off, so it counts as off"
-
-
 def _is_relevant(context: FeatureContext, event: Event) -> bool:
     own = conditions.key_of(context.peer_id)
     return event.key == own or not event.key.startswith(conditions.FOUND)
 
 
-ADMISSION = Admission(requests=(VolumeSet,), cautions=_misspelled)
 CONTROLLER = Controller(
     name="hung bricks",
     reconcile=lambda context: context.instance(HungBricks).reconcile(),

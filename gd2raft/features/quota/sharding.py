@@ -5,17 +5,15 @@ GlusterFS stores every shard of a file but the first in /.shard, so only the roo
 
 from collections.abc import Iterator
 
-from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
+from gd2raft.core.guards.effects import OptionsChanged
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.volumes.option_effects import SHARD
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.wording import some
-from gd2raft.extension.admission import Admission
+from gd2raft.extension.rule import Caller, Rule
+from gd2raft.feature_context import FeatureContext
 from gd2raft.features.quota import records
-from gd2raft.features.quota.commands.common import check_path
-from gd2raft.features.quota.commands.limit import QuotaSetLimit
+from gd2raft.features.quota.commands import common
 
 CODE = Code(
     "QUOTA_NOT_ENFORCED",
@@ -28,17 +26,11 @@ CODE = Code(
 )
 
 
-def _problem(view: model.View, name: str, only: str = "") -> str:
-    """Describe the volume's ineffective limits, or that of the directory `only`. It may be ""."""
-    volume = view.volume(name)
-    if volume is None or not (records.is_on(volume) and truth(volume.options.get(SHARD, "off"))):
+def _problem(view: model.View, name: str) -> str:
+    if (volume := view.volume(name)) is None:
         return ""
-    limited = (limit.path for limit in records.limits(view, volume.name) if limit.usage)
-    if not (paths := [path for path in limited if path != "/" and only in ("", path)]):
-        return ""
-    return (
-        f"volume {volume.name} is sharded, so the size limit on {some(paths)} counts only the "
-        "first shard of each file; only a limit on / counts all data"
+    return common.defeated_by_sharding(
+        volume, (limit.path for limit in records.limits(view, name) if limit.usage)
     )
 
 
@@ -48,17 +40,11 @@ def _find(view: model.View) -> Iterator[Finding]:
             yield Finding(CODE.name, what, About.VOLUME, name, volume=name)
 
 
-def _after_limit(view: model.View, request: QuotaSetLimit) -> list[str]:
-    return [_problem(view, request.volume, check_path(request.path))]
-
-
-def _after_options(view: model.View, request: VolumeSet) -> list[str]:
-    may_shard = request.group or any(name in (SHARD, "shard") for name in request.options)
-    return [_problem(view, request.volume)] if may_shard else []
+async def _remark(context: FeatureContext, effect: OptionsChanged, caller: Caller) -> list[str]:
+    return [_problem(caller.later, effect.after.name)] if SHARD in effect.names else []
 
 
 CHECK = HealthCheck(CODE, _find)
-WARNINGS = (
-    Admission(requests=(QuotaSetLimit,), cautions=_after_limit),
-    Admission(requests=(VolumeSet,), cautions=_after_options),
+RULE = Rule(
+    effect=OptionsChanged, summary="Size limits that sharding defeats are named.", check=_remark
 )

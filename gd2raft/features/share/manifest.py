@@ -2,10 +2,10 @@
 
 from gd2raft.extension.feature import Feature
 from gd2raft.features.share import (
-    advice,
     checks,
     cluster_lock,
     health,
+    permissions,
     pool_file,
     records,
     report,
@@ -28,7 +28,7 @@ FEATURE = Feature(
     health=health.CHECKS,
     duties=(guards.last_server,),
     pool_file=(pool_file.SECTION,),
-    admission=(advice.ADMISSION,),
+    admission=(permissions.ADMISSION,),
     routes=rest.ROUTES,
     replies=rest.REPLIES,
     steps=(*checks.STEPS, *report.STEPS),

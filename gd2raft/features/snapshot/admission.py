@@ -15,10 +15,9 @@ from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.devices.snapshots import backends
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.snapshot import bricks, dispersed, records, remains
-from gd2raft.features.snapshot.commands import activation, restore
+from gd2raft.features.snapshot import bricks, dispersed, records, remains, reserve
+from gd2raft.features.snapshot.commands import activation
 from gd2raft.features.snapshot.commands.activation import SnapshotActivate
-from gd2raft.features.snapshot.commands.clone import SnapshotClone
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, SnapshotSurvey
 from gd2raft.features.snapshot.commands.restore import SnapshotRestore
 from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule
@@ -87,33 +86,15 @@ async def _schedule_warnings(context: FeatureContext, request: SnapshotSchedule)
     if records.schedule_of(view, volume.name) is None:
         return []
     reasons = (await UNSUITABLE_BRICKS.send(context, volume, {}, timeout_s=QUERY_S)).merged()
+    exposed = await reserve.on_own_pools(context, volume)
     if not (unsuitable := [brick for brick in volume.bricks() if brick.id in reasons]):
-        return []
+        return exposed
     names = [brick_name(view, brick) for brick in unsuitable]
     return [
         f"the scheduled snapshots of volume {volume.name} will fail until these bricks can be "
-        f"copied: {some(names)}. Brick {names[0]}: {reasons[unsuitable[0].id]}"
+        f"copied: {some(names)}. Brick {names[0]}: {reasons[unsuitable[0].id]}",
+        *exposed,
     ]
-
-
-def restore_effects(view: model.View, snapshot: records.Snapshot) -> list[str]:
-    """Describe what a restore does besides replacing the files."""
-    volume = lookup.volume(view, snapshot.volume)
-    effects = [snapshot.warning] if snapshot.warning else []
-    effects += [
-        f"option {name} changes from {current or 'its default'} to {restored or 'its default'}"
-        for name, current, restored in restore.option_changes(snapshot, volume)
-    ]
-    effects += [
-        f"brick {brick} is not restored and stays stopped; start the volume, and run "
-        f"`gd2 volume reset-brick {volume.name} {brick} refill`"
-        for brick in restore.uncopied(view, snapshot, volume)
-    ]
-    if snapshot.quota_limits is None:
-        effects.append(
-            "the quota limits of the snapshot's time apply, but the list is not restored"
-        )
-    return effects
 
 
 async def _with_lost[R: (SnapshotActivate, SnapshotRestore)](
@@ -139,29 +120,13 @@ async def _after_activate(context: FeatureContext, request: SnapshotActivate) ->
     ]
 
 
-async def _before_restore(
-    context: FeatureContext, request: SnapshotRestore, timeout_s: float
-) -> list[str]:
-    try:
-        snapshot = records.lookup(context.view(), request.snapshot)
-        return restore_effects(context.view(), restore.without(snapshot, request.lost))
-    except NotFound:
-        return []
-
-
-def _may_be_corrupt(view: model.View, request: SnapshotActivate | SnapshotClone) -> list[str]:
-    return [records.lookup(view, request.snapshot).warning]
-
-
 ENTRIES = (
     Admission(requests=(SnapshotCreate,), prepare=_surveyed, warnings=_after_create),
     Admission(
         requests=(SnapshotCreate, VolumeClone),
         wait=dispersed.mark_all_changes,
-        cautions=dispersed.cautions,
     ),
     Admission(requests=(SnapshotActivate,), prepare=_with_lost, warnings=_after_activate),
-    Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
-    Admission(requests=(SnapshotActivate, SnapshotClone), cautions=_may_be_corrupt),
+    Admission(requests=(SnapshotRestore,), prepare=_with_lost),
     Admission(requests=(SnapshotSchedule,), warnings=_schedule_warnings),
 )

@@ -5,13 +5,14 @@ it is in flight, so a drain (gluster/brick_drain.py) would miss it. The option s
 """
 
 import uuid
-from collections.abc import Iterator
 
 from gd2raft.commands import disk_copies, volume_clone
 from gd2raft.commands.disk_copies import OPTIMISTIC
 from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.core import model
+from gd2raft.core.guards.effects import ContentsReplaced, ContentsSaved
 from gd2raft.core.plan import Ids, Refused, View
+from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, plan_create
 from gd2raft.gluster import volume_drain
@@ -33,10 +34,16 @@ async def mark_all_changes(
     ]
 
 
-def cautions(view: model.View, request: SnapshotCreate | VolumeClone) -> Iterator[str]:
-    """Announce the change in a dry run. After the real command, the option is already off."""
-    if volume := _unprepared(view, request):
-        yield f"the command first turns option {OPTIMISTIC} of volume {volume.name} off"
+async def _announce(
+    _: FeatureContext, effect: ContentsSaved | ContentsReplaced, caller: Caller
+) -> list[str]:
+    """Announce the change in a dry run. Before the real command, the option is already off."""
+    volume = effect.volume if isinstance(effect, ContentsSaved) else effect.origin
+    if not caller.is_preview or volume is None or not disk_copies.needs_drain(volume):
+        return []
+    if disk_copies.marks_all_changes(volume):
+        return []
+    return [f"the command first turns option {OPTIMISTIC} of volume {volume.name} off"]
 
 
 def _unprepared(view: model.View, request: SnapshotCreate | VolumeClone) -> model.Volume | None:
@@ -57,3 +64,10 @@ def _is_refused(context: FeatureContext, request: SnapshotCreate | VolumeClone) 
     except Refused:
         return True
     return False
+
+
+SUMMARY = "A dry run names the option that the copy of a dispersed volume needs."
+RULES = (
+    Rule(effect=ContentsSaved, summary=SUMMARY, check=_announce),
+    Rule(effect=ContentsReplaced, summary=SUMMARY, check=_announce),
+)

@@ -8,7 +8,6 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.guards.effects import BricksChanged, DisksGivenUp
-from gd2raft.core.guards.harms import Concern, Harm
 from gd2raft.core.guards.holdings import Holding, HoldingSource, is_among
 from gd2raft.core.wording import counted, some
 from gd2raft.devices.run_command import ProvisionFailed
@@ -63,9 +62,7 @@ def _on_disks(view: model.View, disks: DisksGivenUp) -> Iterator[Holding]:
         )
 
 
-async def _check_restores(
-    context: FeatureContext, effect: BricksChanged, _: Caller
-) -> list[Concern]:
+async def _check_restores(context: FeatureContext, effect: BricksChanged, _: Caller) -> list[str]:
     """Name the snapshots whose restore this change makes impossible or incomplete."""
     view = context.view()
     if effect.volume is None:
@@ -81,13 +78,13 @@ async def _check_restores(
             b.id not in restore.usable_copies(view, snapshot, effect.after) for b in effect.bricks
         ):
             incomplete.append(snapshot.name)
-    found: list[Concern] = []
+    found: list[str] = []
     if impossible:
         text = (
             "these snapshots keep the former bricks, so they can be mounted and cloned but no "
             f"longer restored in place: {some(impossible, NAMED_MAX)}"
         )
-        found.append(Harm(text))
+        found.append(text)
     if incomplete:
         found.append(
             "these snapshots have no copy of the new brick, so restoring them needs force, and "
@@ -114,7 +111,7 @@ async def _unsuitable_paths(_: FeatureContext, planned: PlannedBricks) -> dict[s
 UNSUITABLE_PATHS = PeerQuery("snapshot-unsuitable-paths", _unsuitable_paths, PlannedBricks)
 
 
-async def _check_schedule(context: FeatureContext, effect: BricksChanged, _: Caller) -> list[Harm]:
+async def _check_schedule(context: FeatureContext, effect: BricksChanged, _: Caller) -> list[str]:
     """Name the new bricks in directories that cannot be copied. Those on devices do not exist yet."""
     view = context.view()
     if effect.volume is None or records.schedule_of(view, effect.volume.name) is None:
@@ -136,19 +133,19 @@ async def _check_schedule(context: FeatureContext, effect: BricksChanged, _: Cal
         f"the scheduled snapshots of volume {effect.volume.name} will fail until these bricks can "
         f"be copied: {some(names)}. Brick {names[0]}: {reasons[first.peer_id][first.path]}"
     )
-    return [Harm(text, "snapshots need bricks on btrfs, on LVM thin volumes or on devices")]
+    return [f"{text}; snapshots need bricks on btrfs, on LVM thin volumes or on devices"]
 
 
 HOLDINGS = HoldingSource(on_disks=_on_disks)
 RULES = (
     Rule(
         effect=BricksChanged,
-        summary="A snapshot that can no longer be restored in place is a harm.",
+        summary="A snapshot that can no longer be restored in place is named.",
         check=_check_restores,
     ),
     Rule(
         effect=BricksChanged,
-        summary="A new brick that makes scheduled snapshots fail is a harm.",
+        summary="A new brick that makes scheduled snapshots fail is named.",
         check=_check_schedule,
     ),
 )

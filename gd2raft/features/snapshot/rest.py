@@ -5,7 +5,7 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.features.snapshot import admission, bricks, records, schemas
+from gd2raft.features.snapshot import bricks, records, schemas
 from gd2raft.features.snapshot.commands import restore, schedule
 from gd2raft.features.snapshot.schemas import (
     LvsData,
@@ -132,7 +132,7 @@ async def preview_restore(call: Call) -> Reply:
             obstacle=restore.obstacle(view, snapshot, volume),
             options=[schemas.RestoredOption(**change._asdict()) for change in changes],
             missing_bricks=restore.uncopied(view, snapshot, volume),
-            effects=admission.restore_effects(view, snapshot),
+            effects=restore.side_effects(view, snapshot),
         )
     )
 

@@ -2,8 +2,8 @@
 
 import structlog
 
+from gd2raft.core.guards.consent import UNATTENDED
 from gd2raft.core.plan import Failed, NotFound, Refused, Request
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.extension.scheduler import ScheduledWork
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot import records
@@ -25,7 +25,7 @@ async def _take(context: FeatureContext, schedule: Schedule, due: dict[str, floa
 
 async def _run(context: FeatureContext, command: str, request: Request, volume: str) -> None:
     """Run a command whatever its warnings are, because a missed snapshot is the greater harm."""
-    for warning in await context.run_command(command, request, COMMAND_S, Consent.ACCEPT):
+    for warning in await context.run_command(command, request, COMMAND_S, UNATTENDED):
         log.warning(
             "a snapshot schedule went ahead despite a warning; see `gd2 health`",
             command=command,

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import errno
 import itertools
 from collections.abc import Iterable
 from typing import NamedTuple, Protocol
@@ -11,6 +12,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
 from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.unknown import Incomplete, at_least
 from gd2raft.core.volumes.availability import usable
 from gd2raft.core.volumes.open_files import (
@@ -31,14 +33,21 @@ from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.kind import Sender
 from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brickop import StatusOf
+from gd2raft.tasks import loop_time
 
 BRICK_S, SURVEY_S = 2.0, 5.0
 ALL_FILES_S = 30.0
 """The deadline for a look at all open files of a brick. No command waits for that."""
-LASTING_S = 3.0
-"""A client of a dispersed volume keeps a file open for a second after the program has closed it."""
-LASTING_POLL_S = 0.2
+LASTING_S, SECOND_LOOK_S = 3.0, 2.0
+"""The second look lasts from SECOND_LOOK_S until LASTING_S after the first one.
+
+A client of a dispersed volume keeps a file open for a second after the program has closed it.
+"""
+LASTING_POLL_S = 0.05
 CONTENDED_MAX = 64
+LOCKS_S = 1.0
+HEAL_DOMAIN = ":self-heal"
+"""Self-heal locks a file in this domain of its set, and opens it for reading and writing too."""
 WITHOUT_KERNEL = ("gfapi", "gd2raft")
 """Clients with these name prefixes have no page cache. A mount can have any other name."""
 
@@ -63,7 +72,8 @@ class BrickUse(NamedTuple):
 class OpenFilesQuery(msgspec.Struct, frozen=True):
     """`among` limits the answer to these GFIDs, and leaves out their paths.
 
-    `lasting` leaves out the files that are closed within LASTING_S.
+    `lasting` selects the files that a program has open for reading and writing at two looks, by
+    any descriptors. That covers databases and disk images, but not logs or files that are saved.
     """
 
     among: list[str] | None = None
@@ -71,10 +81,15 @@ class OpenFilesQuery(msgspec.Struct, frozen=True):
 
 
 class Found(msgspec.Struct, frozen=True):
-    """`bricks` holds the paths of the bricks that were examined."""
+    """`bricks` holds the paths of the bricks that were examined, and `late` those that run but were not."""
 
     open: OpenFiles
     bricks: list[str]
+    late: list[str] = []
+
+
+class Late(Incomplete[OpenFiles]):
+    """A survey that has missed a brick which may be serving clients, and not only offline ones."""
 
 
 Survey = OpenFiles | Incomplete[OpenFiles]
@@ -97,26 +112,39 @@ async def survey(
     """Query all peers of the volume."""
     timeout_s = SURVEY_S + ALL_FILES_S if among else SURVEY_S
     if lasting:
-        timeout_s += LASTING_S
-    replies = (
-        await QUERY.send(context, volume, OpenFilesQuery(among, lasting), timeout_s=timeout_s)
-    ).values
+        timeout_s += LASTING_S + BRICK_S
+    answers = await QUERY.send(context, volume, OpenFilesQuery(among, lasting), timeout_s=timeout_s)
+    replies = answers.values
     seen = {(peer, path) for peer, found in replies.items() for path in found.bricks}
     silent = [brick for brick in volume.bricks() if (brick.peer_id, brick.path) not in seen]
     files = merged((found.open for found in replies.values()), len(among or ()) or FILES_MAX)
     if usable(volume, {brick.id for brick in silent}):
         return files
     names = listed([brick_name(context.view(), brick) for brick in silent], NAMED_MAX)
-    return Incomplete(files, f"these bricks are offline or did not list them in time: {names}")
+    lost = conditions.lost_bricks(context.view(), silent)
+    slow = {peer for peer, failure in answers.failures.items() if not failure.disconnected}
+    late = {(peer, path) for peer, found in replies.items() for path in found.late}
+    is_late = any(
+        brick.id not in lost and (brick.peer_id in slow or (brick.peer_id, brick.path) in late)
+        for brick in silent
+    )
+    why = f"these bricks are offline or did not list them in time: {names}"
+    return Late(files, why) if is_late else Incomplete(files, why)
 
 
 async def look(
-    context: FeatureContext, volume: model.Volume, files_max: int | None = None
+    context: FeatureContext,
+    volume: model.Volume,
+    files_max: int | None = None,
+    *,
+    read_write: bool = False,
 ) -> list[BrickUse] | Incomplete[list[BrickUse]]:
     """Examine the volume's bricks on this peer, including those that were just removed from it."""
     paths = context.view().brick_index(context.peer_id).by_volume.get(volume.name, ())
     online = {path for path in paths if context.processes.status(path).online}
-    looks = await asyncio.gather(*(_look_at(context, volume, path, files_max) for path in paths))
+    looks = await asyncio.gather(
+        *(_look_at(context, volume, path, files_max, read_write) for path in paths)
+    )
     uses = [use for use in looks if use is not None]
     for path in online - {use.path for use in uses}:
         if context.processes.status(path).online:
@@ -125,7 +153,11 @@ async def look(
 
 
 async def _look_at(
-    context: FeatureContext, volume: model.Volume, path: str, files_max: int | None
+    context: FeatureContext,
+    volume: model.Volume,
+    path: str,
+    files_max: int | None,
+    read_write: bool,
 ) -> BrickUse | None:
     """Read the descriptors first, so that a disconnect which has closed one is always seen."""
     pid, claim = (
@@ -137,7 +169,7 @@ async def _look_at(
     timeout_s = ALL_FILES_S if files_max is None else BRICK_S
     try:
         found = await DISKS.run(
-            path, descriptors.of_brick, pid, path, files_max, timeout_s=timeout_s
+            path, descriptors.of_brick, pid, path, files_max, read_write, timeout_s=timeout_s
         )
         reply = await context.operate(
             path,
@@ -156,35 +188,52 @@ async def _look_at(
 
 
 async def _lasting(context: FeatureContext, volume: model.Volume, use: BrickUse) -> BrickUse:
-    """Keep the descriptors that stay open. A program that saves a file again gets another one."""
-    found = use.descriptors
-    if not found or not use.connections:
-        return use
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(LASTING_S):
-            if volume.kind == "disperse":
-                await _contend(context, volume, use)
-            while found:
-                await asyncio.sleep(LASTING_POLL_S)
-                found = await DISKS.run(use.path, descriptors.still_open, use.pid, found)
-    return use._replace(descriptors=found)
+    """Keep the files that are seen again, unless self-heal is at work on them.
 
-
-async def _contend(context: FeatureContext, volume: model.Volume, use: BrickUse) -> None:
-    """Make clients give up their eager locks, by trying to take those.
-
-    Such a lock keeps its first descriptor for as long as a program keeps saving that file.
+    The second look is repeated, because a loop of short database commands closes its file often.
     """
+    if not use.descriptors or not use.connections:
+        return use
+    began = loop_time()
+    if volume.kind == "disperse":
+        # An eager lock keeps its first descriptor for as long as a program keeps saving that file.
+        await _locked_by_others(context, volume, use, "")
+    healing = await _locked_by_others(context, volume, use, HEAL_DOMAIN)
+    await asyncio.sleep(began + SECOND_LOOK_S - loop_time())
+    seen: set[str] = set()
+    try:
+        while True:
+            now = await DISKS.run(
+                use.path, descriptors.of_brick, use.pid, use.path, None, True, timeout_s=BRICK_S
+            )
+            seen |= now.keys() & use.descriptors.keys()
+            if seen == use.descriptors.keys() or loop_time() >= began + LASTING_S:
+                break
+            await asyncio.sleep(LASTING_POLL_S)
+    except TimeoutError:
+        seen = set(use.descriptors)
+    healing |= await _locked_by_others(context, volume, use.only(seen), HEAL_DOMAIN)
+    return use.only(seen - healing)
+
+
+async def _locked_by_others(
+    context: FeatureContext, volume: model.Volume, use: BrickUse, suffix: str
+) -> set[str]:
+    """Try the locks of the open files in a domain of the brick's set, and return the GFIDs that fail."""
     brick = next((each for each in context.bricks(volume) if each.path == use.path), None)
-    if brick is None:
-        return
-    domain = f"{volume.name}-disperse-{volume.subvols.index(volume.subvol_of(brick))}"
+    if brick is None or volume.kind == "distribute" or not use.descriptors:
+        return set()
+    domain = f"{volume.name}-{volume.kind}-{volume.subvols.index(volume.subvol_of(brick))}{suffix}"
     locks = [Lock(domain, gfid) for gfid in itertools.islice(use.descriptors, CONTENDED_MAX)]
     with contextlib.suppress(OSError):  # The files then count as open.
-        async with brick_connection.connected(context, volume, brick, LASTING_S) as connection:
-            errors = await connection.try_locks(locks)
-            granted = [lock for lock, error in zip(locks, errors, strict=True) if not error]
-            await connection.unlock(*granted)
+        async with (
+            asyncio.timeout(LOCKS_S),
+            brick_connection.connected(context, volume, brick, LOCKS_S) as connection,
+        ):
+            errors = dict(zip(locks, await connection.try_locks(locks), strict=True))
+            await connection.unlock(*(lock for lock, error in errors.items() if not error))
+            return {lock.gfid for lock, error in errors.items() if error == errno.EAGAIN}
+    return set()
 
 
 def _is_mount(context: FeatureContext, name: str) -> bool:
@@ -228,7 +277,7 @@ def _addresses(uses: Iterable[BrickUse]) -> tuple[str, ...]:
 async def _answer(context: FeatureContext, volume: model.Volume, wanted: OpenFilesQuery) -> Found:
     """A brick that is left out of the answer makes the sender's survey incomplete."""
     if wanted.among is None:
-        uses = at_least(await look(context, volume, FILES_MAX))
+        uses = at_least(await look(context, volume, FILES_MAX, read_write=wanted.lasting))
         complete = [use for use in uses if not use.connections or len(use.descriptors) < FILES_MAX]
         if wanted.lasting:
             uses = list(await asyncio.gather(*(_lasting(context, volume, u) for u in uses)))
@@ -239,7 +288,9 @@ async def _answer(context: FeatureContext, volume: model.Volume, wanted: OpenFil
         held = {gfid for use in uses if use.connections for gfid in use.descriptors}
         files = dict.fromkeys(held.intersection(wanted.among), OpenFile(""))
         found = OpenFiles(files=files, mounts=_addresses(uses))
-    return Found(found, [use.path for use in uses])
+    examined = [use.path for use in uses]
+    running = (b.path for b in context.bricks(volume) if context.processes.status(b.path).online)
+    return Found(found, examined, [path for path in running if path not in examined])
 
 
 QUERY = Query("open-files", _answer, OpenFilesQuery, members_only=True)

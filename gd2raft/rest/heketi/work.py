@@ -10,9 +10,9 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from gd2raft.core import model
+from gd2raft.core.guards import consent
 from gd2raft.core.plan import OutcomeUnknown, Request, Unavailable
 from gd2raft.core.transactions import walks
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.rest.backend import Api, Done, RequestContext
 from gd2raft.tasks import loop_time
 
@@ -46,7 +46,7 @@ class Work:
         await _retried(lambda: self.api.linearizable(CATCH_UP_S))
         simulation = self.api.simulation()
         for command, request in commands:
-            await simulation.run(command, request, Consent.WARN)
+            await simulation.run(command, request, consent.NONE)
 
     async def run(self, command: str, request: Request, about: str = "") -> Done:
         """Run a command. Raises CommandError.

@@ -36,7 +36,7 @@ def volume_options(
     volume = without_secrets(volume)
     kind = volume.subvols[0].type.value
     possible = [o for o in table.options.values() if o.scope == "volume" and o.only in (None, kind)]
-    shown = {option.name: option for option in possible}
+    shown = {option.name: option for option in possible} | OWN_OPTIONS
     for name in volume.options:
         shown.setdefault(name, table.options.get(name, Option(name=name, documented=False)))
     return _infos(shown.values(), view, volume, online)
@@ -46,6 +46,8 @@ def volume_option(
     table: OptionTable, view: model.View, volume: model.Volume, name: str, online: Collection[str]
 ) -> OptionInfo:
     """Return one option. Raise NotFound, with suggestions, if the name is unknown."""
+    if name in OWN_OPTIONS:
+        return _infos([OWN_OPTIONS[name]], view, volume, online)[0]
     if name in volume.options and name not in table.options:
         return _infos([Option(name=name, documented=False)], view, volume, online)[0]
     try:
@@ -117,5 +119,5 @@ def option_help(table: OptionTable) -> list[OptionHelp]:
             documented=o.documented,
             help=o.help,
         )
-        for o in (*table.options.values(), *OWN_OPTIONS)
+        for o in (*table.options.values(), *OWN_OPTIONS.values())
     ]

@@ -14,10 +14,10 @@ from gd2raft.beside_loop import beside_loop
 from gd2raft.core.plan import Command, CommandError, Request, View
 from gd2raft.core.pool_file import Action, Invalid, Location
 from gd2raft.core.transactions import requests
-from gd2raft.core.volumes.open_files import Consent
+from gd2raft.rest import consent
 from gd2raft.rest.backend import Simulation
 from gd2raft.rest.call import Call
-from gd2raft.rest.command_routes import THINGS, consent_of, encoded_name, thing_of
+from gd2raft.rest.command_routes import THINGS, encoded_name, thing_of
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Routes, fields_of
 from gd2raft.rest.schemas import Shape
@@ -41,7 +41,8 @@ class PlannedAction(Shape, frozen=True, kw_only=True):
     `arguments` is the equivalent `gd2` command, and `at` is the path of the value in the file that
     calls for it. `destructive` says what the action deletes, shrinks or replaces. Send `body` to
     `path`, whose segments follow /v1/, with `if-match` as that header unless it is empty. If
-    `after-job-of` names a volume, first wait for that volume's job to finish.
+    `after-job-of` names a volume, first wait for that volume's job to finish. `harms` and `accept`
+    are those of a dry run.
     """
 
     arguments: list[str]
@@ -53,6 +54,8 @@ class PlannedAction(Shape, frozen=True, kw_only=True):
     body: dict[str, Any]
     if_match: str
     after_job_of: str
+    harms: list[str]
+    accept: list[str]
 
 
 class PoolPlan(Shape, frozen=True, kw_only=True):
@@ -132,8 +135,10 @@ async def _simulate(call: Call, simulation: Simulation, action: Action) -> Plann
             )
         in_path, body = _split(command, action.request)
         if_match = _etag(simulation, in_path)
-        consent = consent_of(call, Consent.ACCEPT)  # `gd2 diff` only describes the changes.
-        preview = await simulation.run(command.name, action.simulate_as or action.request, consent)
+        request, accepted = consent.translated(call, command, action.simulate_as or action.request)
+        # `warn` comes from a script that runs the plan without looking at its harms.
+        will_ask = call.headers.get(consent.OPEN_FILES) != "warn"
+        preview = await simulation.run(command.name, request, accepted, will_ask=will_ask)
     except CommandError as error:
         raise _located(error, action.at) from None
     segments = command.route.path.split("/")[2:]
@@ -147,6 +152,8 @@ async def _simulate(call: Call, simulation: Simulation, action: Action) -> Plann
         body=body,
         if_match=if_match,
         after_job_of=action.after_job_of,
+        harms=preview.harms,
+        accept=preview.accept,
     )
 
 

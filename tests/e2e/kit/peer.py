@@ -195,9 +195,10 @@ class Peer:
         *,
         timeout_s: float = 60.0,
         key: str = "",
+        accept: str = "",
         **query: str,
     ) -> PeerResponse:
-        """Send one request with a valid token. `key` is its Idempotency-Key.
+        """Send one request with a valid token. `key` is its Idempotency-Key, and `accept` its consent.
 
         Raises OSError or http.client.HTTPException when there is no response.
         """
@@ -206,6 +207,7 @@ class Peer:
         data = None if body is None else json.dumps(body).encode()
         try:
             headers = self._headers(method, path, data) | ({"Idempotency-Key": key} if key else {})
+            headers |= {"X-Gluster-Accept": accept} if accept else {}
             connection.request(
                 method, path + (f"?{urlencode(query)}" if query else ""), data, headers
             )

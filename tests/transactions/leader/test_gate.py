@@ -10,13 +10,15 @@ from leader_kit import CREATE, EnginePool, scenario
 from memberships import KnownPool
 from msgspec.structs import replace
 from pool_kit import peer_id
+from structlog.testing import capture_logs
 
 from gd2raft.commands.volume_set import VolumeSet
-from gd2raft.core import model
-from gd2raft.core.guards.effects import BricksFilled
+from gd2raft.core import events, model
+from gd2raft.core.guards.consent import NONE, UNATTENDED, Consent
+from gd2raft.core.guards.effects import BricksFilled, OptionsChanged
+from gd2raft.core.guards.harms import Harm, Kind
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Conflict, Failed, Moved, Plan, Refused
-from gd2raft.core.volumes.open_files import Consent
 from gd2raft.daemon.admission.gate import Gate
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.registry import registry
@@ -70,7 +72,7 @@ async def test_a_snapshot_that_waited_for_a_replacement_surveys_the_new_brick(
     gate = gate_of(pool, [Admission(requests=(SnapshotCreate,), prepare=survey)])
     request = SnapshotCreate(volname="v", snapname="s", force=True)
     with pytest.raises(Refused, match="would lack data or quorum"):
-        await gate.run_own("snapshot-create", request, 20.0, Consent.ACCEPT)
+        await gate.run_own("snapshot-create", request, 20.0, NONE)
     await replacing
 
 
@@ -87,7 +89,7 @@ async def test_a_rule_is_asked_again_if_the_volume_changes_while_it_looks(pool: 
 
     gate = gate_of(pool, rules=[Rule(effect=BricksFilled, summary="", check=check)])
     request = pool.records.request("volume-replace-brick", volume="v", **MOVE)
-    assert await gate.run_own("volume-replace-brick", request, 20.0, Consent.ASK) == ["look 2"]
+    assert await gate.run_own("volume-replace-brick", request, 20.0, NONE) == ["look 2"]
     assert seen == [None, "b"]
 
 
@@ -111,7 +113,7 @@ async def set_conditionally(pool: EnginePool, *, is_disturbed: bool) -> None:
     async def wait(context: Any, request: VolumeSet, timeout_s: float) -> list[str]:
         if "user.asked" in request.options:
             own = VolumeSet(volume="v", options={"user.own": "a"})
-            await gate.run_own("volume-set", own, timeout_s, Consent.ASK)
+            await gate.run_own("volume-set", own, timeout_s, NONE)
             if is_disturbed:
                 await pool.run("volume-set", volume="v", options={"user.other": "a"})
         return []
@@ -151,3 +153,80 @@ async def test_the_last_look_at_open_files_undoes_the_steps(pool: EnginePool) ->
     with pytest.raises(Failed, match="/db is open"):
         await pool.run("volume-create", **CREATE)
     assert pool.quiet() and not pool.world.marks and pool.records.view().volume("v") is None
+
+
+SET = VolumeSet(volume="v", options={"user.a": "b"})
+
+
+def is_set(pool: EnginePool) -> bool:
+    return "user.a" in pool.records.view().volume("v").options
+
+
+def with_local_plan(gate: Gate, plan: Any) -> Gate:
+    """Give the initiator another plan function for `volume set` than the leader has."""
+    command = replace(registry().commands["volume-set"], plan=plan)
+    gate._registry = SimpleNamespace(commands={"volume-set": command})
+    return gate
+
+
+@pytest.mark.parametrize("place", ["plan", "rule"])
+@scenario
+async def test_an_exception_stops_the_command_and_is_logged(pool: EnginePool, place: str) -> None:
+    def broken(*_: Any) -> Any:
+        raise KeyError("planted")
+
+    await started(pool)
+    gate = gate_of(pool, rules=[Rule(effect=OptionsChanged, summary="", check=broken)])
+    if place == "plan":
+        with_local_plan(gate, broken)
+    with capture_logs() as logged, pytest.raises(Failed, match="nothing was done"):
+        await gate.run_own("volume-set", SET, 20.0, UNATTENDED)
+    assert [line for line in logged if "internal error" in line["event"] and line["exc_info"]]
+    assert not is_set(pool)
+
+
+@pytest.mark.parametrize("first", [Refused("the volume is not known here yet"), Plan()])
+@scenario
+async def test_the_leader_runs_no_effect_that_the_rules_have_not_seen(
+    pool: EnginePool, first: Refused | Plan
+) -> None:
+    outcomes = [first]
+
+    def plan(*arguments: Any) -> Plan:
+        if not outcomes:
+            return registry().commands["volume-set"].plan(*arguments)
+        if isinstance(outcome := outcomes.pop(), Refused):
+            raise outcome
+        return outcome
+
+    async def check(*_: Any) -> list[Harm]:
+        return [Harm("it ends a mount", kind=Kind.MOUNTS)]
+
+    await started(pool)
+    gate = gate_of(pool, rules=[Rule(effect=OptionsChanged, summary="", check=check)])
+    with pytest.raises(Conflict, match="it ends a mount"):
+        await with_local_plan(gate, plan).run_own("volume-set", SET, 20.0, NONE)
+    assert not is_set(pool)
+
+    await gate.run_own("volume-set", SET, 20.0, frozenset({"mounts", "exposure"}))
+    stored = pool.stores[0].list(model.EVENTS)
+    recorded = (model.load(key, item.value, events.Event).data for key, item in stored)
+    assert [data["accepted"] for data in recorded if "accepted" in data] == ["mounts"]
+
+
+@scenario
+async def test_a_harm_does_not_hide_the_result_of_an_earlier_attempt(pool: EnginePool) -> None:
+    found = []
+
+    async def check(*_: Any) -> list[Harm]:
+        return found
+
+    await started(pool)
+    gate = gate_of(pool, rules=[Rule(effect=OptionsChanged, summary="", check=check)])
+    context = RequestContext(
+        request_id="r", user="", timeout_s=20.0, received=loop_time(), idempotency_key="k"
+    )
+    done = await gate.run("volume-set", SET, context)
+    await pool.run("volume-reset", volume="v", options=["user.a"])
+    found.append(Harm("it loses data"))
+    assert (await gate.run("volume-set", SET, context)).revision == done.revision

@@ -6,13 +6,16 @@ performs no I/O.
 
 import re
 import struct
+from collections.abc import Iterable
 
 from gd2raft.commands import lookup
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Refused, View
-from gd2raft.core.volumes.option_values import SIZE_UNITS, ValueRefused, size_bytes
+from gd2raft.core.volumes.option_effects import SHARD
+from gd2raft.core.volumes.option_values import SIZE_UNITS, ValueRefused, size_bytes, truth
 from gd2raft.core.volumes.volume_paths import ROOT_GFID as ROOT_GFID
 from gd2raft.core.volumes.volume_paths import check_path as check_path
+from gd2raft.core.wording import some
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands.step_kinds import LIMIT_ROOT, LimitRoot
 from gd2raft.features.quota.records import Bound
@@ -123,3 +126,15 @@ def without_settings(stored: dict[str, str]) -> dict[str, str]:
         for name, value in stored.items()
         if name not in (*quotas.SETTINGS, quotas.DEEM_STATFS)
     }
+
+
+def defeated_by_sharding(volume: model.Volume, limited: Iterable[str]) -> str:
+    """Describe the ineffective ones among the size limits on these directories, or return ""."""
+    if not (quotas.is_on(volume) and truth(volume.options.get(SHARD, "off"))):
+        return ""
+    if not (paths := [path for path in limited if path != "/"]):
+        return ""
+    return (
+        f"volume {volume.name} is sharded, so the size limit on {some(paths)} counts only the "
+        "first shard of each file; only a limit on / counts all data"
+    )

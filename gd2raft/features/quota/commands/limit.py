@@ -63,6 +63,7 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
     check_count(view, volume.name, request.gfid, old)
     limit = msgspec.structs.replace(old or QuotaLimit(id=request.gfid, path=path), path=path)
     limit = msgspec.structs.replace(limit, **{"usage" if name == quota.USAGE else "objects": value})
+    remark = quota.defeated_by_sharding(volume, [path] if limit.usage else [])
     step = SetLimit(
         volume=volume.name, gfid=request.gfid, path=path, name=name, value=quota.encoded(value)
     )
@@ -70,6 +71,7 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
         locks=(f"volume/{volume.name}",),
         before=((SET_LIMIT.at(view.initiator, step),),),
         changes=(quotas.changed(view, volume.name, limit),),
+        concerns=(remark,) if remark else (),
         result={"volume": volume.name},
     )
 

@@ -45,7 +45,8 @@ def plan_activate(view: View, request: SnapshotActivate, ids: Ids) -> Plan:
             code="snapshot-incomplete",
         )
     mounted = disk_copies.mount(view, _switched(view, snapshot, active=True), copies)
-    return common.followed(mounted, snapshot, copies)
+    remarks = (snapshot.warning,) if snapshot.warning else ()
+    return replace(common.followed(mounted, snapshot, copies), concerns=remarks)
 
 
 def lost_names(view: model.View, snapshot: Snapshot, lost: tuple[str, ...]) -> str:

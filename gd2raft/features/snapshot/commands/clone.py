@@ -36,6 +36,7 @@ def plan_clone(view: View, request: SnapshotClone, ids: Ids) -> Plan:
     return replace(
         planned,
         event=common.locked(snapshot).event,
+        concerns=(snapshot.warning,) if snapshot.warning else (),
         changes=(*planned.changes, *restore.quota_changes(view, snapshot, request.clonename)),
     )
 

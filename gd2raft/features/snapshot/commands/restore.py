@@ -58,8 +58,32 @@ def plan_restore(view: View, request: SnapshotRestore, ids: Ids) -> Plan:
         plan.put(view, model.volume_key(volume.name), restored),
         *quota_changes(view, snapshot, volume.name),
     )
-    planned = replace(common.locked(snapshot), changes=changes)
+    planned = replace(
+        common.locked(snapshot),
+        changes=changes,
+        concerns=tuple(side_effects(view.glance, snapshot)),
+    )
     return disk_copies.restore(view, planned, volume, copies, ids)
+
+
+def side_effects(view: model.View, snapshot: Snapshot) -> list[str]:
+    """Describe what a restore does besides replacing the files."""
+    volume = lookup.volume(view, snapshot.volume)
+    effects = [snapshot.warning] if snapshot.warning else []
+    effects += [
+        f"option {name} changes from {current or 'its default'} to {restored or 'its default'}"
+        for name, current, restored in option_changes(snapshot, volume)
+    ]
+    effects += [
+        f"brick {brick} is not restored and stays stopped; start the volume, and run "
+        f"`gd2 volume reset-brick {volume.name} {brick} refill`"
+        for brick in uncopied(view, snapshot, volume)
+    ]
+    if snapshot.quota_limits is None:
+        effects.append(
+            "the quota limits of the snapshot's time apply, but the list is not restored"
+        )
+    return effects
 
 
 def without(snapshot: Snapshot, lost: Collection[str]) -> Snapshot:

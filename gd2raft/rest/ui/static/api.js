@@ -1,11 +1,12 @@
 // A client for the REST API. The browser adds the session cookie to each request.
 
 export class ApiError extends Error {
-  constructor(status, message, hint, code = "") {
+  constructor(status, message, hint, code = "", accept = "") {
     super(message);
     this.status = status;
     this.hint = hint;
     this.code = code;
+    this.accept = accept;
   }
 }
 
@@ -15,44 +16,39 @@ export const del = (path, body) => ({ method: "DELETE", path, body });
 
 // The daemon has changed nothing, because the change can cause harms that the user has not accepted.
 export class UnacceptedHarms extends Error {
-  constructor(harms) {
+  constructor(harms, accept) {
     super(harms.join(" "));
     this.harms = harms;
+    this.accept = accept;
   }
 }
 
-// The only place that knows how the daemon is told about consent.
-const CONSENT = {
-  ask: { "X-Gluster-Open-Files": "ask", "X-Gluster-All-Harms": "true" },
-  accept: { "X-Gluster-Open-Files": "accept" },
-  harms_in: (error) => (["open-files", "needs-consent"].includes(error.code) ? error.message.split(". Also, ") : []),
-};
+// A dry run with this header lists the harms instead of being refused.
+const WILL_ASK = { "X-Gluster-Open-Files": "ask" };
 
 // Ask the daemon what a change means. `storage` says what becomes of the files on bricks.
+// The tokens in `accept` accept the harms among the warnings, and no others.
 export async function dry_run({ method, path, body }) {
   const WARNING = "warning: ";
   try {
-    const { storage, effects } = (await ask(method, `${path}?dry-run=true`, body, CONSENT.ask)).data;
-    return { storage, warnings: effects.filter((text) => text.startsWith(WARNING)).map((text) => text.slice(WARNING.length)) };
+    const { storage, effects, accept } = (await ask(method, `${path}?dry-run=true`, body, WILL_ASK)).data;
+    return { storage, accept, warnings: effects.filter((text) => text.startsWith(WARNING)).map((text) => text.slice(WARNING.length)) };
   } catch (error) {
     if (error.code === "no-preview") return { storage: [], warnings: [] }; // The daemon has no dry run for this change.
     throw error;
   }
 }
 
-// Send a change whose `accepted` warnings the user has seen. Returns the answer's data and its other warnings.
-export async function send_change({ method, path, body }, accepted) {
-  let answer;
+// Send a change whose preview the user has confirmed. Returns the answer's data and its other warnings.
+export async function send_change({ method, path, body }, { warnings, accept = [] }) {
   try {
-    answer = await ask(method, path, body, CONSENT.ask);
+    const answer = await ask(method, path, body, accept.length > 0 ? { "X-Gluster-Accept": accept.join(",") } : {});
+    return { data: answer.data, warnings: unseen(answer.warnings ?? "", warnings) };
   } catch (error) {
-    const harms = CONSENT.harms_in(error);
-    if (harms.length === 0) throw error;
-    const added = harms.filter((harm) => !accepted.some((warning) => warning.includes(harm)));
-    if (added.length > 0) throw new UnacceptedHarms(added);
-    answer = await ask(method, path, body, CONSENT.accept);
+    if (!error.accept) throw error;
+    const added = error.message.split(". Also, ").filter((harm) => !warnings.includes(harm));
+    throw new UnacceptedHarms(added, error.accept.split(","));
   }
-  return { data: answer.data, warnings: unseen(answer.warnings ?? "", accepted) };
 }
 
 // The browser joins repeated headers with commas, so only a full stop before a comma surely ends a warning.
@@ -77,7 +73,7 @@ export async function ask(method, path, body, headers = {}) {
   const data = text && answer.headers.get("Content-Type")?.startsWith("application/json") ? JSON.parse(text) : null;
   if (!answer.ok) {
     const error = data?.errors?.[0];
-    throw new ApiError(answer.status, error?.message ?? `HTTP ${answer.status}`, error?.fields?.hint ?? "", error?.fields?.code);
+    throw new ApiError(answer.status, error?.message ?? `HTTP ${answer.status}`, error?.fields?.hint ?? "", error?.fields?.code, error?.fields?.accept);
   }
   return { data, text, etag: answer.headers.get("ETag"), next: answer.headers.get("X-Gluster-Next-Cursor"), revision: answer.headers.get("X-Gluster-Revision"), stale: answer.headers.has("X-Gluster-Stale"), warnings: answer.headers.get("X-Gluster-Warning") };
 }

@@ -243,7 +243,7 @@ function dialog({ title, text, fields = [], confirm, verb, danger = false, reque
       if (shown === null && attempt === 1) return show_preview(preview); // The dialog has just opened.
       if (shown === null || has_news(preview, shown)) return ask_user(preview);
       show("working", "Working …");
-      answer = await send_change(changes[0], shown.warnings);
+      answer = await send_change(changes[0], shown);
       answer.warnings.forEach((warning) => later.add(warning));
       changes.shift();
       shown = NOTHING;
@@ -270,7 +270,7 @@ function dialog({ title, text, fields = [], confirm, verb, danger = false, reque
       await (next ? open_next : make_changes)(values, is_withdrawn);
     } catch (error) {
       if (is_withdrawn()) return;
-      if (error instanceof UnacceptedHarms) ask_user({ ...shown, warnings: [...shown.warnings, ...error.harms] });
+      if (error instanceof UnacceptedHarms) ask_user({ ...shown, warnings: [...shown.warnings, ...error.harms], accept: [...(shown.accept ?? []), ...error.accept] });
       else show_error(error);
     }
   }

@@ -1,0 +1,205 @@
+"""Decides which harms a caller has accepted. This module performs no I/O.
+
+A consent is a set of tokens. Each interface translates its own words into that set once, and no
+rule knows how they were spelt. A token has one of three forms:
+
+    mounts                 every harm of that kind
+    loss:does-not-fit      the harms of that kind that have this error code
+    mounts:3fa94c1b07d2    one harm that a person has been shown
+"""
+
+import hashlib
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from gd2raft.core import model
+from gd2raft.core.guards.harms import Concern, Harm, Kind
+from gd2raft.core.plan import Conflict
+
+Consent = frozenset[str]
+
+HEADER = "X-Gluster-Accept"
+POOL_OPTION = "accept"
+VOLUME_OPTION = "user.accept"
+SHOWN_MAX = 8
+"""The most harms that one refusal names. An answer to it covers only those."""
+SUBJECTS_MAX = 16
+"""A harm with more subjects is accepted as a whole, so that its tokens fit into a header."""
+TOKENS_MAX = 512
+DIGEST_CHARS = 12
+BAD_REQUESTS = ("does-not-fit", "copies-first")
+"""The error codes of harms that have the HTTP status 400 instead of 409."""
+
+
+class NeedsConsent(Conflict):
+    """The command would cause a harm that its caller has not accepted."""
+
+    code = "needs-consent"
+
+
+class NotStanding(ValueError):
+    """A value names something that no setting can accept."""
+
+
+def narrow(kind: Kind, code: str) -> str:
+    return f"{kind}:{code}"
+
+
+def unattended(kinds: Iterable[Kind]) -> Consent:
+    """Return the consent of someone who accepts these kinds in advance, without seeing the harm.
+
+    It covers neither a volume with user.protect-open-files, nor a harm that has its own error code.
+    """
+    return frozenset(
+        narrow(kind, "open-files" if kind is Kind.OPEN_FILES else NeedsConsent.code)
+        for kind in kinds
+    )
+
+
+NONE: Consent = frozenset()
+UNATTENDED = unattended(Kind)
+OPEN_FILES_HEADER: dict[str, Consent] = {
+    "ask": NONE,
+    "warn": unattended([Kind.OPEN_FILES]),
+    "accept": frozenset({Kind.OPEN_FILES}),
+}
+"""What the values of X-Gluster-Open-Files accept."""
+
+
+def parse(text: str) -> Consent:
+    """Return the tokens of a list that is separated by commas. Raises ValueError.
+
+    >>> sorted(parse("mounts, loss:does-not-fit"))
+    ['loss:does-not-fit', 'mounts']
+    """
+    tokens = frozenset(filter(None, map(str.strip, text.split(","))))
+    for token in tokens:
+        if token.partition(":")[0] not in Kind or len(token) > 64:
+            raise ValueError(f"{token[:64]!r} is not a harm; use {', '.join(Kind)}")
+    if len(tokens) > TOKENS_MAX:
+        raise ValueError(f"the list has more than {TOKENS_MAX} entries")
+    return tokens
+
+
+def check_standing(text: str) -> None:
+    """Raise NotStanding unless the text is a valid value of POOL_OPTION and VOLUME_OPTION."""
+    possible = [kind for kind in Kind if kind.can_stand]
+    for name in text.split(",") if text != "none" else ():
+        if name not in possible:
+            why = "must be accepted each time" if name in Kind else "is not a harm"
+            raise NotStanding(
+                f"{name[:64]!r} {why}; list some of {', '.join(possible)}, separated by commas"
+            )
+
+
+def _listed_in(text: str) -> list[Kind]:
+    return [kind for kind in Kind if kind.can_stand and kind in text.split(",")]
+
+
+def _of_pool(view: model.View) -> list[Kind]:
+    return _listed_in(view.global_options().get(POOL_OPTION, ""))
+
+
+def _of_volume(view: model.View, name: str) -> list[Kind]:
+    volume = view.volume(name) if name else None
+    return _listed_in(volume.options.get(VOLUME_OPTION, "")) if volume else []
+
+
+def standing(view: model.View, volume_name: str) -> Consent:
+    """Return what the settings of the volume and of the pool accept."""
+    kinds = {*_of_pool(view), *_of_volume(view, volume_name)}
+    return unattended(kinds) | (kinds - {Kind.OPEN_FILES})
+
+
+def tokens_of(harm: Harm) -> list[str]:
+    """Return the tokens that accept this harm, and none that arises later."""
+    subjects = harm.subjects or (harm.text,)
+    if len(subjects) > SUBJECTS_MAX:
+        subjects = ("many",)
+    names = (f"{harm.volume}\0{harm.code}\0{subject}" for subject in subjects)
+    digests = (hashlib.sha256(name.encode(errors="replace")).hexdigest() for name in names)
+    return [narrow(harm.kind, digest[:DIGEST_CHARS]) for digest in digests]
+
+
+def covers(consent: Consent, harm: Harm) -> bool:
+    is_named = harm.kind in consent or narrow(harm.kind, harm.code) in consent
+    return is_named or consent.issuperset(tokens_of(harm))
+
+
+class Verdict(NamedTuple):
+    """`warnings` has the texts of all findings. `unaccepted` holds the harms that stop the command."""
+
+    warnings: list[str]
+    accepted: list[Harm]
+    unaccepted: list[Harm]
+
+
+def judge(view: model.View, found: Sequence[Concern], consent: Consent) -> Verdict:
+    """Sort the findings. `view` supplies the standing consents."""
+    verdict = Verdict([], [], [])
+    for concern in found:
+        if not isinstance(concern, Harm):
+            verdict.warnings.append(concern)
+            continue
+        verdict.warnings.append(concern.text)
+        is_accepted = covers(consent | standing(view, concern.volume), concern)
+        (verdict.accepted if is_accepted else verdict.unaccepted).append(concern)
+    return verdict
+
+
+def settle(
+    view: model.View, found: Sequence[Concern], consent: Consent, later: model.View | None = None
+) -> Verdict:
+    """Return the verdict with which the command proceeds, or raise NeedsConsent.
+
+    `later` is the state after the command, which may itself set or remove a standing consent.
+    """
+    verdict = judge(later or view, found, consent)
+    if verdict.unaccepted:
+        raise refusal(view, verdict.unaccepted)
+    return verdict
+
+
+def kinds_of(harms: Iterable[Harm]) -> list[Kind]:
+    found = {harm.kind for harm in harms}
+    return [kind for kind in Kind if kind in found]
+
+
+def refusal(view: model.View, harms: Sequence[Harm]) -> NeedsConsent:
+    """Describe the harms. The field `accept` has the tokens for exactly those that it names."""
+    shown = harms[:SHOWN_MAX]
+    message = ". Also, ".join(harm.text for harm in shown)
+    if len(harms) > len(shown):
+        message += f". There are {len(harms) - len(shown)} more such harms"
+    codes = {harm.code for harm in harms}
+    code = codes.pop() if len(codes) == 1 else NeedsConsent.code
+    advice = "; ".join(dict.fromkeys(harm.advice for harm in shown if harm.advice))
+    how = _how_to_accept(view, harms)
+    return NeedsConsent(
+        message,
+        hint=f"{advice}. Or, {how}" if advice else how,
+        code=code,
+        http=400 if code in BAD_REQUESTS else 409,
+        fields={
+            "harms": ",".join(kinds_of(harms)),
+            "accept": ",".join(token for harm in shown for token in tokens_of(harm)),
+            "advice": advice,
+        },
+    )
+
+
+def _how_to_accept(view: model.View, harms: Sequence[Harm]) -> str:
+    kinds = kinds_of(harms)
+    words = " ".join(f"accept-{kind}" for kind in kinds)
+    once = f"to accept that, run the command with `gd2` and add {words}"
+    once += f" (REST: `{HEADER}: {','.join(kinds)}`)"
+    if any(not harm.kind.can_stand or harm.code == "open-files-protected" for harm in harms):
+        return once
+    volumes = {harm.volume for harm in harms}
+    name = volumes.pop() if len(volumes) == 1 else ""
+    always = f"{once}. To accept it for all commands and clients, run"
+    if name and view.volume(name) is not None:
+        value = ",".join(dict.fromkeys((*_of_volume(view, name), *kinds)))
+        return f"{always} `gd2 volume set {name} user.accept {value}`"
+    value = ",".join(dict.fromkeys((*_of_pool(view), *kinds)))
+    return f"{always} `gd2 cluster set accept {value}`"
