@@ -62,6 +62,7 @@ class Scene(contextlib.ExitStack):
         self.pool.create(self.kind, sets, [brick for _ in range(sets) for brick in self._new_set()])
         self.callback(self.pool.gluster, "volume", "stop", self.volume, "force", check=False)
         self.pool.stop_spinning(self.volume)
+        self.command("set", "user.accept", "open-files")  # Programs keep files open on purpose.
         if self._mover == "careful":
             self.command("set", "user.careful-migration", "on")
         if options:
