@@ -8,7 +8,7 @@ License:   Apache-2.0
 BuildArch: noarch
 # This is the glibc of RHEL 9, so the tests fail if a dependency starts to need a newer one.
 Provides:  glibc = 2.34
-Provides:  /bin/sh, python3, libgcc, coreutils, findutils, util-linux
+Provides:  /bin/sh, python3, libgcc, libstdc++, coreutils, findutils, util-linux
 Provides:  glusterfs-fuse, glusterfs-server, gzip, logrotate, tar, xfsprogs
 
 %description

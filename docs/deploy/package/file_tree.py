@@ -53,9 +53,12 @@ def lay_out(tree: Path, home: Path, machine: str) -> None:
     shutil.rmtree(data)
     for name, module in COMMANDS.items():
         _write_command(tree / "bin" / name, home, module)
-    _finish(tree, int(committed("%ct")))
+    time = int(committed("%ct"))
+    _finish(tree, time)
     cached = foundation(home, machine)
     subprocess.run(["cp", "--archive", "--link", f"{cached}/.", tree], check=True)
+    for subdirectory, _, _ in tree.walk():
+        os.utime(subdirectory, (time, time))  # It would show when the cache was filled.
 
 
 def foundation(home: Path, machine: str) -> Path:

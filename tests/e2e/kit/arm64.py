@@ -14,7 +14,7 @@ from bench import debian
 RUN_S = 600
 CPU = "cortex-a72"
 """QEMU's default processor authenticates pointers, which is slow to emulate."""
-PACKAGES = ("python3", "libgfapi0")
+PACKAGES = ("python3", "libstdc++6", "libgfapi0")
 """The package takes SQLite from the system, where it comes with python3."""
 
 

@@ -22,7 +22,7 @@ URL:            https://www.gluster.org/
 AutoReqProv:    no
 # The daemon has its own Python, but geo-replication runs in the system's.
 Requires:       python3
-Requires:       glibc >= @LIBC@, libgcc, coreutils, findutils, util-linux, glusterfs-fuse
+Requires:       glibc >= @LIBC@, libgcc, libstdc++, coreutils, findutils, util-linux, glusterfs-fuse
 # A Kubernetes node that is not a peer needs none of these.
 Recommends:     glusterfs-server >= 10, glusterfs-geo-replication
 Recommends:     ca-certificates, logrotate, lvm2, openssh-clients, openssh-server, rsync, smartmontools, xfsprogs
