@@ -1,5 +1,6 @@
 """Pools below the oldest supported level, which real daemons of earlier releases have made."""
 
+import shutil
 import signal
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -146,6 +147,44 @@ def test_a_dead_peer_is_not_awaited_and_returns_once_it_is_upgraded(
     pool.whole()
     dead.gd2_done("volume", "set", "v", "performance.cache-size", "32MB")
     assert len(pool.online("v")) == 3
+
+
+def test_a_peer_that_was_lost_before_the_upgrade_can_be_replaced(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    pool = make_pool(4)
+    *others, lost, new = pool.peers
+    for peer in (*others, lost):
+        peer.program = [*program_of("0.6.0"), *peer.program]
+        peer.start().ready()
+    pool.form(3).made("v", peers=(0, 1, 2), replica=3)
+    pool.online("v")
+    texts = write(pool.mount("v").path, "before")
+    lost.kill()
+    for pid in lost.brick_pids():
+        lost.kill_process(pid)
+    shutil.rmtree(lost.brick_directory("v"))
+    for peer in others:
+        install_current(peer)
+    for peer in (*others, new):
+        peer.start().ready()
+    until(lambda: all(map(is_converted, others)), "the pool's state is converted")
+    others[0].gd2_done("peer", "replace", lost.address, new.address, "force")
+    pool.whole([*others, new])
+    assert len(pool.online("v")) == 3 and all_there(pool.mount("v").path, texts)
+
+
+def test_an_older_leader_runs_no_step_on_a_waiting_daemon(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    pool = formed(make_pool(2), program_of("1.3.0"))
+    install_current(pool[1]).start().ready()
+    pool.whole()
+    refused = pool.create("v")
+    assert refused.status >= 400 and "two safe ways" in str(refused.body), refused
+    assert not pool[1].brick_directory("v").exists()
+    upgrade_all(pool)
+    until(lambda: pool.create("v").status == 201, "the volume can be created")
 
 
 def test_a_pool_that_release_1_4_holds_at_a_lower_level_is_raised_by_the_first_new_daemon(

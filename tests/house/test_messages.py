@@ -10,7 +10,7 @@ import pytest
 pytestmark = pytest.mark.fast
 
 ROOT = Path(__file__).resolve().parents[2]
-FOR_OLDER_DAEMONS = {"gd2raft/core/pool/older_messages.py", "cli/gd2cli/older_daemons.py"}
+FOR_OLDER_DAEMONS = {"gd2raft/core/pool/older_messages.py"}
 TEXT_FIELDS = {"message", "hint", "what", "why", "error", "trouble"}
 """The attributes in which errors, findings, conditions and replies keep their English text."""
 MENTIONS = re.compile(rf"\.({'|'.join(TEXT_FIELDS)})\b")
