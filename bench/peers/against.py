@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from bench.common import report
+from bench.common import old_sources, report
 from bench.peers import child_run
 from bench.peers.child_run import ROOT
 from bench.peers.experiments import USUAL
@@ -100,6 +100,7 @@ def unpack(commit: str, directory: Path) -> None:
         )
     with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
         archive.extractall(directory)
+    old_sources.adapt(directory)
 
 
 @contextlib.contextmanager

@@ -162,11 +162,10 @@ class ServerQuorum(Worker):
         if now - self._looked_at > STALL_S:
             self._judge.resume(now)
         self._looked_at = now
+        if feature_levels.needs_conversion(self._membership.view()):
+            # The other daemons were stopped for the upgrade. The grace period begins after it.
+            self._judge = Judge()
         standing = self._judge.note(uncounted or live >= least, now)
-        if standing is Standing.LOST and feature_levels.needs_conversion(self._membership.view()):
-            standing = (
-                Standing.UNKNOWN
-            )  # All daemons were stopped for an upgrade. This one is early.
         if standing is not self._standing:
             self._standing = standing
             tell = log.warning if standing is Standing.LOST else log.info

@@ -14,6 +14,8 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from bench.common import old_sources
+
 HERE = Path(__file__).parent
 ROOT = HERE.parents[1]
 GIT_S = 60
@@ -99,6 +101,7 @@ class Release(NamedTuple):
             )
         with tarfile.open(fileobj=io.BytesIO(done.stdout)) as sources:
             sources.extractall(target, filter="tar")
+        old_sources.adapt(target)
         return {"PYTHONPATH": ":".join(map(str, (target, target / "cli", target / "volgen")))}
 
 
