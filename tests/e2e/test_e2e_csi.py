@@ -266,7 +266,7 @@ def test_a_class_applies_its_group_unless_files_are_open(make_pool: MakePool) ->
         with pytest.raises(CallFailed, match="INVALID_ARGUMENT: a class cannot name group"):
             create("site", "virt")
         handle = create("site", "read-mostly")
-        with (driver.publish(handle, "/run/site") / "file").open("wb"):
+        with (driver.publish(handle, "/run/site") / "file").open("w+b"):
             driver.clients(1)
             (arguments,) = driver.machine.gluster_processes().values()
             assert "--negative-timeout=2" in arguments

@@ -2,7 +2,8 @@
 
 Whenever a brick reloads its volfile, it authenticates its clients again, and resolves the host names
 in its lists for that. A mount that is then refused exits, and does not return when the list is
-corrected. Mounts on peers have the volume's password, which only auth.reject overrides.
+corrected. Mounts on peers have the volume's password, which overrides only the lists
+of admitted clients.
 """
 
 import asyncio
@@ -104,6 +105,8 @@ def _is_refused(
 
     Bricks show neither the directory that a client has mounted nor the name in its certificate.
     """
+    if truth(after.options.get(INSECURE, "on")) is False and client.port >= PRIVILEGED_BELOW:
+        return True
     hosts = [client.host, *(name for name, known in addresses.items() if client.host in known)]
     is_by_certificate = _certificate_names(after) is not None
     options = [dict(volume.options) for volume in (before, after)]
@@ -118,7 +121,7 @@ def _is_refused(
     if (names := _certificate_names(after)) is not None:
         former = _certificate_names(before) or {"*"}
         return "*" not in names and not former <= names
-    return truth(after.options.get(INSECURE, "on")) is False and client.port >= PRIVILEGED_BELOW
+    return False
 
 
 def _certificate_names(volume: model.Volume) -> set[str] | None:
@@ -134,7 +137,7 @@ def _harm(volume: model.Volume, hosts: list[str], problems: list[str]) -> Harm:
         f"the bricks of volume {volume.name} may refuse the mounts on {listed(hosts, SHOWN_MAX)} "
         "under these options, and a mount that is refused exits for good"
     )
-    advice = "admit these machines too, or unmount the volume there first"
+    advice = "keep admitting these machines, or unmount the volume there first"
     if problems:
         text += f" ({problems[0]})"
         advice = f"make the names in the volume's lists resolve, {advice}"
