@@ -10,31 +10,33 @@ query's reply has the type that its coroutine returns.
 
 import inspect
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import FunctionType, ModuleType
-from typing import NoReturn
+from typing import Any, NoReturn
 
 PACKAGES = ("gd2raft.", "gd2volgen.", "aiohttp.", "jinja2.", "jwt.", "structlog.", "yarl.")
 """These libraries never read the annotations of their own functions."""
+_METHODS = (FunctionType, property)
 
 
 class _Loader(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
-        for value in vars(module).values():
-            if isinstance(value, type) and value.__module__ == module.__name__:
-                for member in vars(value).values():
-                    _free(member.fget if isinstance(member, property) else member, module)
-            else:
-                _free(value, module)
+        _free(vars(module).values(), module.__name__)
 
 
-def _free(value: object, module: ModuleType) -> None:
-    if not isinstance(value, FunctionType) or value.__module__ != module.__name__:
-        return
-    if value.__annotate__ is not None and not value.__code__.co_flags & inspect.CO_COROUTINE:
-        value.__annotate__ = _freed
+def _free(values: Iterable[Any], module: str) -> None:
+    """Free the functions among `values` that the module defines, and the methods of its classes."""
+    for value in values:
+        kind = type(value)
+        if kind is FunctionType:
+            if value.__module__ == module and not value.__code__.co_flags & inspect.CO_COROUTINE:
+                value.__annotate__ = _freed
+        elif kind is property:
+            _free([value.fget], module)
+        elif issubclass(kind, type) and value.__module__ == module:
+            _free([each for each in vars(value).values() if type(each) in _METHODS], module)
 
 
 def _freed(format: int) -> NoReturn:
