@@ -5,7 +5,7 @@ of them answers, this daemon refuses commands and steps, and neither starts nor 
 still stores the log and answers pings, so the others keep their quorums, and it can be downgraded.
 
 As soon as none answers, the state is converted (see gd2raft/migrations), even if the upgrade is held.
-Offline peers are not awaited. The handshake refuses them afterwards, until they are upgraded.
+Offline peers are not awaited. Their messages are refused afterwards, until they are upgraded.
 """
 
 import asyncio
@@ -20,6 +20,8 @@ from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
 from gd2raft.core.wording import some
 from gd2raft.membership import Membership
+from gd2raft.peers.names import Names
+from gd2raft.peers.reach import why_no_connection
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import HelloRefused, RpcError
 from gd2raft.rpc.hello import H_NO_TLS
@@ -34,8 +36,8 @@ LEADER_FIRST_S = 5.0
 DIALS_AT_ONCE = 32
 TWO_WAYS = (
     "there are two safe ways to upgrade: stop the daemons on all peers, install this release "
-    "everywhere and start them again, which leaves bricks and mounts running; or install 1.4 here, "
-    "upgrade the other peers to 1.4, run `gd2 cluster upgrade finish`, and then install this release"
+    "everywhere and start them again, which leaves bricks and mounts running; or install 1.4 on all "
+    "peers, run `gd2 cluster upgrade finish`, and then install this release"
 )
 
 log = structlog.get_logger("upgrade")
@@ -48,16 +50,21 @@ class OldPool:
         self,
         membership: Membership,
         connections: ConnectionPool,
+        names: Names,
         next_conversion: Callable[[model.Reader], kv.Commit | None],
     ) -> None:
         self._membership = membership
         self._connections = connections
+        self._names = names
         self._next_conversion = next_conversion
         self._older: list[str] | None = None  # The older peers that answer. None is unknown.
         self._converted = asyncio.Event()
 
     def is_old(self) -> bool:
         return feature_levels.needs_conversion(self._membership.view())
+
+    def is_blocked(self) -> bool:
+        return bool(self._older) and self.is_old()
 
     def may_manage_bricks(self) -> bool:
         """Return whether no older peer answers. Bricks must not wait for a leader."""
@@ -67,7 +74,7 @@ class OldPool:
         """Wait briefly for the conversion. Raises Refused if the pool remains below the level."""
         if self.is_old() and not self._older:
             await wait_event(self._converted, LEADER_FIRST_S + COMMIT_S)
-        if self._older and self.is_old():
+        if self.is_blocked():
             raise Refused(self._obstacle(), hint=TWO_WAYS, code="old-peer")
         if self.is_old():
             raise Refused(
@@ -79,7 +86,7 @@ class OldPool:
             )
 
     def notices(self) -> list[methods.Notice]:
-        if not self._older or not self.is_old():
+        if not self.is_blocked():
             return []
         return [methods.Notice(UPGRADE_BLOCKED, self._membership.peer_id, self._obstacle())]
 
@@ -144,7 +151,9 @@ class OldPool:
             is_first_release = feature_levels.level_of(peer.steps) == model.FIRST_FEATURE_LEVEL
             return is_first_release and error.code == H_NO_TLS
         except RpcError:
-            return False
+            # A daemon that has answered before is only slow while its port accepts connections.
+            has_answered = peer.id in (self._older or ())
+            return has_answered and not await why_no_connection(self._names, peer.addresses)
         await connection.close()
         return connection.peer.feature_level < OLDEST_LEVEL
 

@@ -15,35 +15,15 @@ import structlog
 from gd2raft.commands.old_daemons import OP_VERSION_LOCK
 from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
-from gd2raft.core.pool import feature_levels, older_messages
+from gd2raft.core.pool import feature_levels
 from gd2raft.membership import Membership
 from gd2raft.peers.membership.member_list import PEERS_GUARD
-from gd2raft.rpc.hello import HelloInfo, Refusal
 from gd2raft.store.interface import StoreError
 
 EVERY_S = 1.0
 COMMIT_TIMEOUT_S = 5.0
 
 log = structlog.get_logger("upgrade")
-
-
-OLD_DAEMON = "old-daemon"
-"""Refusal code for a daemon that does not support its pool's feature level."""
-
-
-def too_old(feature_level: int, hello: HelloInfo) -> Refusal | None:
-    """Return a refusal if the daemon is too old for this feature level, otherwise None."""
-    if max(hello.feature_level, model.FIRST_FEATURE_LEVEL) >= feature_level:
-        return None
-    return Refusal(
-        OLD_DAEMON,
-        f"peer {hello.peer_id} runs {hello.software}, which is too old for its pool (feature level {feature_level}): upgrade its daemon",
-    )
-
-
-def is_too_old(peer_id: str, code: str, message: str) -> bool:
-    """Return whether a connection was refused because this daemon, not the other, is too old."""
-    return code == OLD_DAEMON and older_messages.names_as_too_old(message, peer_id)
 
 
 class PoolUpgrade:

@@ -20,7 +20,15 @@ import structlog
 
 from gd2raft.rpc import wire
 from gd2raft.rpc.dispatch import Endpoint, IncomingCalls
-from gd2raft.rpc.errors import BadReply, FrameError, Overloaded, RemoteError, RpcClosed, RpcTimeout
+from gd2raft.rpc.errors import (
+    OLD_DAEMON,
+    BadReply,
+    FrameError,
+    Overloaded,
+    RemoteError,
+    RpcClosed,
+    RpcTimeout,
+)
 from gd2raft.rpc.handshake import Agreed
 from gd2raft.rpc.service import Method
 from gd2raft.rpc.tcp_probes import TcpProbes
@@ -61,6 +69,7 @@ class Connection(asyncio.BufferedProtocol):
         self.token = agreed.token
         self.remote = "?"
         self.close_reason = ""
+        self._endpoint = endpoint
         self._limits = endpoint.limits
         self._frame_bytes_max = (
             self._limits.join_frame_bytes_max if agreed.join else self._limits.frame_bytes_max
@@ -119,6 +128,8 @@ class Connection(asyncio.BufferedProtocol):
         """
         self._check_usable(method, one_way=False)
         self._check_open(method)
+        if why := self._endpoint.why_too_old(self):
+            raise RemoteError(OLD_DAEMON, why, peer=self.describe(), method=method.name)
         if len(self._waiting) >= self._limits.calls_out_max:
             raise Overloaded(
                 f"{len(self._waiting)} calls to {self.describe()} are waiting: {method.name} was "
@@ -151,14 +162,16 @@ class Connection(asyncio.BufferedProtocol):
     def notify[Req: msgspec.Struct](self, method: Method[Req, Any], message: Req) -> bool:
         """Send a one-way message.
 
-        Return False if it was dropped because the other end is too slow or the connection is
-        closed.
+        Return False if it was dropped because the other end is too slow or too old, or the
+        connection is closed.
         """
         self._check_usable(method, one_way=True)
         return self.notify_encoded(wire.encode_notify(method, message, self._frame_bytes_max))
 
     def notify_encoded(self, *notices: wire.Notice) -> bool:
         """Send messages from wire.encode_notify in one write, or drop them all and return False."""
+        if self._endpoint.why_too_old(self):
+            return False
         data = (
             notices[0].frame
             if len(notices) == 1

@@ -64,6 +64,10 @@ class Standing(Protocol):
 
     def admits_guest(self, connection: Any, method: Method[Any, Any], /) -> bool: ...
 
+    def why_too_old(self, peer: HelloInfo, /) -> str:
+        """Return why a member's daemon cannot take part, or "". This too runs per message."""
+        ...
+
 
 class Deferred:
     """A reply that the handler provides later, by calling answer() once.
@@ -122,6 +126,12 @@ class Endpoint:
         for method, handler in handlers.items():
             self._table.register(method)
             self.served[method.number] = Served(method, handler)
+
+    def why_too_old(self, connection: Caller) -> str:
+        """Return why nothing may be sent to the other end or accepted from it, or ""."""
+        if self.standing is None or connection.join_mode:
+            return ""
+        return self.standing.why_too_old(connection.peer)
 
 
 class IncomingCalls:
@@ -222,6 +232,8 @@ class IncomingCalls:
                 errors.JOIN_ONLY,
                 f"{method.name} cannot be used before the peer is a member of the pool",
             )
+        if not method.any_release and (why := self._endpoint.why_too_old(self._connection)):
+            raise RpcRefusal(errors.OLD_DAEMON, why)
         try:
             return served, method.decode_request(body)
         except (msgspec.ValidationError, ValueError, TypeError) as error:

@@ -23,6 +23,7 @@ DEADLINE = "deadline"
 BUSY = "busy"
 JOIN_ONLY = "join-only"
 NO_MEMBER = "no-member"
+OLD_DAEMON = "old-daemon"
 TOO_LARGE = "too-large"
 
 

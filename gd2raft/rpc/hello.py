@@ -82,8 +82,8 @@ class HelloPolicy:
 
     own_info     Returns this daemon's current description.
     key_for      Returns the pool key for a key id, or None for an unknown pool.
-    accept       Decides whether a daemon that proved the pool key may connect, considering its
-                 version and whether it was removed. It runs on both ends.
+    accept       Decides whether a daemon that proved the pool key may connect. It runs on both
+                 ends.
     fits         Checks that the public key belongs to the peer. It runs on both ends.
     accept_join  Decides whether a prober may add this daemon to its pool. It runs on the listener.
     join_secret  Returns the listener's configured join secret, or None for trust on first use.

@@ -292,8 +292,8 @@ class StepReply(Message, frozen=True, array_like=True):
 
 class AskReply(Message, frozen=True, array_like=True):
     """Describes the probed peer. `refusal` says why it will not join a pool, or is empty.
-    `refusal_kind` is a symbol for that reason: has-volumes, has-devices, in-pool, invited or
-    needs-token.
+    `refusal_kind` is a symbol for that reason: has-volumes, has-devices, in-pool, invited,
+    needs-token or old-pool.
     """
 
     peer_id: Name
@@ -512,7 +512,10 @@ BRICK_GENERATIONS = Method(43, "brick.generations", VolumeAsk, VolumeAnswer)
 JOB_PROGRESS = Method(50, "job.progress", JobQuery, Answer, guest=True)
 PEER_REACH = Method(60, "peer.reach", ReachQuery, ReachAnswer)
 VOLUME_CLIENTS = Method(61, "volume.clients", VolumeQuery, Answer)
-HISTORY_COMPARE = Method(70, "history.compare", HistoryQuery, HistoryAnswer, guest=True)
+HISTORY_COMPARE = Method(
+    70, "history.compare", HistoryQuery, HistoryAnswer, guest=True, any_release=True
+)
+"""A daemon that is too old would recover the pool on its own if nobody answered this."""
 HISTORY_STATE = Method(71, "history.state", SnapshotRequest, SnapshotChunk, guest=True)
 HISTORY_KEEP = Method(72, "history.keep", HistoryChoice, Empty, guest=True)
 PartMethod = Method[Revocation, Empty]

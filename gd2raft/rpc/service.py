@@ -37,6 +37,7 @@ class Method[Req: msgspec.Struct, Rep: msgspec.Struct]:
 
     `join` allows it on a join-mode connection, whose other end is not a member of the pool yet.
     `guest` allows it for a caller that has the pool's key but is not a member.
+    `any_release` allows it for a member whose daemon is too old for the pool.
     `long` exempts it from the cap on the deadline of a call.
 
     >>> PING = Method(1, "peer.ping", Empty, Empty)
@@ -50,6 +51,7 @@ class Method[Req: msgspec.Struct, Rep: msgspec.Struct]:
     join: bool = False
     guest: bool = False
     long: bool = False
+    any_release: bool = False
 
     def __post_init__(self) -> None:
         if not 0 < self.number <= NUMBER_MAX:

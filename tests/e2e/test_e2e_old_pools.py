@@ -1,5 +1,6 @@
 """Pools below the oldest supported level, which real daemons of earlier releases have made."""
 
+import os
 import shutil
 import signal
 from collections.abc import Callable
@@ -18,6 +19,7 @@ from kit.waiting import pause, until
 from releases import Release
 
 from gd2raft.core.pool.server_quorum import GRACE_S
+from gd2raft.peers.old_pool import DIAL_S, LEADER_FIRST_S
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -28,6 +30,12 @@ from gd2raft.devices.manager import Storage
 async def thaw(self, part):
     await asyncio.Event().wait()
 Storage.thaw = thaw
+"""
+OVERLOOKS_OLD_DAEMONS = """
+from gd2raft.peers.old_pool import OldPool
+async def runs_older_release(self, peer):
+    return False
+OldPool._runs_older_release = runs_older_release
 """
 
 
@@ -140,13 +148,101 @@ def test_a_dead_peer_is_not_awaited_and_returns_once_it_is_upgraded(
         peer.start().ready()
     others[0].gd2_done("volume", "set", "v", "performance.cache-size", "64MB")
     dead.start().ready()
-    until(lambda: "upgrade its daemon" in dead.log.read_text(), "the old daemon is refused")
+    until(lambda: "too old" in others[0].gd2("health").prose, "health reports the old daemon")
     others[0].gd2_done("volume", "stop", "v")
     others[0].gd2_done("volume", "start", "v")  # The old peer's record lacks steps of this plan.
     install_current(dead).start().ready()
     pool.whole()
     dead.gd2_done("volume", "set", "v", "performance.cache-size", "32MB")
     assert len(pool.online("v")) == 3
+
+
+def assert_excluded(old: Peer, current: Peer) -> None:
+    """Check that an old daemon takes no part in its converted pool, and cannot split it."""
+    until(lambda: "too old" in current.gd2("health").prose, "health reports the old daemon")
+    health = current.gd2("health").prose
+    assert "last ran gd2raft 1.3.0" in health and f"Install this release on {old.address}" in health
+    assert "Repair the link" not in health
+    refused = old.gd2("cluster", "recover", "begin")
+    assert refused.code and "a majority of its voters is online" in refused.prose, refused
+    assert old.gd2("--timeout", "5", "volume", "set", "v", "performance.cache-size", "8MB").code
+    assert current.gd2("volume", "create", "w", old.brick("w"), "force").code
+    assert not old.brick_directory("w").exists()
+    current.gd2_done("volume", "set", "v", "performance.cache-size", "64MB")
+    assert "performance.cache-size" not in old.volumes()["v"]["options"]
+
+
+def test_an_old_daemon_that_returns_is_reported_and_cannot_recover_the_pool(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    pool = formed(make_pool(3), program_of("1.3.0"))
+    pool.made("v", replica=3)
+    pids = pool.online("v")
+    *others, old = pool.peers
+    old.kill()
+    for peer in others:
+        install_current(peer)
+    for peer in others:
+        peer.start().ready()
+    until(lambda: all(map(is_converted, others)), "the pool's state is converted")
+    old.start().ready()
+    assert_excluded(old, others[0])
+    install_current(old).start().ready()
+    pool.whole()
+    old.gd2_done("volume", "set", "v", "performance.cache-size", "32MB")
+    assert pool.online("v") == pids
+
+
+def test_an_old_daemon_that_stalls_still_holds_the_conversion_back(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    pool = formed(make_pool(3), program_of("1.3.0"))
+    *others, old = pool.peers
+    for peer in others:
+        install_current(peer).start().ready()
+        until(lambda peer=peer: "UPGRADE_BLOCKED" in codes(peer), "health reports the old peer")
+    pool.whole()
+    until(
+        lambda: "out of date" not in others[1].gd2("peer", "status").prose,
+        "the blocked daemon has caught up, and no longer warns of a lost quorum",
+    )
+    os.kill(old.pid, signal.SIGSTOP)
+    try:
+        pause(LEADER_FIRST_S + 2 * DIAL_S)
+        assert not any(map(is_converted, others))
+    finally:
+        old.kill()
+    until(lambda: all(map(is_converted, others)), "the pool's state is converted")
+
+
+def test_the_conversion_excludes_an_old_daemon_whose_connections_are_open(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    pool = make_pool(3)
+    *others, old = pool.peers
+    overlooking = daemon_after(OVERLOOKS_OLD_DAEMONS)
+    formed(pool, program_of("1.3.0")).made("v", replica=3)
+    pool.online("v")
+    install_current(others[0]).start().ready()
+    pool.whole()
+    install_current(others[1]).program = overlooking
+    others[1].start().ready()
+    until(lambda: all(map(is_converted, others)), "the pool's state is converted")
+    assert_excluded(old, others[0])
+
+
+def test_a_new_server_refuses_to_join_an_old_pool(
+    make_pool: MakePool, program_of: ProgramOf
+) -> None:
+    old, new = make_pool(2).peers
+    old.program = [*program_of("1.3.0"), *old.program]
+    for peer in (old, new):
+        peer.start().ready()
+    refused = old.gd2("peer", "probe", new.address)
+    assert refused.code and "two safe ways" in refused.prose, refused
+    assert len(old.get("/v1/peers")) == len(new.get("/v1/peers")) == 1
+    install_current(old).start().ready()
+    old.gd2_done("peer", "probe", new.address)
 
 
 def test_a_peer_that_was_lost_before_the_upgrade_can_be_replaced(

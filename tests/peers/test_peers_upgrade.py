@@ -1,4 +1,4 @@
-"""When the leader raises the pool's feature level, and which daemons are too old for a pool."""
+"""When the leader raises the pool's feature level."""
 
 import asyncio
 
@@ -9,8 +9,7 @@ from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put, Result
 from gd2raft.core.pool import feature_levels
 from gd2raft.peers.membership.member_list import PEERS_GUARD
-from gd2raft.peers.upgrade import PoolUpgrade, is_too_old, too_old
-from gd2raft.rpc.hello import HelloInfo
+from gd2raft.peers.upgrade import PoolUpgrade
 
 pytestmark = pytest.mark.fast
 
@@ -106,13 +105,3 @@ def test_the_level_does_not_rise_while_an_old_daemon_joins() -> None:
     lock = model.Lock(transaction="t", owner="o", command="peer-add", since=0.0)
     pool.put(model.lock_key(OP_VERSION_LOCK), lock)
     assert pool.level_at(0) == CURRENT
-
-
-def test_a_daemon_too_old_for_its_pool_is_notified_and_the_notifier_keeps_running() -> None:
-    old = HelloInfo("b", "pool", feature_level=CURRENT)
-    assert too_old(CURRENT, old) is None
-    assert too_old(CURRENT, HelloInfo("b", "pool", feature_level=CURRENT - 1)) is not None
-    refusal = too_old(NEXT, old)
-    assert refusal is not None and "upgrade" in refusal.message
-    assert is_too_old("b", refusal.code, refusal.message)
-    assert not is_too_old("a", refusal.code, refusal.message)

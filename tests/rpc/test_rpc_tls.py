@@ -167,6 +167,9 @@ def test_a_non_member_may_only_call_guest_methods(tmp_path: Path) -> None:
             def is_member(self, connection: Connection) -> bool:
                 return connection.peer.peer_id in members
 
+            def why_too_old(self, peer):
+                return ""
+
             def admits_guest(self, connection: Connection, method: object) -> bool:
                 return True
 

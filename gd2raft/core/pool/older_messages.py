@@ -13,11 +13,3 @@ def unknown_field(error: CommandError) -> str:
     """Return the request field that a leader of the previous release does not know, or ""."""
     found = re.search(r" is malformed: .*unknown field `([^`]+)`", error.message)
     return found[1] if found else ""
-
-
-def names_as_too_old(message: str, peer_id: str) -> bool:
-    """Return whether an `old-daemon` refusal is about this peer.
-
-    Every release reads the start of this message, so it is part of the protocol and cannot change.
-    """
-    return message.startswith(f"peer {peer_id} ")

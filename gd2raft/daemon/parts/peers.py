@@ -15,7 +15,6 @@ from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.names import Names
 from gd2raft.peers.own_info import OwnInfo
 from gd2raft.peers.peer_client import PeerClient, explain
-from gd2raft.peers.upgrade import is_too_old, too_old
 from gd2raft.rpc.errors import HelloRefused, RemoteError
 from gd2raft.rpc.hello import HelloInfo, HelloPolicy, Refusal
 from gd2raft.rpc.limits import RpcLimits
@@ -112,22 +111,15 @@ class PeerParts:
         self.recovery_notifier = RecoveryNotifier(pool, self.policy, config.peer_host or None)
 
     def _accept_peer(self, hello: HelloInfo) -> Refusal | None:
-        """Refuse a daemon that has the pool key but is a duplicate or too old.
-
-        A program that is not a peer has no feature level, so it is never too old.
-        """
+        """Refuse a daemon that has the pool key but is a duplicate."""
         if second_copy := self.pool.member.second_copy:
             second_copy.note_greeting(hello.peer_id)
         for old in self.rpc.connections_from(hello.peer_id):
             # A restarted peer gives up after a fixed time, whatever our timeoutmultiplier is.
             if old.peer.instance != hello.instance and old.silent_s >= RpcLimits().dead_after_s:
                 old.abort("the peer has restarted")
-        if (verdict := self.duplicates.verdict(hello)) or self.pool.is_guest(hello.peer_id):
-            return verdict
-        return too_old(self.pool.feature_level(), hello)
+        return self.duplicates.verdict(hello)
 
     def _refused(self, error: HelloRefused | RemoteError) -> None:
-        if is_too_old(self.pool.peer_id, error.code, error.message):
-            self._stop(error.message)
         if error.code == RUNS_TWICE and self.duplicates.refused(loop_time()):
             self._stop(error.message)

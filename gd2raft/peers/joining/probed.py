@@ -11,14 +11,17 @@ from collections.abc import Callable
 import msgspec
 import structlog
 
+from gd2raft import __version__
 from gd2raft.config import Config
 from gd2raft.core import model
+from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
 from gd2raft.core.storage import devices
 from gd2raft.core.wording import counted
 from gd2raft.peers import store_backend
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.joining.probe import NEW_KEY
 from gd2raft.peers.membership.pool_membership import PoolMembership
+from gd2raft.peers.old_pool import TWO_WAYS
 from gd2raft.peers.own_info import JoinRefusal, OwnInfo
 from gd2raft.peers.pool_switch import PoolSwitch
 from gd2raft.peers.reach import why_no_seed
@@ -153,10 +156,18 @@ class Probed:
         return ""
 
     def _refusal(self, connection: Connection, pool_id: str = "") -> JoinRefusal | None:
-        """Return the result of `why_not`, also refusing a connection that lacks a required token."""
-        why = why_not(self._pool, pool_id)
-        if why or not self._config.joinneedstoken or connection.token:
+        """Return the result of `why_not`, also refusing an old daemon or a missing token."""
+        if why := why_not(self._pool, pool_id):
             return why
+        if connection.peer.feature_level < OLDEST_LEVEL:
+            return JoinRefusal(
+                "old-pool",
+                f"it runs gd2raft {__version__}, which cannot work in a pool with "
+                f"{connection.peer.software}. Upgrade the pool first, or install the pool's "
+                f"release on the new server. On the pool's peers, {TWO_WAYS}",
+            )
+        if not self._config.joinneedstoken or connection.token:
+            return None
         return JoinRefusal(
             "needs-token",
             "it can only join with a token (joinneedstoken); run `gd2 peer invite` here, then "

@@ -1,7 +1,6 @@
 """Answers every question about the links between peers. See the package's description."""
 
 import asyncio
-import itertools
 import math
 import random
 import time
@@ -106,7 +105,8 @@ class Links:
     def may_be_outdated(self) -> bool:
         """Return whether the pool's state may have changed without this peer's knowledge."""
         member = self._pool.member
-        return not (member.current and member.store.status().quorum) or self.is_cut_off()
+        is_informed = member.current or (member.has_caught_up and member.old_pool.is_blocked())
+        return not (is_informed and member.store.status().quorum) or self.is_cut_off()
 
     # Tests on request
 
@@ -223,7 +223,8 @@ class Links:
             answer = await self._peers.reach(by, methods.ReachQuery(checks), CHECK_S)
             if answer.time_s:
                 self.heard_clock(by, answer.time_s, asked_at)
-            links = _links_in(answer)
+            results = zip(answer.states, answer.problems, strict=False)
+            links = [Link(State(state), problem) for state, problem in results]
         return {Pair(by, peer.id): link for peer, link in zip(targets, links, strict=False)}
 
 
@@ -231,15 +232,6 @@ def _is_usable(links: dict[Pair, Link], by: str, target: str) -> bool:
     """Return whether a call may get through. Otherwise it would only run into its deadline."""
     link = links.get(Pair(by, target))
     return link is not None and link.state in (State.WORKS, State.STALLED)
-
-
-def _links_in(answer: methods.ReachAnswer) -> list[Link]:
-    """Decode an answer. An older daemon reports only whether a connection was accepted."""
-    known = {state.value: state for state in State}
-    links = []
-    for problem, name in itertools.zip_longest(answer.problems, answer.states, fillvalue=""):
-        links.append(Link(known.get(name, State.SILENT if problem else State.STALLED), problem))
-    return links
 
 
 def _in_own_sets(view: model.View, me: str) -> list[str]:

@@ -163,11 +163,6 @@ class PoolMembership:
         )
         return next((peer.addresses for peer in peers if address in peer.addresses), ())
 
-    def feature_level(self) -> int:
-        """Return the pool's feature level as far as this peer knows it."""
-        cluster = self.view().cluster() if self.is_open else None
-        return cluster.feature_level if cluster is not None else model.FIRST_FEATURE_LEVEL
-
     def own_record(self) -> model.Peer | None:
         return self.view().peer(self.peer_id)
 
@@ -181,6 +176,9 @@ class PoolMembership:
 
     def is_member(self, connection: Connection) -> bool:
         return self.member.standing.is_member(connection)
+
+    def why_too_old(self, peer: HelloInfo) -> str:
+        return self.member.standing.why_too_old(peer)
 
     async def arrives(self, connection: Connection) -> bool:
         return await self.member.standing.arrives(connection)

@@ -19,6 +19,7 @@ from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError, Conflict, Moved, OutcomeUnknown, Refused, Unavailable
+from gd2raft.core.pool.feature_levels import needs_conversion
 from gd2raft.core.storage import heketi
 from gd2raft.core.storage.devices import hex_of
 from gd2raft.core.storage.heketi import Operation, Outcome
@@ -199,7 +200,7 @@ class Queue(Worker):
         found = heketi.operations(self._api.view())
         if not found:
             self._there.clear()
-        if not found or self._api.stale():
+        if not found or self._api.stale() or needs_conversion(self._api.view()):
             return
         leads = self._api.cluster_status()["leader"] == self._api.peer_id
         online = self._api.online()

@@ -20,6 +20,7 @@ from gd2raft.core.glusterd import takeover
 from gd2raft.core.monitoring import link_findings, recovery_advice
 from gd2raft.core.monitoring.conditions import POOL
 from gd2raft.core.monitoring.observations import Facts, PoolObservation, peer_name
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.storage import zones
 
 ADVISED_MAX = 2
@@ -282,6 +283,22 @@ def _advice_on_drained_zone(name: str, peers: Sequence[model.Peer]) -> Advice:
     return Advice.to_run(purpose, "peer", "drain", "zone", name, "status")
 
 
+def _describe_outdated(view: model.View, peer: model.Peer) -> str:
+    """Return a sentence to append if the peer's last known daemon is too old for the pool."""
+    cluster = view.cluster()
+    has_run = bool(peer.steps)  # A peer that was taken over from glusterd may not have.
+    if (
+        cluster is None
+        or not has_run
+        or feature_levels.level_of(peer.steps) >= cluster.feature_level
+    ):
+        return ""
+    return (
+        f". It last ran gd2raft {feature_levels.version_of(peer.steps)}, which is too old for this "
+        "pool, so it must be upgraded"
+    )
+
+
 def _of_peers(view: model.View, facts: Facts) -> Iterator[Finding]:
     seen = facts.seen
     # Only a leader knows who is offline, and giving up a running peer loses its bricks.
@@ -304,6 +321,8 @@ def _of_peers(view: model.View, facts: Facts) -> Iterator[Finding]:
     advised = alone if len(alone) <= ADVISED_MAX else alone[:1]
     for peer in offline:
         volumes = tuple(view.bricks_of(peer.id).volumes)
+        is_running = seen.links is not None and seen.links.runs(peer.id)
+        outdated = _describe_outdated(view, peer)
         if peer.id in going.glusterds:
             what = f"peer {peer.name} runs glusterd: a takeover is under way"
             do = (
@@ -315,14 +334,23 @@ def _of_peers(view: model.View, facts: Facts) -> Iterator[Finding]:
             yield Finding(
                 PEER_OFFLINE.name, what, About.PEER, peer.name, peer.id, do=do, volumes=volumes
             )
-        elif seen.links is not None and seen.links.runs(peer.id):
+        elif is_running and outdated:
+            what = f"peer {peer.name} ({peer.id}) is offline{outdated}"
+            do = (
+                f"Install this release on {peer.name}, which then catches up. Its old daemon may "
+                "report a lost quorum. Do not recover the pool there."
+            )
+            place = (About.PEER, peer.name, peer.id)
+            run = "gd2 cluster upgrade"
+            yield Finding(PEER_OFFLINE.name, what, *place, do=do, run=run, volumes=volumes)
+        elif seen.links is not None and is_running:
             state = link_findings.describe_running(seen.links, peer.id, is_known=is_known)
             what = f"peer {peer.name} ({peer.id}) {state}"
             do, run = link_findings.instead_of_giving_up(view, seen.links, peer.id)
             place = (About.PEER, peer.name, peer.id)
             yield Finding(PEER_OFFLINE.name, what, *place, do=do, run=run, volumes=volumes)
         else:
-            what = f"peer {peer.name} ({peer.id}){perhaps}"
+            what = f"peer {peer.name} ({peer.id}){perhaps}{outdated}"
             found = Finding(
                 PEER_OFFLINE.name, what, About.PEER, peer.name, peer.id, volumes=volumes
             )
