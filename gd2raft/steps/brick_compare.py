@@ -138,7 +138,7 @@ async def _next_page(
     if len(pages) < 2 or not any(member.returning for member in pages):
         yield replace(at, after=None), 0
         return
-    read_entries = partial(read, only=pages, digests=False)
+    read_entries = partial(read, only=pages)
     difference = await difference_in(read_entries, pages)
     # A command that accepts a brick marks its root for self-heal. A rolled-back one merely starts.
     if difference is None and at.after == "/" and any(member.rolled_back for member in pages):

@@ -61,8 +61,7 @@ def files_to_read(pages: Listings, *, every_file: bool) -> list[Span]:
 
 def data_pairs(found: Listings) -> list[tuple[Member, Member]]:
     """Return the pairs of bricks whose contents can be compared."""
-    readable = (m for m, listing in found.items() if listing.reads_spans and not m.arbiter)
-    return copy_comparison.pairs(readable)
+    return copy_comparison.pairs(member for member in found if not member.arbiter)
 
 
 def _had_same_writes(one: Member, a: Entry, b: Entry | None) -> bool:

@@ -53,11 +53,9 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
 class Entry(msgspec.Struct, frozen=True, array_like=True):
     """One brick's copy of a file or directory.
 
-    `size`, `modified`, `version` and `digest` are set for regular files only. `version` exists only
-    for fragments, and `digest` only if the file was read. `marks` holds the client names that this
-    copy has marked as pending, and DIRTY.
-
-    A daemon up to 1.3.0 does not report the other fields.
+    `size`, `modified` and `version` are set for regular files only. `version` exists only for
+    fragments. `marks` holds the client names that this copy has marked as pending, and DIRTY.
+    `digest` is unused, and keeps the positions of the later fields.
 
     attributes: A digest of the mode, the owner and the extended attributes that all copies share.
     counts: The marks with their counters.
@@ -217,9 +215,6 @@ def _look_alike(found: Listings, path: str, one: Member, other: Member) -> bool:
         return a is b
     if one.rolled_back and (b.marks or not _is_intact(a, b)):
         return False
-    has_old_times = not (a.attributes and b.attributes) and a.modified != b.modified
-    if has_old_times and not (one.arbiter or other.arbiter):
-        return False  # A second look brings the digests that an older daemon compares.
     return not _changes_between(copies, one, other)
 
 
@@ -271,8 +266,7 @@ def _changes_between(
     a = copies[one]
     b = copies[other]
     changes: list[tuple[int, ...]] = []
-    has_other_attributes = a.attributes and b.attributes and a.attributes != b.attributes
-    if has_other_attributes or _has_other_limits(a, b, one.limit_names or ()):
+    if a.attributes != b.attributes or _has_other_limits(a, b, one.limit_names or ()):
         changes.append((METADATA,))
     if one.arbiter or other.arbiter or a.kind != stat.S_IFREG:
         return changes
@@ -315,11 +309,7 @@ def _may_have_same_data(a: Entry, b: Entry) -> bool:
         return True
     if a.version or b.version or a.size != b.size:
         return (a.size, a.version) == (b.size, b.version)
-    if a.attributes and b.attributes:
-        return True  # The comparison of the contents decides.
-    if a.digest and b.digest:
-        return a.digest == b.digest
-    return abs(a.modified - b.modified) <= CLOCK_TOLERANCE_S
+    return True  # The comparison of the contents decides.
 
 
 def is_marked(

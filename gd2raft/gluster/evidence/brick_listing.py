@@ -31,7 +31,6 @@ from gd2raft.process.disk_calls import DISKS
 PAGE_ENTRIES_MAX = 2000
 PAGE_PATH_BYTES_MAX = 100_000
 READ_S, DISK_S, IDLE_S = 2.0, 8.0, 60.0
-DIGEST_BYTES_MAX = 64 << 20
 CTIME_TIMES = struct.Struct(">17x16xQQ")
 """The modification time in RECORDED_TIMES, which is the same on all current copies."""
 CHANGE_AND_WRITE_TIMES = slice(17, 49)
@@ -42,7 +41,7 @@ class ListingQuery(msgspec.Struct, frozen=True, kw_only=True):
 
     gfids: The paths to find by gfid, wherever this brick has them. This includes their children.
     walk: Identifies the comparison, whose pages read each directory only once.
-    digests: Add the digests of whole files to `paths`, for a comparison with a daemon up to 1.3.0.
+    digests: Always false. Without it, release 1.4 reads whole files for digests that nobody uses.
     """
 
     brick: str
@@ -51,7 +50,7 @@ class ListingQuery(msgspec.Struct, frozen=True, kw_only=True):
     gfids: dict[str, Gfid] = {}
     walk: str = ""
     spans: list[Span] = []
-    digests: bool = True
+    digests: bool = False
 
 
 _walks: dict[tuple[str, str], tuple[Directories, asyncio.TimerHandle]] = {}
@@ -115,7 +114,7 @@ def read_span(brick: str, span: Span) -> Reading:
                 digests = [ranges.digest_range(opened, at, fragment=is_fragment) for at in offsets]
                 next_data = hole_end(opened, span.end)
                 has_name = bool(is_named) or os.fstat(opened).st_nlink > 1
-                return Reading(_entry(brick, file, digest=False), digests, next_data, has_name)
+                return Reading(_entry(brick, file), digests, next_data, has_name)
     return Reading()
 
 
@@ -135,7 +134,7 @@ def _page(known: Directories, wanted: ListingQuery) -> Listing:
     served = os.path.lexists(f"{wanted.brick}/{handle_of(ROOT_GFID)}")
     os.stat(root)
     for path, _ in ordered_walk.paths(root, wanted.after, is_skipped=is_internal, known=known):
-        if (entry := _entry(wanted.brick, root + path.encode("latin-1"), digest=False)) is None:
+        if (entry := _entry(wanted.brick, root + path.encode("latin-1"))) is None:
             continue
         entries[path] = entry
         path_bytes += len(path)
@@ -146,12 +145,11 @@ def _page(known: Directories, wanted: ListingQuery) -> Listing:
 
 
 def _chosen(wanted: ListingQuery) -> Listing:
-    deadline, found = time.monotonic() + READ_S, Listing()
+    found = Listing()
     for path in wanted.paths:
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
             file = _located(wanted, path)
-            digest = wanted.digests and time.monotonic() < deadline
-            if entry := _entry(wanted.brick, file, digest=digest):
+            if entry := _entry(wanted.brick, file):
                 found.entries[path] = entry
             if _is_unrecorded(wanted.brick, file):
                 found.unrecorded.append(path)
@@ -174,7 +172,7 @@ def _is_unrecorded(brick: str, file: bytes) -> bool:
     return os.path.isdir(record) and not os.path.lexists(os.path.join(record, name))
 
 
-def _entry(brick: str, file: bytes, *, digest: bool) -> Entry | None:
+def _entry(brick: str, file: bytes) -> Entry | None:
     """Describe a file, or return None if it is missing.
 
     The marks are read last, so that they cover any write that the other fields reflect.
@@ -190,7 +188,7 @@ def _entry(brick: str, file: bytes, *, digest: bool) -> Entry | None:
             versions=marks.fragment_version(file),
         )
         if stat.S_ISREG(status.st_mode):
-            entry = _with_data(entry, file, status, digest=digest)
+            entry = _with_data(entry, file, status)
         elif stat.S_ISDIR(status.st_mode):
             entry = msgspec.structs.replace(entry, limits=shared_attributes.quota_limits(file))
         counts = marks.read(file)
@@ -206,25 +204,18 @@ def _is_linked(brick: str, gfid: str, status: os.stat_result) -> bool:
     return stat.S_ISDIR(status.st_mode) or handle.st_ino == status.st_ino
 
 
-def _with_data(entry: Entry, file: bytes, status: os.stat_result, *, digest: bool) -> Entry:
+def _with_data(entry: Entry, file: bytes, status: os.stat_result) -> Entry:
     modified = status.st_mtime
     times = attribute(file, RECORDED_TIMES)
     with contextlib.suppress(struct.error):
         seconds, nanoseconds = CTIME_TIMES.unpack_from(times)
         modified = seconds + nanoseconds / 1e9
     version = attribute(file, marks.EC_VERSION).hex()
-    readable = digest and not version and status.st_size <= DIGEST_BYTES_MAX
     return msgspec.structs.replace(
         entry,
         size=status.st_size,
         modified=modified,
         version=version,
-        digest=_digest(file) if readable else "",
         recorded=times[CHANGE_AND_WRITE_TIMES].hex(),
         written=status.st_mtime,
     )
-
-
-def _digest(file: bytes) -> str:
-    with open(os.open(file, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as opened:
-        return hashlib.file_digest(opened, "sha256").hexdigest()
