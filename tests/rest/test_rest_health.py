@@ -21,9 +21,12 @@ def health(rest: Rest) -> dict:
 
 def offline(rest: Rest) -> None:
     """Create a started volume whose only brick is not running."""
-    brick = rest.create().json["subvols"][0]["bricks"][0]["id"]
+    brick = rest.create().json["subvols"][0]["bricks"][0]
     assert rest.ask("POST", "/v1/volumes/v1/start").status == 200
-    rest.api.facts = {brick: BrickFacts(error="exited with code 1")}
+    down = Condition(
+        code="BRICK_OFFLINE", name=brick["path"], volume="v1", brick=brick["id"], why="exited"
+    )
+    rest.do(lambda: rest.api.put(key_of(PEER), Conditions(found=(down,))))
 
 
 def test_a_pool_without_problems_is_healthy_and_has_its_counts(rest: Rest):
@@ -110,7 +113,7 @@ def test_a_reset_brick_is_offline_before_its_peer_reports_it(rest: Rest):
 
 def test_a_volume_on_offline_peers_is_not_called_healthy(rest: Rest):
     offline(rest)
-    rest.api.facts, rest.api.pids = {}, {}
+    rest.api.pids = {}
     assert rest.ask("POST", "/v1/health/mutes/PEER_OFFLINE").status == 204
     report = health(rest)
     assert (report["healthy"], [f["code"] for f in report["findings"]]) == (
