@@ -5,6 +5,7 @@ peers/pool_switch.py opens the Raft store, because it has the network transport.
 are imported only when they are used.
 """
 
+import asyncio
 import contextlib
 import shlex
 import ssl
@@ -14,6 +15,7 @@ from typing import Protocol
 
 import structlog
 
+from gd2raft import tls_clients
 from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.peers.identity import Identity
@@ -89,7 +91,7 @@ async def open_etcd(
         settings(config),
         links,
         create=create,
-        tls=tls(config),
+        tls=await asyncio.to_thread(tls, config),
         disk=RealDisk(directory),
     )
     mark.touch()
@@ -112,9 +114,7 @@ def tls(config: Config) -> ssl.SSLContext | None:
     if "https://" not in config.etcdendpoints:
         return None
     try:
-        context = ssl.create_default_context(cafile=config.etcdcafile or None)
-        # This default flag rejects a CA that a plain `openssl req -x509` made.
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        context = tls_clients.verifying_context(cafile=config.etcdcafile or None)
         if config.etcdcertfile:
             context.load_cert_chain(config.etcdcertfile, config.etcdkeyfile)
     except OSError as error:  # This includes SSLError.

@@ -25,6 +25,7 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from gd2cli.transport import tls_problems
+from gd2raft import tls_clients
 
 PORT = 24007
 CONNECT_S = 5.0
@@ -238,13 +239,11 @@ def _context(tls: Tls, _changed: tuple[int, ...]) -> ssl.SSLContext:
     Loading the system's certificates takes longer than a request, and polling makes many requests.
     """
     try:
-        context = ssl.create_default_context(
+        context = tls_clients.verifying_context(
             cafile=tls.cacert or None, cadata=tls.proved_ca or None
         )
     except (OSError, ValueError) as error:
         raise NeedsCacert(f"--cacert {tls.cacert}: {reason_of(error)}") from None
-    # This default flag rejects a CA that a plain `openssl req -x509` made.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if tls.pool_ca and not tls.cacert:
         with contextlib.suppress(OSError):
             context.load_verify_locations(tls.pool_ca)

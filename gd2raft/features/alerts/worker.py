@@ -21,6 +21,8 @@ from urllib.parse import unquote
 
 lazy import apprise
 
+from gd2raft import tls_clients
+
 REQUEST_S, LIFETIME_S, REASON_CHARS_MAX = 15, 120, 300
 CHAT_MARKUP = re.compile(r"[@<]|\](?=\()|`(?=`)")
 """Chat services find mentions and links even in what Apprise sends as plain text."""
@@ -199,6 +201,7 @@ def main(action: str) -> int:
     logging.getLogger("apprise").addHandler(complaints := Complaints())
     logging.getLogger("apprise").setLevel(logging.DEBUG)
     _trust_system_store()
+    tls_clients.apply_to_libraries()
     parameters = json.load(sys.stdin.buffer)
     try:
         ACTIONS[action](**parameters)

@@ -3,6 +3,7 @@
 Webhooks are added and removed by commands.
 """
 
+import asyncio
 import functools
 import ssl
 import time
@@ -16,7 +17,7 @@ import aiohttp
 import jwt
 import msgspec
 
-from gd2raft import late_imports
+from gd2raft import late_imports, tls_clients
 from gd2raft.commands.webhook_add import WebhookAdd
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
@@ -56,11 +57,15 @@ class Sender:
         self._webhook = webhook
 
     @functools.cached_property
-    def _tls(self) -> ssl.SSLContext | bool:
-        return trusting(self._webhook.ca) if self._webhook.ca else True
+    def _tls(self) -> ssl.SSLContext:
+        if self._webhook.ca:
+            return tls_clients.verifying_context(cadata=self._webhook.ca)
+        return _trusting_the_system()
 
     async def __aenter__(self) -> Sender:
         await late_imports.load("aiohttp.client")
+        if not _trusting_the_system.cache_info().currsize:
+            await asyncio.to_thread(_trusting_the_system)
         self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=SEND_S))
         return self
 
@@ -100,11 +105,11 @@ class Sender:
             raise NotTaken(str(error) or type(error).__name__) from None
 
 
-def trusting(certificates: str) -> ssl.SSLContext:
-    """Trust only these certificates, which may be the receiver's own or an intermediate CA's."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    context.load_verify_locations(cadata=certificates)
+@functools.cache
+def _trusting_the_system() -> ssl.SSLContext:
+    """Return the context of all webhooks without a CA. The first call reads the system disk."""
+    context = tls_clients.verifying_context()
+    context.set_alpn_protocols(["http/1.1"])
     return context
 
 
