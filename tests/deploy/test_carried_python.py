@@ -44,7 +44,7 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SystemdMachine
     package = tmp_path_factory.mktemp("package") / "now.deb"
     run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", package)
     with machine_with(package) as made:
-        made.done("dpkg --install now.deb")
+        made.done("PYTHONHOME=/usr dpkg --install now.deb")
         yield made
 
 
@@ -94,6 +94,18 @@ def test_a_webhook_reaches_a_server_that_only_the_systems_store_trusts(
     machine.done(f"rm {RHEL_STORE} && cp own.crt /usr/local/share/ca-certificates")
     machine.done("update-ca-certificates")
     assert is_trusted()
+
+
+def test_pythonhome_is_ignored_and_pythonpath_is_not(machine: SystemdMachine) -> None:
+    """The fixture has installed the package with PYTHONHOME, too."""
+    assert machine.done("systemctl is-enabled gd2raft") == "enabled"
+    machine.done("PYTHONHOME=/usr gd2 peer status")
+    machine.done("mkdir site")
+    machine.path(f"{HERE}/site/sitecustomize.py").write_text(
+        "import atexit\natexit.register(lambda: print('name:', open('/proc/self/comm').read()))\n"
+    )
+    printed = machine.done("PYTHONHOME=/usr PYTHONPATH=site gd2 --version")
+    assert printed.splitlines()[-1] == "name: gd2"
 
 
 def test_a_hook_inherits_nothing_from_the_interpreter(machine: SystemdMachine) -> None:

@@ -38,6 +38,23 @@ COMMANDS = {
     "gd2raft": "gd2raft.main",
     "gd2raft-glusterd": "gd2raft.as_glusterd",
 }
+LAUNCHER = """#!/usr/bin/env -S -u PYTHONHOME {home}/bin/python3
+import os
+import sys
+
+try:
+    with open("/proc/self/comm", "w") as name:
+        name.write(os.path.basename(sys.argv[0]))
+except OSError:
+    pass
+
+from {module} import main
+
+sys.exit(main())
+"""
+"""A PYTHONHOME names another interpreter's library. Python's option -E would ignore PYTHONPATH too,
+and would leave PYTHONHOME to the daemon's workers. After env, the process would be named python3,
+so it takes the command's name again, for ps and pgrep."""
 CACHE = ROOT / ".dev" / "trees"
 CACHED_TIME = 1_767_225_600
 """The time of the cached files, 2026-01-01. Bytecode is valid only while its source keeps its time."""
@@ -97,7 +114,7 @@ def _unpack(wheel: Path, target: Path) -> None:
 
 
 def _write_command(file: Path, home: Path, module: str) -> None:
-    text = f"#!{home}/bin/python3\nimport sys\n\nfrom {module} import main\n\nsys.exit(main())\n"
+    text = LAUNCHER.format(home=home, module=module)
     write(file, text.encode())
     file.chmod(0o755)
 
