@@ -2,9 +2,13 @@
 
 A daemon without them would accept what their rules forbid, and could not undo their steps. It
 therefore does not start. The installers run `gd2raft check-extensions` before they restart it.
+
+The old copies stay for a rollback. An extension that has been reinstalled is recorded, so that its
+old copy does not prevent a start after `pip uninstall`.
 """
 
 import argparse
+import contextlib
 import re
 import sys
 import sysconfig
@@ -13,6 +17,8 @@ from importlib.metadata import Distribution, distributions
 from pathlib import Path
 
 DESCRIPTION = "Name the extensions that were installed only for the Python of an earlier release."
+REINSTALLED = ".reinstalled-extensions"
+"""A directory in site-packages with an empty file for each reinstalled extension."""
 
 
 def refusal() -> str:
@@ -30,17 +36,25 @@ def refusal() -> str:
 
 
 def left_behind(prefix: Path, current: Path) -> dict[str, str]:
-    """Map each extension below `prefix` that `current` lacks to the directory that has it."""
+    """Map each extension below `prefix` that `current` never had to the directory that has it.
+
+    Record the extensions that `current` has now.
+    """
     found: dict[str, str] = {}
     for directory in prefix.glob("lib*/python3.*/site-packages"):
         if directory.resolve() != current:
             found |= dict.fromkeys(
                 _extensions(distributions(path=[str(directory)])), str(directory)
             )
-    if found:
-        for name in _extensions(distributions(path=[str(current)])):
-            found.pop(name, None)
-    return found
+    record = current / REINSTALLED
+    missing = {name: where for name, where in found.items() if not (record / name).exists()}
+    if missing:
+        for name in missing.keys() & _extensions(distributions(path=[str(current)])):
+            del missing[name]
+            with contextlib.suppress(OSError):  # A read-only installation must still start.
+                record.mkdir(exist_ok=True)
+                (record / name).touch()
+    return missing
 
 
 def _extensions(packages: Iterable[Distribution]) -> list[str]:

@@ -127,6 +127,8 @@ def test_the_restart_waits_until_extensions_are_reinstalled(
     install_old_extension(machine, HOMES[old])
     daemon = machine.done(DAEMON)
     with writer(machine):
+        if (old, new) == ("deb", "deb"):
+            machine.done("dpkg --unpack now.deb")  # An interrupted upgrade, which is then repeated.
         upgrade = machine.type(installer("now", new))
         assert upgrade.code == (3 if new == "tar" else 0), upgrade.out
         assert "without them: gd2-label." in upgrade.out and machine.done(DAEMON) == daemon
@@ -148,6 +150,12 @@ def test_the_restart_waits_until_extensions_are_reinstalled(
         machine.done("systemctl restart gd2raft")
         assert interpreter(machine) == f"{HOMES[new]}/bin/python3.15"
         until(lambda: machine.type(f"{GD2} volume label v new").code == 0, "it works", WAIT_S)
+
+        machine.done(f"{HOMES[new]}/bin/python3 -m pip uninstall --yes gd2-label")
+        machine.done("systemctl restart gd2raft")
+        if (old, new) == ("deb", "deb"):
+            machine.done("dpkg --install old.deb")  # The old copy is in use again.
+            assert "without them: gd2-label." in machine.done("dpkg --install now.deb")
 
 
 @KINDS
@@ -171,6 +179,21 @@ def test_a_running_peer_of_a_1_3_pool_is_refused_and_keeps_working(
         for host in PEERS[1:]:
             start_peer(machine, host)
         accepts_changes(machine)
+
+
+def test_the_refusal_finds_a_state_directory_that_only_a_drop_in_names(
+    machine: SystemdMachine,
+) -> None:
+    drop_in = machine.path("/etc/systemd/system/gd2raft.service.d/override.conf")
+    drop_in.parent.mkdir(parents=True, exist_ok=True)
+    drop_in.write_text(
+        "[Service]\nExecStart=\nExecStart=/usr/bin/gd2raft --localstatedir /srv/state\n"
+    )
+    shutil.copyfile(old_package("1.3.0"), machine.path(f"{HERE}/old.deb"))
+    machine.done("dpkg --install old.deb && test -e /srv/state/lock")
+    refused = machine.type("dpkg --install now.deb")
+    assert refused.code == 1 and "its release is older than 1.4" in refused.out
+    machine.done("systemctl stop gd2raft && dpkg --install now.deb")
 
 
 def test_a_daemon_of_1_4_is_refused_while_its_pool_is_held_at_an_older_level(

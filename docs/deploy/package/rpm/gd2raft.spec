@@ -47,6 +47,7 @@ if [ -d /opt/gd2raft/share/gd2raft/root ]; then
 fi
 refuse_old_pool %{home} || exit 1
 save_old_modules %{home}
+forget_reinstalled_extensions %{home}
 
 %post
 if [ ! -e /etc/gd2raft/gd2raft.toml ]; then
@@ -62,7 +63,7 @@ fi
 # This script runs after the files of an older version have been removed.
 @UPGRADE_FUNCTIONS@
 # The RPM of 1.4 deletes all bytecode when it is replaced, including that of this package.
-%{home}/bin/python3 -m compileall -q -x /georep/programs/ %{home}/lib/python3.15 || :
+%{home}/bin/python3 -E -m compileall -q -x /georep/programs/ %{home}/lib/python3.15 || :
 %{home}/bin/gd2raft upgrade-guard || :
 units="%{units}"
 may_restart %{home} || units=gd2raft-csi.service
