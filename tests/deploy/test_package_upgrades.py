@@ -158,6 +158,17 @@ def test_the_restart_waits_until_extensions_are_reinstalled(
             assert "without them: gd2-label." in machine.done("dpkg --install now.deb")
 
 
+def test_a_first_installation_enables_the_unit_although_an_extension_is_missing(
+    machine: SystemdMachine,
+) -> None:
+    machine.done(
+        f"python3 -m zipfile -e gd2_label-*.whl {HOMES['deb']}/lib/python3.11/site-packages"
+    )
+    assert "without them: gd2-label." in machine.done("dpkg --install now.deb")
+    assert machine.done("systemctl is-enabled gd2raft") == "enabled"
+    assert machine.done(DAEMON) == "0"
+
+
 @KINDS
 def test_a_running_peer_of_a_1_3_pool_is_refused_and_keeps_working(
     machine: SystemdMachine, kind: str
