@@ -35,7 +35,7 @@ from gd2raft.healing.marking import DIRTY_ROOT, UNRECORDED
 from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.steps.step import StepCode
 
-SUPPORTS_CLONES = "storage.copy"
+CAN_CLONE = "storage.copy"
 """Release 1.4 refuses clones while a peer does not report this step, although it never runs it.
 
 Delete it when 1.4 can no longer share a pool with this release.
@@ -62,7 +62,7 @@ class Registry:
 
         self.step_kinds = {name: step.kind for name, step in self.steps.items()}
         marks = feature_levels.marks(__version__)
-        self.abilities = tuple(sorted((*self.steps, *marks, SUPPORTS_CLONES)))
+        self.abilities = tuple(sorted((*self.steps, *marks, CAN_CLONE)))
         """What this daemon reports to the pool: its steps, its version and its feature level."""
         self.feature_services = tuple(services.values())
         self.services = (*VOLUME_SERVICES, *self.feature_services)

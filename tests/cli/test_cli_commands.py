@@ -211,7 +211,7 @@ def test_a_write_is_one_request_with_its_own_key(gd2, peer, line, request_line, 
     ("line", "path", "body", "shown"),
     [
         ("peer list", "/v1/peers", [peer_info()], "node1:24008"),
-        ("pool list", "/v1/peers", [peer_info(zone="rack-1")], "rack-1"),
+        ("pool list", "/v1/peers", [peer_info()], "node1:24008"),
         ("peer status", "/v1/peers", [peer_info()], "Number of peers: 1"),
         ("volume list", "/v1/volumes", [volume_info()], "v1\n"),
         ("volume info", "/v1/volumes", [volume_info()], "Volume Name: v1"),
@@ -288,3 +288,9 @@ def test_set_help_describes_one_option_by_its_full_or_short_name(gd2, peer):
     assert "a.size, c.size" in gd2("volume", "set", "help", "size", peers=peer).err
     typo = gd2("volume", "set", "help", "a.sise", peers=peer)
     assert typo.code == 4 and "did you mean 'a.size'?" in typo.err
+
+
+def test_the_peers_of_a_pool_with_zones_are_listed_with_their_usage(gd2, peer):
+    peer.answers["GET /v1/peers"] = (200, [peer_info(zone="rack-1")])
+    assert "rack-1" in gd2("pool", "list", peers=peer).out
+    assert "/v1/peers?usage=true" in [seen.target for seen in peer.seen]

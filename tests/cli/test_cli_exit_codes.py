@@ -75,7 +75,7 @@ def test_a_timed_out_read_has_a_known_outcome(gd2, peer):
 
 def test_a_wrong_clock_is_not_blamed_on_the_secret(gd2, peer):
     hint = "do the clocks of client and peer differ?"
-    peer.answers["GET /v1/volumes"] = (401, error("the token has expired", hint=hint))
+    peer.answers["GET /v1/volumes"] = (401, error("the token has expired", hint=hint, kind="clock"))
     assert f"what to do: {hint}" in gd2("volume", "list", peers=peer).err
 
 

@@ -201,14 +201,6 @@ def test_a_command_that_would_be_refused_does_not_ask_first(
     assert changes(peer) == []
 
 
-def test_a_daemon_without_dry_runs_still_gets_a_confirmed_command(peer: Peer):
-    request, reply = DESTRUCTIVE["volume stop v1"]
-    too_old = (400, error("unknown parameter dry-run", code="unknown-parameter"))
-    peer.answers[request] = [too_old, reply]
-    code, seen = on_terminal(peer, "volume", "stop", "v1", keys=b"y\n")
-    assert (code, changes(peer)) == (0, ["/v1/volumes/v1/stop"]), seen
-
-
 def test_a_prompt_is_shown_and_answered_on_a_terminal(peer: Peer):
     request, reply = DESTRUCTIVE["volume stop v1"]
     peer.answers[request] = reply

@@ -21,7 +21,7 @@ import ssl
 import threading
 import time
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 from gd2cli.transport import tls_problems
@@ -199,6 +199,15 @@ def look_alive(endpoint: Endpoint, tls: Tls, deadline: float) -> str:
     return ""
 
 
+class _Response(http.client.HTTPResponse):
+    # If Ctrl-C interrupts the constructor, the destructor would miss this and print a traceback.
+    fp: Any = None
+
+
+class _Connection(http.client.HTTPConnection):
+    response_class = _Response
+
+
 def connect(
     endpoint: Endpoint, tls: Tls, deadline: float, limit_s: float = CONNECT_S
 ) -> http.client.HTTPConnection:
@@ -209,9 +218,7 @@ def connect(
         )
     timeout_s = min(limit_s, left_s)
     # The kernel accepts a connection however busy the daemon is. Only the handshake can be slow.
-    connection = http.client.HTTPConnection(
-        endpoint.host, endpoint.port, timeout=min(CONNECT_S, timeout_s)
-    )
+    connection = _Connection(endpoint.host, endpoint.port, timeout=min(CONNECT_S, timeout_s))
     context = None
     if endpoint.scheme == "https":
         connection.default_port = http.client.HTTPS_PORT
