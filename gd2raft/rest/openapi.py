@@ -222,9 +222,8 @@ def _parameters(endpoint: Endpoint) -> list[Json]:
         found.append(
             _header(
                 "X-Gluster-Open-Files",
-                "`accept` accepts the harm `open-files`, and `warn` does so unless the volume has "
-                "the option user.protect-open-files. `ask` accepts nothing, and makes a dry run list "
-                "the harms instead of being refused.",
+                "`accept` accepts the harm `open-files`. `warn` accepts nothing. `ask` accepts "
+                "nothing either, and makes a dry run list the harms instead of being refused.",
                 "^(ask|warn|accept)$",
             )
         )

@@ -4,7 +4,8 @@ from typing import Any, Protocol
 
 import msgspec
 
-from gd2raft.core.guards.consent import OPEN_FILES_HEADER, Consent
+from gd2raft.core.guards.consent import Consent, unattended
+from gd2raft.core.guards.harms import Kind
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import CommandError, Conflict, Plan, Refused
 from gd2raft.core.transactions.phases import StepOutcome, StepProblem
@@ -26,8 +27,8 @@ class Checks(msgspec.Struct, frozen=True, array_like=True):
     accepted: tuple[str, ...] = ()
 
 
-OF_RELEASE_1_4 = Checks("", tuple(OPEN_FILES_HEADER["warn"]))
-"""An initiator of release 1.4 reports none of this, and has let open files pass with a warning."""
+OF_RELEASE_1_4 = Checks("", tuple(unattended([Kind.OPEN_FILES])))
+"""An initiator of release 1.4 has judged the open files itself, and forwards no consent at all."""
 
 
 class Unchecked(Conflict):

@@ -67,6 +67,19 @@ def test_the_printed_standing_consent_works_and_keeps_earlier_ones(pool: Pool) -
     assert passes(pool, harm(Kind.MOUNTS, volume="w"))
 
 
+def test_harms_to_several_volumes_name_an_option_that_an_older_leader_takes(pool: Pool) -> None:
+    harms = [harm(Kind.OPEN_FILES, volume=name) for name in "vw"]
+    hint = consent.refusal(pool.view(), harms).hint
+    assert all(f"`gd2 volume set {name} user.accept open-files`" in hint for name in "vw")
+    assert "cluster set" not in hint and "`gd2` 2.0 or later" in hint
+
+
+@pytest.mark.parametrize("value", consent.OPEN_FILES_HEADER)
+def test_only_accept_in_the_header_for_open_files_is_a_consent(pool: Pool, value: str) -> None:
+    tokens = consent.OPEN_FILES_HEADER[value]
+    assert passes(pool, harm(Kind.OPEN_FILES), tokens) == (value == "accept")
+
+
 def test_only_a_word_on_the_command_overrides_the_protection_of_open_files(pool: Pool) -> None:
     pool.do("cluster-set", None, options={"accept": "open-files"})
     protected = harm(Kind.OPEN_FILES, code="open-files-protected")

@@ -267,7 +267,7 @@ def test_a_harm_stops_every_way_and_each_refusal_shows_a_way_forward(
     assert "probe warns" in site.drain() and site.brick(site.pool[2])
     site.says(kind, "OptionsChanged")
     if not kind.can_stand:
-        assert f"`gd2` and add accept-{kind}" in by_gluster and "accept-loss" in by_heketi
+        assert f"or later and add accept-{kind}" in by_gluster and "accept-loss" in by_heketi
         return
     follow(re.search("`(gd2 volume set .*?)`", by_gluster)[1])
     assert peer.gluster(*change, f"{kind}-gluster").code == 0 and note() == f"{kind}-gluster"

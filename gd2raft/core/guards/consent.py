@@ -15,6 +15,7 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.guards.harms import Concern, Harm, Kind
 from gd2raft.core.plan import Conflict
+from gd2raft.core.wording import listed
 
 Consent = frozenset[str]
 
@@ -58,12 +59,14 @@ def unattended(kinds: Iterable[Kind]) -> Consent:
 
 NONE: Consent = frozenset()
 UNATTENDED = unattended(Kind)
+URGENT = unattended(set(Kind) - {Kind.OPEN_FILES})
+"""The consent of a move that restores redundancy. A copy can be healed, and a database cannot."""
 OPEN_FILES_HEADER: dict[str, Consent] = {
     "ask": NONE,
-    "warn": unattended([Kind.OPEN_FILES]),
+    "warn": NONE,
     "accept": frozenset({Kind.OPEN_FILES}),
 }
-"""What the values of X-Gluster-Open-Files accept."""
+"""What the values of X-Gluster-Open-Files accept. Release 1.4 sends `warn` without being told to."""
 
 
 def parse(text: str) -> Consent:
@@ -188,18 +191,24 @@ def refusal(view: model.View, harms: Sequence[Harm]) -> NeedsConsent:
     )
 
 
+def standing_command(view: model.View, name: str, kinds: Iterable[Kind]) -> str:
+    """Return the quoted command that adds these kinds to a volume's standing consent."""
+    value = ",".join(dict.fromkeys((*_of_volume(view, name), *kinds)))
+    return f"`gd2 volume set {name} {VOLUME_OPTION} {value}`"
+
+
 def _how_to_accept(view: model.View, harms: Sequence[Harm]) -> str:
     kinds = kinds_of(harms)
     words = " ".join(f"accept-{kind}" for kind in kinds)
-    once = f"to accept that, run the command with `gd2` and add {words}"
+    once = f"to accept that, run the command with `gd2` 2.0 or later and add {words}"
     once += f" (REST: `{HEADER}: {','.join(kinds)}`)"
     if any(not harm.kind.can_stand or harm.code == "open-files-protected" for harm in harms):
         return once
-    volumes = {harm.volume for harm in harms}
-    name = volumes.pop() if len(volumes) == 1 else ""
+    names = sorted({harm.volume for harm in harms})
     always = f"{once}. To accept it for all commands and clients, run"
-    if name and view.volume(name) is not None:
-        value = ",".join(dict.fromkeys((*_of_volume(view, name), *kinds)))
-        return f"{always} `gd2 volume set {name} user.accept {value}`"
+    # The volumes' option comes first, because a leader of release 1.4 refuses the pool's setting.
+    if all(name and view.volume(name) is not None for name in names):
+        commands = [standing_command(view, name, kinds) for name in names]
+        return f"{always} {listed(commands, SHOWN_MAX)}"
     value = ",".join(dict.fromkeys((*_of_pool(view), *kinds)))
     return f"{always} `gd2 cluster set accept {value}`"
