@@ -13,7 +13,7 @@ from snapshot_kit import take
 
 from bench.advice.follower import commands_in
 from gd2raft.core import model
-from gd2raft.core.findings import About, Finding, brick_name
+from gd2raft.core.findings import About, Finding, Severity, brick_name
 from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.records import Drain
@@ -144,9 +144,9 @@ def test_a_working_brick_with_open_files_waits_for_consent(daemon_runs: bool) ->
     assert fleet.peers_of() == {1, 2, 4}
 
 
-def test_a_dead_brick_moves_despite_open_files_and_zones() -> None:
+def test_a_dead_brick_moves_despite_open_logs_and_zones() -> None:
     fleet = one_volume(4, "abcb")
-    fleet.in_use.add("v")
+    fleet.logging.add("v")
     fleet.switch_off(3)
     (move,) = preview(fleet, 3).moves
     assert move.dead and "cannot lose zone b" in move.note
@@ -155,9 +155,24 @@ def test_a_dead_brick_moves_despite_open_files_and_zones() -> None:
     assert fleet.peers_of() == {1, 2, 4} and status(fleet, 3).state == "done"
 
 
-def test_a_reboot_during_a_drain_is_no_consent_to_endanger_open_files() -> None:
+def test_a_dead_brick_waits_for_an_open_database_and_health_has_an_error() -> None:
     fleet = one_volume()
     fleet.in_use.add("v")
+    fleet.switch_off(3)
+    report(fleet.pool, peer_id(3), "BRICK_OFFLINE", brick=fleet.brick(3).id)
+    fleet.drain(3)
+    fleet.rounds()
+    _, blocked = findings(fleet)
+    assert not fleet.moved and blocked.raised_to is Severity.ERROR and "/db" in blocked.what
+    assert commands_in(blocked.do) == ["peer drain node3 accept v"]
+
+    fleet.drain(3, accept=["v"])
+    fleet.rounds()
+    assert fleet.peers_of() == {1, 2, 4}
+
+
+def test_a_reboot_during_a_drain_is_no_consent_to_endanger_a_zone() -> None:
+    fleet = one_volume(4, "abcb")
     fleet.drain(3)
     fleet.switch_off(3)
     fleet.rounds()
@@ -165,7 +180,7 @@ def test_a_reboot_during_a_drain_is_no_consent_to_endanger_open_files() -> None:
     (stay,) = status(fleet, 3).stays
     text = recovery_advice.advise_on_lost_peer(fleet.view(), peer_id(3), fleet.online())
     assert commands_in(stay.do) == ["peer drain node3"] and "peer drain node3" in commands_in(text)
-    assert "even if files are open" in stay.do
+    assert "depend on one zone" in stay.do
 
     fleet.drain(3)
     fleet.rounds()

@@ -2,6 +2,7 @@
 
 import asyncio
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from devices_kit import GIB, device, spaces
@@ -10,8 +11,11 @@ from msgspec.structs import replace
 from pool_kit import peer_id
 from shapes_kit import report
 
+from bench.advice.follower import commands_in
 from gd2raft.core import model
+from gd2raft.core.findings import Severity
 from gd2raft.core.kv import Event
+from gd2raft.core.monitoring.checks import storage
 from gd2raft.core.plan import Refused
 from gd2raft.core.records import Drain
 from gd2raft.core.storage import devices
@@ -160,14 +164,31 @@ def test_a_brick_that_was_dead_at_the_order_and_works_again_waits_for_open_files
     report(fleet.pool, peer_id(3), "DISK_FAILED", brick=fleet.brick(3).id)
     fleet.drain(3)
     fleet.rounds(1)
-    assert fleet.moved == ["v"]
+    assert not fleet.moved and holds(fleet) == ["open-files"]
 
 
-def test_a_failed_device_does_not_wait_for_open_files(fleet):
+@pytest.mark.parametrize("way_out", ["close", "accept", "same peer"])
+def test_a_failed_device_waits_for_open_files_and_health_has_an_error(fleet, monkeypatch, way_out):
     fleet.in_use.add("v")
     fleet.fail(3)
     fleet.rounds(2)
-    assert fleet.moved == ["v"]
+    looks = fleet.queries["open-files"]
+    fleet.rounds(2)
+    assert not fleet.moved and fleet.queries["open-files"] == looks
+    (found,) = storage.find(fleet.view(), Mock())
+    assert found.raised_to is Severity.ERROR and "/db" in found.what
+    assert commands_in(found.do) == ["volume set v user.accept open-files"]
+
+    if way_out == "close":
+        fleet.in_use.clear()
+    elif way_out == "accept":
+        fleet.pool.do("volume-set", None, volume="v", options={"user.accept": "open-files"})
+    else:
+        spare = replace(device(3), id=device(9).id, path="/spare")
+        fleet.pool.store(devices.device_key(spare.id), spare)
+    monkeypatch.setattr(device_evacuation, "OPEN_FILES_EVERY_S", 0.0)
+    fleet.rounds(1)
+    assert fleet.moved == ["v"] and (3 in fleet.peers_of()) == (way_out == "same peer")
 
 
 def test_a_hold_says_what_needs_an_administrator_and_ends_with_its_cause(fleet, monkeypatch):

@@ -14,10 +14,10 @@ from shapes_kit import report_brick, shaped
 from gd2raft.commands.plan_effects import later_effects
 from gd2raft.commands.step_kinds import BRICK_SPARE, BrickSpare
 from gd2raft.core import model
-from gd2raft.core.guards.consent import NONE, UNATTENDED, Consent, settle
+from gd2raft.core.guards.consent import NONE, Consent, settle
 from gd2raft.core.guards.effects import NewGraph
 from gd2raft.core.monitoring.conditions import POOL, Condition, Conditions, key_of
-from gd2raft.core.plan import Change, Conflict, Plan, put
+from gd2raft.core.plan import Change, Plan, put
 from gd2raft.core.records import Maintenance
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.availability import Copy
@@ -313,15 +313,13 @@ def admit(fleet: Fleet, plan: Plan, consent: Consent) -> list[str]:
     return settle(fleet.view(), found, consent).warnings
 
 
-def test_failing_a_device_asks_first_if_its_moves_would_endanger_open_files() -> None:
+def test_failing_a_device_names_the_open_files_for_which_a_brick_will_wait() -> None:
     fleet = replicated(4)
     plan = fleet.pool.plan("device-edit", peer=host(2), device="/disk", state="failed")
     assert admit(fleet, plan, NONE) == []
     fleet.in_use.add("v")
-    with pytest.raises(Conflict, match="/db"):
-        admit(fleet, plan, NONE)
-    (warning,) = admit(fleet, plan, UNATTENDED)
-    assert "/db" in warning
+    (warning,) = admit(fleet, plan, NONE)
+    assert "stays for now" in warning and "/db" in warning
 
 
 @pytest.mark.parametrize(("has_failed", "state"), [(False, "offline"), (True, "failed")])

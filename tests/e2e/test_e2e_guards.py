@@ -20,7 +20,7 @@ import asyncio, os
 from gd2raft.transaction.driver import Driver
 usual = Driver._objection
 async def held(self, machine):
-    if machine.consent_to_commit and machine.record.command == "volume-replace-brick":
+    if machine.consent_to_commit is not None and machine.record.command == "volume-replace-brick":
         open({gate!r} + ".reached", "w").close()
         while os.path.exists({gate!r}):
             await asyncio.sleep(0.1)
@@ -102,6 +102,7 @@ def test_a_database_survives_a_late_start_and_the_drain_of_a_dead_server(
         pool.online("v")
         asked.gd2_done("volume", "heal", "v", "--wait")
 
+        asked.gd2_done("volume", "reset", "v", "user.protect-open-files")
         old.kill()
         for pid in old.machine.gluster_processes():
             old.kill_process(pid)
@@ -109,6 +110,8 @@ def test_a_database_survives_a_late_start_and_the_drain_of_a_dead_server(
         assert "/rows.db" in asked.gd2_done("peer", "drain", old.address, "--dry-run").prose
         asked.gd2_done("peer", "drain", old.address)
         until(lambda: "lacks a copy" in asked.gd2("health").prose, "health warns", 90, every=1)
+        found = asked.get("/v1/health")["findings"]
+        assert [f["severity"] for f in found if f["code"] == "DRAIN_BLOCKED"] == ["error"]
         for number in range(10):
             db.execute("insert into rows values (?)", (number,))
         assert old.address in hosts()

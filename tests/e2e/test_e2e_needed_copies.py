@@ -59,8 +59,8 @@ def test_a_working_brick_waits_for_its_set_and_is_kept_until_its_successor_is_fu
     texts = write(mount.path, "before")
     with (mount.path / "before/f0").open("r+b") as file:
         fcntl.lockf(file, fcntl.LOCK_EX)
-        preview = asked.gd2("device", "set", device, "failed", "--dry-run")
-    assert preview.code and "a new graph" in preview.prose and "/before/f0" in preview.prose
+        preview = asked.gd2_done("device", "set", device, "failed", "--dry-run")
+    assert "stays for now" in preview.prose and "/before/f0" in preview.prose
 
     def note() -> str:
         return str(devices(asked)[retired.address]["note"])

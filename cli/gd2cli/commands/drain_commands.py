@@ -185,8 +185,8 @@ COMMANDS = {
         "The command first shows which bricks move, and what stays until you act. --dry-run shows "
         "only that. Bricks on devices then move in the background, and self-heal fills the new "
         "ones. With `to`, bricks in directories move too, and their old directories are kept.\n\n"
-        "A working brick waits while its move has a warning, such as open files, unless accept "
-        "names the volume. `cancel` stops further moves, and moves nothing back.",
+        "A brick waits while its move would endanger open files, and a working one for any harm, "
+        "unless accept names the volume. `cancel` stops further moves, and moves nothing back.",
         drain,
         examples=(
             "gd2 peer drain node3 to node4 --wait",

@@ -78,9 +78,9 @@ class Device(Record, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Hold(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """Why the leader did not move a brick off a drained peer.
+    """Why the leader did not move a brick off a drained peer or a failed device.
 
-    `reason` is a value of drains.Reason. The hold is void unless `ordered` equals that of the drain.
+    `reason` is a value of drains.Reason. A drain ignores the hold unless `ordered` equals its own.
     """
 
     reason: str

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.guards.consent import NONE, UNATTENDED, Consent
+from gd2raft.core.guards.consent import NONE, UNATTENDED, URGENT, Consent
 from gd2raft.core.plan import CommandError
 from gd2raft.core.records import Drain
 from gd2raft.core.storage import devices, disk_copies, zones
@@ -71,7 +71,7 @@ def is_accepted(view: model.View, volume: model.Volume, brick: model.Brick) -> b
 def is_given_up(drain: Drain, brick: model.Brick) -> bool:
     """Return whether the brick was dead when the administrator last gave the order.
 
-    One that stops later may only be rebooting, which is no consent to endanger open files.
+    One that stops later may only be rebooting, which is no consent to any harm.
     """
     return drain.was_offline or brick.reset or brick.id in drain.dead
 
@@ -80,7 +80,9 @@ def consent(
     view: model.View, volume: model.Volume, brick: model.Brick, *, is_urgent: bool
 ) -> Consent:
     """Return the harms that a move may cause. It `is_urgent` if waiting leaves its set a copy short."""
-    return UNATTENDED if is_urgent or is_accepted(view, volume, brick) else NONE
+    if is_accepted(view, volume, brick):
+        return UNATTENDED
+    return URGENT if is_urgent else NONE
 
 
 def cause_of(error: CommandError) -> Cause:
@@ -95,6 +97,11 @@ def cause_of(error: CommandError) -> Cause:
 
 def current_hold(space: devices.Space, drain: Drain) -> devices.Hold | None:
     return _unless_void(space.hold, drain)
+
+
+def awaits_open_files(space: devices.Space) -> bool:
+    """Return whether open files refused the latest attempt to move a brick off a failed device."""
+    return space.hold is not None and space.hold.reason == Reason.OPEN_FILES
 
 
 def hold_of(view: model.View, brick: model.Brick, drain: Drain) -> devices.Hold | None:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from gd2raft.commands.plan_effects import effects_of, later_effects
 from gd2raft.core import model
-from gd2raft.core.guards.consent import UNATTENDED, covers
+from gd2raft.core.guards.consent import URGENT, covers
 from gd2raft.core.guards.effects import Effect, NewGraph, volume_name
 from gd2raft.core.guards.harms import Concern, Harm
 from gd2raft.core.plan import Command, CommandError, Failed, Ids, Plan, Refused, View
@@ -126,7 +126,7 @@ def _as_forecast(outcome: Concern | Refused) -> Concern:
     """Each move passes the rules again, so only a harm that it will not wait for remains one."""
     if isinstance(outcome, Refused):
         return f"a brick stays for now, because {outcome.message}"
-    if isinstance(outcome, Harm) and not covers(UNATTENDED, outcome):
+    if isinstance(outcome, Harm) and not covers(URGENT, outcome):
         return f"a brick stays for now, because {outcome.text}"
     return outcome
 

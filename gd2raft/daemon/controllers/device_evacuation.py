@@ -6,8 +6,9 @@ has also been compared with the rest of its set.
 
 Dead bricks go first. A working brick moves only while the rest of its set is online and complete,
 and each peer fills only a few bricks at once (core/storage/evacuation.py). If a brick cannot be
-moved yet, the reason is stored in the device's note and the move is retried. A lost device is
-removed once it has no bricks, because nothing can be cleaned up on its disk.
+moved yet, the reason is stored in the device's note and the move is retried. Even a dead brick
+waits while its move would endanger open files. A lost device is removed once it has no bricks,
+because nothing can be cleaned up on its disk.
 
 The bricks of a drained peer move in the same way, including those in directories if the drain names
 a new peer. They are not in danger, so a working one also waits while its move has a warning, and for
@@ -227,7 +228,7 @@ class _Round:
             await asyncio.sleep(0)  # A zone can have thousands of bricks that only wait.
             await self._attend(item)
         for device_id, problems in self._problems.items():
-            await _set_note(self._context, device_id, "; ".join(problems[:NOTED_MAX]))
+            await _set_note(self._context, device_id, "; ".join(sorted(problems)[:NOTED_MAX]))
             if not problems:
                 await _remove_if_lost(self._context, device_id)
 
@@ -237,20 +238,23 @@ class _Round:
         online = self._context.online()
         dead: list[_Item] = []
         working: list[_Item] = []
-        held: list[_Item] = []
+        held: dict[_Item, Hold] = {}
         for item in self._items():
             await asyncio.sleep(0)
             if (found := _find(view, item)) is None:
                 continue
             brick = found[1]
-            if self._is_held(brick):
-                held.append(item)
+            if hold := self._slow_hold(brick):
+                held[item] = hold
             else:
                 (dead if evacuation.is_dead(view, brick, online) else working).append(item)
         last_due = loop_time() - OPEN_FILES_EVERY_S
         due = [item for item in held if self._examined_at[item.brick] <= last_due]
         due.sort(key=lambda item: self._examined_at[item.brick])
-        return [*dead, *working, *due[:HELD_PER_ROUND_MAX]]
+        due = due[:HELD_PER_ROUND_MAX]
+        for item in held.keys() - due:
+            self._note(item, Cause(held[item].why, Reason(held[item].reason)))
+        return [*dead, *working, *due]
 
     def _items(self) -> list[_Item]:
         view = self._context.view()
@@ -266,14 +270,23 @@ class _Round:
                     items.append(_Item(volume.name, brick.id, ""))
         return items
 
-    def _is_held(self, brick: model.Brick) -> bool:
-        """Return whether this leader has found a warning that holds the brick's drain up."""
+    def _slow_hold(self, brick: model.Brick) -> Hold | None:
+        """Return the brick's hold, if this leader has found that a harm holds its move up."""
+        if brick.id not in self._examined_at:
+            return None
         view = self._context.view()
-        drain = drains.of_peer(view, brick.peer_id)
-        if drain is None or _is_on_failed_device(view, brick) or brick.id not in self._examined_at:
-            return False
-        hold = drains.hold_of(view, brick, drain)
-        return hold is not None and hold.reason in SLOW_REASONS
+        if (drain := drains.of_peer(view, brick.peer_id)) is not None:
+            hold = drains.hold_of(view, brick, drain)
+        else:
+            space = devices.space_of(view, brick)
+            hold = space.hold if space else None
+        reasons = (Reason.OPEN_FILES,) if _is_on_failed_device(view, brick) else SLOW_REASONS
+        return hold if hold is not None and hold.reason in reasons else None
+
+    def _note(self, item: _Item, cause: Cause) -> None:
+        if item.device:
+            why = f"files are open: {cause.why}" if cause.reason is Reason.OPEN_FILES else cause.why
+            self._problems[item.device].append(f"brick {item.brick} of {item.volume}: {why}")
 
     async def _attend(self, item: _Item) -> None:
         """Move one brick, or record why it stays."""
@@ -289,11 +302,8 @@ class _Round:
         cause = await self._reason_to_wait(volume, brick, drain) or await self._move(volume, brick)
         if cause is None:
             return
-        if item.device:
-            why = f"files are open: {cause.why}" if cause.reason is Reason.OPEN_FILES else cause.why
-            self._problems[item.device].append(f"brick {brick.id} of {volume.name}: {why}")
-        if drain is not None:
-            await _set_hold(self._context, brick, cause, drain)
+        self._note(item, cause)
+        await _set_hold(self._context, brick, cause, drain)
 
     async def _reason_to_wait(
         self, volume: model.Volume, brick: model.Brick, drain: Drain | None
@@ -477,16 +487,19 @@ async def _check_directory(
 
 
 async def _set_hold(
-    context: FeatureContext, brick: model.Brick, cause: Cause, drain: Drain
+    context: FeatureContext, brick: model.Brick, cause: Cause, drain: Drain | None
 ) -> None:
-    """Store why a brick stays on a drained peer, or that nothing holds it any more."""
+    """Store why a brick stays, or that nothing holds it any more.
+
+    Without a drain, only open files make a hold. The device's note has all other reasons.
+    """
     hold = None
-    if cause.reason is not None:
+    if cause.reason is not None and (drain is not None or cause.reason is Reason.OPEN_FILES):
         hold = Hold(
             reason=cause.reason.value,
             why=cause.why[:WHY_CHARS_MAX],
             hint=cause.hint[:WHY_CHARS_MAX],
-            ordered=drain.ordered,
+            ordered=drain.ordered if drain else 0.0,
         )
     key = devices.space_key(brick.device, brick.id) if brick.device else drains.HOLDS + brick.id
     item = context.store.get(key)

@@ -29,7 +29,8 @@ DRAIN_BLOCKED = Code(
     "DRAIN_BLOCKED",
     Severity.WARNING,
     "A rule holds up the move of a brick, or a drain has moved all that it can but bricks or "
-    "snapshot copies are left on an online peer.",
+    "snapshot copies are left on an online peer. It is an error while open files hold up the move "
+    "of a dead brick.",
     "`gd2 peer drain status` shows a command for each of them. To keep the peer instead, cancel "
     "its drain.",
     "gd2 peer drain status",
@@ -64,15 +65,24 @@ def _find_blocked(view: model.View) -> Iterator[Finding]:
     staying = held if found.state == "moving" else [*held, *others]
     if not staying:
         return
+    urgent = [
+        stay
+        for stay in held
+        if stay.reason is Reason.OPEN_FILES and evacuation.is_dead(view, stay.brick, online)
+    ]
+    first = (urgent or staying)[0]
     blocked = {stay.brick.peer_id for stay in staying}
     names = _names([peer for peer in peers if peer.id in blocked])
-    what = f"the drain of {names} needs you: {advice.describe(view, staying[0])}"
-    if evacuation.is_dead(view, staying[0].brick, online):
+    what = f"the drain of {names} needs you: {advice.describe(view, first)}"
+    if evacuation.is_dead(view, first.brick, online):
         what += "; that brick is offline, so its set lacks a copy until it has moved"
     if len(staying) > 1:
         what += f" (and {len(staying) - 1} more)"
-    do = advice.Adviser(view, blocked, online).advise(staying[0])
-    yield Finding(DRAIN_BLOCKED.name, what, About.POOL, SUBJECT, do=do, run=DRAIN_BLOCKED.command)
+    do = advice.Adviser(view, blocked, online).advise(first)
+    finding = Finding(
+        DRAIN_BLOCKED.name, what, About.POOL, SUBJECT, do=do, run=DRAIN_BLOCKED.command
+    )
+    yield finding._replace(raised_to=Severity.ERROR) if urgent else finding
 
 
 CHECKS = (HealthCheck(PEER_DRAINING, _find_drains), HealthCheck(DRAIN_BLOCKED, _find_blocked))

@@ -9,17 +9,21 @@ from gd2raft.core.findings import (
     Finding,
     Severity,
 )
+from gd2raft.core.guards import consent
+from gd2raft.core.guards.harms import Kind
 from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.observations import Facts
-from gd2raft.core.storage import devices, zones
+from gd2raft.core.storage import devices, drains, zones
 from gd2raft.core.storage.placement import shown
+from gd2raft.core.volumes import open_files
 from gd2raft.core.wording import counted
 
 DEVICE_FAILED = Code(
     "DEVICE_FAILED",
     Severity.WARNING,
     "A device that is marked `failed` still has bricks. The finding names their volumes and "
-    "the reason why the last attempt to move a brick failed.",
+    "the reason why the last attempt to move a brick failed. It is an error while a move waits "
+    "for open files.",
     "The bricks are moved automatically if other devices have room. `gd2 device info DEVICE` "
     "shows what prevents the move, and `gd2 device add` adds room. A brick that still works "
     "waits until the rest of its set is online and complete. For a distribute volume, use "
@@ -146,6 +150,21 @@ def _find_zone_overlaps(view: model.View) -> Iterator[Finding]:
             yield found._replace(raised_to=Severity.WARNING) if is_strict else found
 
 
+def _advise_on_open_files(view: model.View, name: str) -> str:
+    stop = (
+        f"Stop the programs that use the open files of volume {name}, and its brick moves within "
+        "a minute. Or add a device to the same peer, because a move there needs no new graph."
+    )
+    volume = view.volume(name)
+    if volume is None or open_files.is_protected(volume):
+        return stop
+    accept = consent.standing_command(view, name, [Kind.OPEN_FILES])
+    return (
+        f"{stop} Or accept that open files can lose changes with {accept}, and reset that option "
+        "after the move."
+    )
+
+
 def _find_in_devices(view: model.View, facts: Facts) -> Iterator[Finding]:
     """Report devices that are short of space, and offline or failed ones that still have bricks."""
     for device in devices.all_devices(view):
@@ -163,7 +182,11 @@ def _find_in_devices(view: model.View, facts: Facts) -> Iterator[Finding]:
             code = DEVICE_FAILED if device.state is devices.State.FAILED else DEVICE_OFFLINE
             note = f": {device.note}" if device.note else ""
             found = Finding(code.name, what + note, About.DEVICE, name, device.peer_id)
-            if code is DEVICE_FAILED and device.peer_id not in facts.seen.online:
+            held = sorted({space.volume for space in staying if drains.awaits_open_files(space)})
+            if code is DEVICE_FAILED and held:
+                do = _advise_on_open_files(view, held[0])
+                found = found._replace(do=do, run=found.command, raised_to=Severity.ERROR)
+            elif code is DEVICE_FAILED and device.peer_id not in facts.seen.online:
                 found = found._replace(caused_by=("PEER_OFFLINE",))
             elif code is DEVICE_FAILED:
                 found = found._replace(
