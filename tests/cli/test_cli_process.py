@@ -65,9 +65,9 @@ def test_a_request_imports_nothing_heavy():
     loaded = modules_after("--endpoints http://127.17.0.9:1 --secret x volume list")
     assert "http.client" in loaded
     assert (
-        loaded & {"rich", "yaml", "aiohttp", "jwt", "cryptography", "asyncio", "msgspec", "gd2raft"}
-        == set()
+        loaded & {"rich", "yaml", "aiohttp", "jwt", "cryptography", "asyncio", "msgspec"} == set()
     )
+    assert {name for name in loaded if name.startswith("gd2raft.")} == {"gd2raft.tls_clients"}
 
 
 def test_the_version_is_that_of_the_package():
