@@ -52,6 +52,7 @@ async def volume_clients(
         if now - server.started_at > RETURNING_S
         else None,
         too_old=server.recent.too_old(group, now),
+        without_password=frozenset(c.peer_host for c in served if not c.of_root),
     )
 
 

@@ -94,6 +94,8 @@ class ClientInfo(msgspec.Struct, frozen=True):
     connected_at: float
     spec_sha256: str
     """The hash of the volfile that it last received, or empty if it has none."""
+    of_root: bool = False
+    """Whether it belongs to root on this machine. Only such a client receives passwords."""
 
 
 class Backend(Protocol):

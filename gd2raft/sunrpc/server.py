@@ -414,4 +414,5 @@ def _client(connection: Connection, watch: Watch | None) -> ClientInfo:
         info.is_local,
         connection.connected_at,
         watch.given if watch else "",
+        connection.of_root,
     )

@@ -150,7 +150,7 @@ class Fleet:
         """Return what the daemon's own rules find."""
         context: Any = self
         copies = NewCopies(Mock(), Mock(context=self), Mock())
-        guards = Guards(built_in.rules(copies, context, Mock(), registry().rules))
+        guards = Guards(built_in.rules(copies, context, Mock(), Mock(), registry().rules))
         caller = Caller(
             later=view_after(self.view(), plan),
             consent=consent,

@@ -112,3 +112,58 @@ def test_options_that_would_end_a_mount_are_refused_until_that_is_accepted(
     peer.gd2_done("volume", "set", "v", "auth.allow", "10.77.9.9", "accept-mounts")
     until(lambda: not is_mounted(), "the mount has ended")
     (local.path / "file").write_text("a mount on a peer has the password")
+
+
+def test_a_mount_is_protected_on_a_peer_and_while_its_bricks_do_not_check_it(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(2, "namespaces", spare=1).start().form()
+    first, second = pool.peers
+    client = pool.spare[0]
+
+    def mount(machine: Machine, volume: str) -> Callable[[], bool]:
+        target = machine.directory / volume
+        target.mkdir()
+        source = f"{first.address}:/{volume}"
+        log = f"log-file={target}.log"
+        run_well(machine, ["mount", "-t", "glusterfs", "-o", log, source, target])
+        script = 'mountpoint -q "$0" && touch "$0/file"'
+        return lambda: machine.run(["sh", "-c", script, target]).returncode == 0
+
+    def refusal(volume: str, allowed: str) -> str:
+        ran = first.gd2("volume", "set", volume, "auth.allow", allowed)
+        assert ran.code, ran.out
+        return ran.prose
+
+    for name in ("cross", "lazy", "stopped", "silent", "unused"):
+        pool.made(name, peers=(1,))
+        pool.online(name)
+    pool.mount("cross")
+    pool.mount("cross", peer=1)
+    first.gd2_done("volume", "set", "cross", "auth.allow", f"{client.address},{second.address}")
+    works = [mount(second.machine, "cross")]
+    works += [mount(client, name) for name in ("lazy", "stopped", "silent")]
+    named = f"the mounts on {client.address} under"
+
+    assert f"the mounts on {second.address} under" in refusal("cross", client.address)
+
+    first.gd2_done("volume", "set", "lazy", "server.dynamic-auth", "off")
+    assert named in refusal("lazy", "10.77.9.9")
+
+    first.gd2_done("volume", "stop", "stopped")
+    assert named in refusal("stopped", "10.77.9.9")
+    first.gd2_done("volume", "set", "stopped", "auth.allow", client.address)
+    first.gd2_done("volume", "start", "stopped")
+
+    (brick,) = pool.online("silent").values()
+    run_well(second.machine, ["kill", "-STOP", str(brick)])
+    try:
+        assert named in refusal("silent", "10.77.9.9")
+    finally:
+        run_well(second.machine, ["kill", "-CONT", str(brick)])
+
+    second.kill()
+    assert named in refusal("silent", "10.77.9.9")
+    assert "no brick of volume unused answers" in refusal("unused", "10.77.9.9")
+    second.start().ready()
+    until(lambda: all(each() for each in works), "all mounts work")

@@ -169,6 +169,7 @@ class VolumeClients(msgspec.Struct, frozen=True):
     gave_up: The clients that fetched the volfile and disconnected without looking up a brick.
     served: `mounted` plus clients that have just connected, or None if the daemon cannot tell.
     too_old: The clients that were refused the volfile because of their GlusterFS version.
+    without_password: The clients whose volfile from this peer lacks the volume's password.
     """
 
     bricks: dict[str, BrickClients] = {}
@@ -176,6 +177,7 @@ class VolumeClients(msgspec.Struct, frozen=True):
     gave_up: frozenset[str] = frozenset()
     served: frozenset[str] | None = None
     too_old: frozenset[str] = frozenset()
+    without_password: frozenset[str] = frozenset()
 
 
 def peer_checks(peers: Iterable[str]) -> list[Check]:

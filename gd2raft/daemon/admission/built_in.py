@@ -51,7 +51,11 @@ def entries(
 
 
 def rules(
-    new_copies: NewCopies, peers: PeerClient, names: Names, registered: Iterable[Rule]
+    new_copies: NewCopies,
+    peers: PeerClient,
+    names: Names,
+    network: NetworkChecks,
+    registered: Iterable[Rule],
 ) -> list[Rule]:
     """Add the rules that need parts of the daemon. Open files come last, after any wait."""
     return [
@@ -59,7 +63,7 @@ def rules(
         *client_compatibility.RULES,
         volume_options.USER_XLATORS,
         *data_fit.RULES,
-        ClientAccess(names).rule(),
+        ClientAccess(names, network).rule(),
         *registered,
         *zone_overlaps.RULES,
         *volume_remarks.RULES,

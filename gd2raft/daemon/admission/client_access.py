@@ -2,19 +2,25 @@
 
 Whenever a brick reloads its volfile, it authenticates its clients again, and resolves the host names
 in its lists for that. A mount that is then refused exits, and does not return when the list is
-corrected. Mounts on peers have the volume's password, which overrides only the lists
-of admitted clients.
+corrected. With server.dynamic-auth off, that happens at its next connection or graph instead.
+
+The bricks know their clients. If the volume is stopped or no brick answers, the clients that hold
+its volfile stand in for them. A mount that has its volfile from the daemon on its own machine has
+the volume's password, which overrides only the lists of admitted clients.
 """
 
 import asyncio
+import re
 from collections.abc import Mapping
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical, hosts_of, is_loopback
 from gd2raft.core.guards.effects import OptionsChanged
 from gd2raft.core.guards.harms import Concern, Harm, Kind
+from gd2raft.core.monitoring.reachability import VolumeClients
 from gd2raft.core.volumes.client_addresses import (
     ALLOW,
+    LOOPBACK,
     REJECT,
     SSL_ALLOW,
     directories_for,
@@ -24,6 +30,7 @@ from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.options import goes_into_volfiles
 from gd2raft.core.volumes.own_bricks import rejected_peers
 from gd2raft.core.wording import listed
+from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence.mounts import Connection, mounted
@@ -42,8 +49,9 @@ Addresses = Mapping[str, tuple[str, ...]]
 
 
 class ClientAccess:
-    def __init__(self, names: Names) -> None:
+    def __init__(self, names: Names, network: NetworkChecks) -> None:
         self._names = names
+        self._network = network
 
     def rule(self) -> Rule:
         summary = "Options under which bricks would refuse a running mount are the harm `mounts`."
@@ -53,9 +61,10 @@ class ClientAccess:
         self, context: FeatureContext, effect: OptionsChanged, _: Caller
     ) -> list[Concern]:
         after = effect.after
-        before = effect.running
+        before = effect.volume
+        is_running = effect.running is not None
         changes_access = not ACCESS_OPTIONS.isdisjoint(effect.names)
-        reloads = before is not None and any(map(goes_into_volfiles, effect.names))
+        reloads = is_running and any(map(goes_into_volfiles, effect.names))
         if not changes_access and not reloads:
             return []
         addresses, problems = await self._resolve(after)
@@ -64,17 +73,31 @@ class ClientAccess:
             found += [f"{why}, so it matches no client until that is fixed" for why in problems]
             peers = filter(None, map(context.view().peer, after.peer_ids()))
             found.append(rejected_peers(after, peers))
-        is_applied = truth(after.options.get(DYNAMIC_AUTH, "on")) is not False
-        if before is None or not is_applied or not (changes_access or problems):
+        if before is None or before.state is model.VolumeState.CREATED:
+            return found
+        if not changes_access and not problems:
             return found
         addresses = {**(await self._resolve(before))[0], **addresses}
-        own = {canonical(host) for peer in context.view().peers() for host in hosts_of(peer)}
+        reports = await self._network.reports(sorted(context.online()), before)
+        connected = await mounted(context, before) if is_running else None
+        clients = _volfile_holders(before, reports) if connected is None else connected
+        # Unless the bricks check a client now, one that is already locked out loses nothing.
+        is_checked_now = connected is not None and _is_on(after, DYNAMIC_AUTH)
+        trusted = _with_password(context.view(), reports)
         ended = set()
-        for client in await mounted(context, before):
-            has_password = client.host in own or is_loopback(client.host)
-            if _is_refused(before, after, client, addresses, has_password=has_password):
+        for client in clients:
+            has_password = client.host in trusted or is_loopback(client.host)
+            was_refused, is_refused = (
+                _is_refused(before, each, client, addresses, has_password=has_password)
+                for each in (before, after)
+            )
+            if is_refused and (is_checked_now or not was_refused):
                 ended.add(client.host)
-        return [*found, _harm(after, sorted(ended), problems)] if ended else found
+        if ended:
+            found.append(_harm(after, sorted(ended), problems))
+        elif is_running and connected is None:
+            found += _without_answer(before, after)
+        return found
 
     async def _resolve(self, volume: model.Volume) -> tuple[Addresses, list[str]]:
         """Resolve the names in the volume's lists, and say why some do not resolve."""
@@ -93,6 +116,65 @@ class ClientAccess:
         return addresses, sorted(problems)
 
 
+def _is_on(volume: model.Volume, option: str) -> bool:
+    """Return the value of an option that is on by default."""
+    return truth(volume.options.get(option, "on")) is not False
+
+
+def _volfile_holders(volume: model.Volume, reports: Mapping[str, VolumeClients]) -> set[Connection]:
+    """Return the connections that the holders of the volume's volfile would make to its bricks."""
+    port = PRIVILEGED_BELOW if _is_on(volume, INSECURE) else 0
+    return {
+        Connection(canonical(host or LOOPBACK), port, op_version=0)
+        for report in reports.values()
+        for host in report.mounted | report.without_password | (report.served or frozenset())
+    }
+
+
+def _with_password(view: model.View, reports: Mapping[str, VolumeClients]) -> set[str]:
+    """Return the addresses of the peers on which every mount has the volume's password."""
+    lacking = {canonical(host) for report in reports.values() for host in report.without_password}
+    found: set[str] = set()
+    for peer in view.peers():
+        # A mount may reach the bricks from another address than its volfile server.
+        addresses = set(map(canonical, hosts_of(peer)))
+        if addresses.isdisjoint(lacking):
+            found |= addresses
+    return found
+
+
+def _without_answer(before: model.Volume, after: model.Volume) -> list[Concern]:
+    """Judge a change while the clients of a started volume are unknown.
+
+    A change that admits somebody new may correct a lockout, so it must remain possible.
+    """
+    if not _admits_more(before, than=after):
+        return []
+    text = (
+        f"no brick of volume {after.name} answers, so its mounts are unknown, and a mount that "
+        "these options no longer admit exits for good"
+    )
+    if _admits_more(after, than=before):
+        return [text]
+    advice = f"repeat the command when `gd2 volume status {after.name} clients` lists the clients"
+    return [Harm(text, advice, Kind.MOUNTS)]
+
+
+def _admits_more(volume: model.Volume, *, than: model.Volume) -> bool:
+    """Return whether `volume` may admit a client that `than` does not, judged by list entries."""
+
+    def entries(of: model.Volume, option: str, default: str) -> set[str]:
+        return set(re.findall(r"[^|,()]+", of.options.get(option, default)))
+
+    for option in (ALLOW, SSL_ALLOW):
+        others = entries(than, option, "*")
+        if others != {"*"} and entries(volume, option, "*") - others:
+            return True
+    if entries(than, REJECT, "") - entries(volume, REJECT, ""):
+        return True
+    return _is_on(volume, INSECURE) and not _is_on(than, INSECURE)
+
+
 def _is_refused(
     before: model.Volume,
     after: model.Volume,
@@ -105,7 +187,7 @@ def _is_refused(
 
     Bricks show neither the directory that a client has mounted nor the name in its certificate.
     """
-    if truth(after.options.get(INSECURE, "on")) is False and client.port >= PRIVILEGED_BELOW:
+    if not _is_on(after, INSECURE) and client.port >= PRIVILEGED_BELOW:
         return True
     hosts = [client.host, *(name for name, known in addresses.items() if client.host in known)]
     is_by_certificate = _certificate_names(after) is not None

@@ -1,7 +1,7 @@
 """Finds changes that would break a client that has the volume mounted.
 
 The bricks know every client, whichever peer served its volfile, so only the volume's own peers are
-queried.
+queried. If no brick answers, these rules let the change pass, because it may be part of a repair.
 """
 
 from collections.abc import Iterable
@@ -36,7 +36,7 @@ async def _check_options(context: FeatureContext, effect: OptionsChanged, _: Cal
     old = [
         f"client {host} has {release(version)}"
         for host, version in sorted(
-            {(each.host, each.op_version) for each in await mounted(context, volume)}
+            {(each.host, each.op_version) for each in await mounted(context, volume) or ()}
         )
         if 0 < version < newest.op_version
     ]
@@ -63,7 +63,7 @@ async def _check_copies(context: FeatureContext, effect: BricksChanged, _: Calle
         return []
     if volume.state is not model.VolumeState.STARTED:
         return []
-    if not (hosts := sorted({client.host for client in await mounted(context, volume)})):
+    if not (hosts := sorted({client.host for client in await mounted(context, volume) or ()})):
         return []
     text = (
         f"volume {volume.name} is mounted on {listed(hosts, NAMES_SHOWN)}. Going from one copy to "

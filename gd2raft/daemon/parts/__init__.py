@@ -306,7 +306,9 @@ class Parts:
         )
         new_copies = NewCopies(config, self.local.queries, self.link.names)
         own = built_in.entries(config, peer_lookup, self.link.names, self.network)
-        rules = built_in.rules(new_copies, self.link.peers, self.link.names, self.registry.rules)
+        rules = built_in.rules(
+            new_copies, self.link.peers, self.link.names, self.network, self.registry.rules
+        )
         return AdmissionRunner(
             self.local.context, self.link.names.addresses, (*own, *self.registry.admission), rules
         )

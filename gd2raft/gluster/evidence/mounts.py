@@ -19,14 +19,20 @@ class Connection(NamedTuple):
     op_version: int
 
 
-async def mounted(context: FeatureContext, volume: model.Volume) -> set[Connection]:
-    """Return the connections of mounts and libgfapi programs to the bricks that answer."""
+async def mounted(context: FeatureContext, volume: model.Volume) -> set[Connection] | None:
+    """Return the connections of mounts and libgfapi programs, or None if no brick answers.
+
+    A client connects to every brick, so one answer is enough.
+    """
     online = sorted(context.online().intersection(volume.peer_ids()))
     replies = await BRICK_STATUS.send(
         context, volume, {"of": "clients"}, peers=online, timeout_s=QUERY_S
     )
+    answers = [brick for brick in replies.merged().values() if "error" not in brick]
+    if not answers:
+        return None
     found = set()
-    for brick in replies.merged().values():
+    for brick in answers:
         for client in brick.get("client", ()):
             if is_service(client.get("name"), context.services):
                 continue
