@@ -72,7 +72,9 @@ def sources_without_other_features(target: Path) -> Path:
     imported = set(re.findall(r"gd2raft\.features\.(\w+)", takeover))
     assert imported == {"georep", "quota", "snapshot"}, "update docs/design/architecture.md"
     for manifest in list(package.glob("features/*/manifest.py")):
-        if manifest.parent.name not in imported:
+        if manifest.parent.name == "check":
+            manifest.unlink()  # The feature does not run, but migrations/ reads its records.
+        elif manifest.parent.name not in imported:
             shutil.rmtree(manifest.parent)
     return target
 
