@@ -119,6 +119,8 @@ class Cell:
         self, seed: str, sets: int, applications: Sequence[str] = (), crowded: bool = False
     ) -> None:
         self.pool.create(self.kind, sets)
+        # The workload keeps an image open during every operation, and the judge reads it afterwards.
+        self.pool.gluster("volume", "set", self.volume, "user.accept", "open-files")
         self.mount = self.pool.fresh_mount(self.volume)
         self.workload = self.pool.clients.workload(self.mount, seed, self.kind, applications)
         if crowded:

@@ -56,7 +56,6 @@ def reshape(cell: Cell) -> None:
     old = pool.bricks_of(cell.volume)[cell.victim]
     (new,) = pool.new_bricks(cell.volume, range(cell.victim, cell.victim + 1), "-new")
     volume = f"/v1/volumes/{cell.volume}"
-    pool.gd2("volume", "set", cell.volume, "user.accept", "open-files")  # No program is stopped.
     with _kills(cell) as orders:
         cell.workload.run()
         orders.give(f"{volume}/expand", {"bricks": added, "force": True})

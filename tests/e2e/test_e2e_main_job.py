@@ -73,7 +73,8 @@ def sources_without_other_features(target: Path) -> Path:
     assert imported == {"georep", "quota", "snapshot"}, "update docs/design/architecture.md"
     for manifest in list(package.glob("features/*/manifest.py")):
         if manifest.parent.name == "check":
-            manifest.unlink()  # The feature does not run, but migrations/ reads its records.
+            # migrations/ imports its records. Without this file, the daemon does not find it.
+            manifest.with_name("__init__.py").unlink()
         elif manifest.parent.name not in imported:
             shutil.rmtree(manifest.parent)
     return target

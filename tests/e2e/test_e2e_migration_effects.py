@@ -266,4 +266,6 @@ def test_a_client_with_an_old_layout_finds_every_file(make_pool: MakePool, optio
                 assert file.read() == name.encode()
     commit_hash = os.getxattr(pool[0].brick_directory("s0b0"), "trusted.glusterfs.dht.commithash")
     assert int(commit_hash.rstrip(b"\0")) > 1
-    assert "stays o" in pool[0].gd2_done("volume", "set", "v", *options.popitem()).prose
+    name, value = options.popitem()
+    pool[0].gd2_done("volume", "reset", "v", name)
+    assert "stays o" in pool[0].gd2_done("volume", "set", "v", name, value).prose
