@@ -86,7 +86,7 @@ def test_a_brick_without_hard_links_is_an_error_until_it_is_linked_again(
     assert stop.code == 1 and "hard links" in stop.prose, stop
     words = ("replace-brick", name, good.name, f"{good.name}-other", "commit", "force")
     removal = pool[0].gd2("volume", *words)
-    assert removal.code == 1 and "hard links" in removal.prose, removal
+    assert removal.code == 5 and "hard links" in removal.prose, removal
 
     pool[1].restart()
     pool.whole()

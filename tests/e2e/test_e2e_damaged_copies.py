@@ -49,9 +49,9 @@ def volume(pool: Pool, line: str) -> str:
     return ran.out + ran.err
 
 
-def refused(pool: Pool, line: str, damaged: Brick) -> str:
+def refused(pool: Pool, line: str, damaged: Brick, code: int = 1) -> str:
     ran = pool[0].gd2("-y", "volume", *line.split())
-    assert ran.code == 1 and damaged.name in ran.err and "damaged" in ran.err, ran
+    assert ran.code == code and damaged.name in ran.err and "damaged" in ran.err, ran
     return ran.err
 
 
@@ -169,7 +169,7 @@ def test_self_heal_gets_no_chance_to_copy_wrong_data_to_a_new_brick(pool: Pool) 
     damage.flip(b / "f0", 100)
     run(pool, "check", "spread", "--deep")
 
-    refused(pool, replace("spread", a), b)
+    assert "accept-loss" in refused(pool, replace("spread", a), b, code=5)
     volume(pool, replace("spread", b))
     healed(pool, "spread")
     volume(pool, replace("spread", a))
@@ -186,7 +186,8 @@ def test_a_dead_brick_can_be_replaced_but_its_successor_does_not_count_yet(pool:
     volume(pool, f"reset-brick dead {a.name} start accept-loss")
     shutil.rmtree(a.root)
 
-    assert "may copy its wrong data" in volume(pool, replace("dead", a))
+    assert "may copy its wrong data" in refused(pool, replace("dead", a), b, code=5)
+    volume(pool, f"{replace('dead', a)} accept-loss")
     healed(pool, "dead")
     refused(pool, f"remove-brick dead replica 1 {b.name} {c.name} force", a)
     volume(pool, f"remove-brick dead replica 1 {a.name}-new {b.name} force")

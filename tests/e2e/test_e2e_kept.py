@@ -266,7 +266,9 @@ def test_offline_bricks_are_named_and_a_stopped_volume_can_be_purged(pool: Pool)
     assert "/last" in asked and "/spare" not in asked
     until(lambda: "3 bricks" in kept.findings(peer).get("KEPT_COPIES", {}).get("what", ""), "usage")
     leaving = ("volume", "remove-brick", "v", "replica", "2", vandal.sets[0][2].name, "force")
-    assert "may exist nowhere else" in peer.gd2_done("--dry-run", *leaving).prose
+    refusal = peer.gd2("--dry-run", *leaving)
+    assert refusal.code == 5 and "may exist nowhere else" in refusal.prose, refusal
+    peer.gd2_done("--dry-run", *leaving, "accept-loss")
     peer.gd2_done("volume", "stop", "v")
     assert "start" in peer.gd2("volume", "kept", "v", "restore", "/last").err
     pool[2].kill(signal.SIGTERM)
@@ -285,8 +287,9 @@ def test_offline_bricks_are_named_and_a_stopped_volume_can_be_purged(pool: Pool)
     )
     peer.gd2_done("volume", "start", "v")
     pool.online("v")
-    until(lambda: peer.gd2("--dry-run", *leaving).code == 0, "the brick can be removed")
-    assert "may exist nowhere else" in peer.gd2_done(*leaving).prose
+    until(lambda: "may exist nowhere else" in peer.gd2(*leaving).prose, "the last copy is named")
+    assert len(peer.volumes()["v"]["subvols"][0]["bricks"]) == 3
+    assert "may exist nowhere else" in peer.gd2_done(*leaving, "accept-loss").prose
 
 
 def test_only_last_copies_survive_the_expiry(pool: Pool) -> None:
