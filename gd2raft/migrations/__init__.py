@@ -6,8 +6,9 @@
     old_records     Lists the records for those two.
     after_upgrade   Checks that look once for damage that releases up to 1.3.0 did without a mark.
     missed_copies   Snapshots and clones that a takeover by those releases has left out.
+    controllers     Lists those two for the daemon.
 
-The first four are pure functions from records to changes, which peers/old_pool.py commits. The last
+The first four are pure functions from records to changes, which peers/old_pool.py commits. The next
 two are controllers, because they take long or read a peer's disks. The Raft log is never rewritten,
 because peers compare their histories. Bricks can return years later, so their old formats are read
 by the code that owns them.

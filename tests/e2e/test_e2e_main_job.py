@@ -72,10 +72,7 @@ def sources_without_other_features(target: Path) -> Path:
     imported = set(re.findall(r"gd2raft\.features\.(\w+)", takeover))
     assert imported == {"georep", "quota", "snapshot"}, "update docs/design/architecture.md"
     for manifest in list(package.glob("features/*/manifest.py")):
-        if manifest.parent.name == "check":
-            # migrations/ imports its records. Without this file, the daemon does not find it.
-            manifest.with_name("__init__.py").unlink()
-        elif manifest.parent.name not in imported:
+        if manifest.parent.name not in imported:
             shutil.rmtree(manifest.parent)
     return target
 

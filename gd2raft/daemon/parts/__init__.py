@@ -68,7 +68,8 @@ from gd2raft.gluster.volume_clients import volume_clients
 from gd2raft.gluster_cli import system
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.healing import controller as healing
-from gd2raft.migrations import after_upgrade, missed_copies, stored_state
+from gd2raft.migrations import stored_state
+from gd2raft.migrations.controllers import of_features as conversions_of
 from gd2raft.observe import split_brain_search
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.history.recovery_listener import RecoveryListener
@@ -322,8 +323,7 @@ class Parts:
             stray_bricks.CONTROLLER,
             later_brick_lists.CONTROLLER,
             fragments.CONTROLLER,
-            after_upgrade.CONTROLLER,
-            missed_copies.CONTROLLER,
+            *conversions_of(self.registry.features),
             *brick_walks.controllers(self._steps),
             self_heal.controller(self.local.context, self.observer.local),
             key_rotation.PasswordRotation().controller(),
