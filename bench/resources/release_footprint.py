@@ -39,7 +39,11 @@ def compare(release: str, installed: Path | None) -> dict[str, tuple[float, floa
     """Return the median of each measure for this checkout and for the release."""
     with tempfile.TemporaryDirectory(prefix="bench-release-") as name:
         directory = Path(name)
-        earlier = [str(installed)] if installed else _program(_unpack(release, directory / "tree"))
+        if installed:
+            # Its helper processes would import this checkout from the working directory.
+            earlier = ["env", "--chdir=/", str(installed)]
+        else:
+            earlier = _program(_unpack(release, directory / "tree"))
         samples: tuple[list[tuple[float, ...]], ...] = ([], [])
         programs = (_program(ROOT), earlier)
         for number in range(ROUNDS):
@@ -70,7 +74,7 @@ def _program(tree: Path) -> list[str]:
     """Compile the sources in `tree`, and return the command that runs their daemon."""
     sources = [str(tree / "gd2raft"), str(tree / "volgen")]
     subprocess.run([sys.executable, "-m", "compileall", "-q", *sources], check=True, timeout=300)
-    return ["env", f"PYTHONPATH={tree}:{tree / 'volgen'}", str(binary())]
+    return ["env", f"--chdir={tree}", f"PYTHONPATH={tree}:{tree / 'volgen'}", str(binary())]
 
 
 def _memory_after_main_job(program: list[str]) -> float:

@@ -63,7 +63,10 @@ class Issuer:
     def _exchange(self, line: bytes) -> bytes:
         if self.process is None or self.process.poll() is not None:
             self.end()
-            words, pipe = [sys.executable, "-m", "gd2raft.certificates.orders"], subprocess.PIPE
+            words, pipe = (
+                [sys.executable, "-P", "-m", "gd2raft.certificates.orders"],
+                subprocess.PIPE,
+            )
             self.process = subprocess.Popen(words, stdin=pipe, stdout=pipe, stderr=pipe)
         assert self.process.stdin and self.process.stdout
         self.process.stdin.write(line + b"\n")

@@ -109,7 +109,7 @@ async def _restore(context: FeatureContext, restore: Restore) -> Restore:
 async def _worker() -> AsyncIterator[asyncio.subprocess.Process]:
     """Start a worker. If it hangs in the mount, the end of the mount's client releases it."""
     pipe = asyncio.subprocess.PIPE
-    command = (sys.executable, "-m", "gd2raft.features.kept.worker")
+    command = (sys.executable, "-P", "-m", "gd2raft.features.kept.worker")
     process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, limit=1 << 22)
     try:
         yield process
