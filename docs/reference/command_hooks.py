@@ -64,7 +64,9 @@ def _built_in_entries() -> list[Admission]:
 def rules_by_effect() -> dict[type, list[tuple[str, str]]]:
     """Return the summary and the file of each rule."""
     unused = Mock()
-    rules = built_in.rules(NewCopies(unused, unused, unused), unused, unused, registry().rules)
+    rules = built_in.rules(
+        NewCopies(unused, unused, unused), unused, unused, unused, registry().rules
+    )
     return {
         effect: [(r.summary, next(_files([r.amend, r.check]))) for r in rules if r.effect is effect]
         for effect in get_args(Effect)
