@@ -93,7 +93,8 @@ def _connection(family: int, reply: bytes) -> Connection:
 
 def owner(local: str, port: int, remote: str, remote_port: int) -> int | None:
     """Return the uid of the socket with these ends, or None if no process has it. Raises OSError."""
-    source, destination = ipaddress.ip_address(local), ipaddress.ip_address(remote)
+    source = ipaddress.ip_address(local)
+    destination = ipaddress.ip_address(remote)
     family = socket.AF_INET if source.version == 4 else socket.AF_INET6
     wanted = _ENDS.pack(port, remote_port, source.packed, destination.packed)
     wanted += _ANY_DEVICE_AND_COOKIE

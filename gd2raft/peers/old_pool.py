@@ -98,7 +98,8 @@ class OldPool:
 
     async def convert(self) -> None:
         """Return when the state is converted. This peer must have caught up with the leader."""
-        membership, began = self._membership, loop_time()
+        membership = self._membership
+        began = loop_time()
         while (commit := self._next_conversion(membership.store)) is not None:
             is_due = membership.leads() or loop_time() - began > LEADER_FIRST_S
             if self.is_old() and is_due:
@@ -124,7 +125,8 @@ class OldPool:
         Without `everywhere` only the first few are dialled, because thousands of peers may start
         together. Voters come first, and so do the peers that were found before.
         """
-        membership, known = self._membership, self._older or []
+        membership = self._membership
+        known = self._older or []
         voters = membership.store.status().voters
         suspects = [
             peer
@@ -138,7 +140,8 @@ class OldPool:
             older = [peer.id for peer in itertools.compress(peers, answers)]
             if older or not everywhere:
                 break
-        was_blocked, self._older = bool(self._older), older
+        was_blocked = bool(self._older)
+        self._older = older
         if older and not was_blocked:
             log.error(f"{self._obstacle()}; {TWO_WAYS}")
 

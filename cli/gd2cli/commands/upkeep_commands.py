@@ -31,7 +31,8 @@ def clear_locks(session: Session, words: Parsed) -> None:
 
 
 def log(session: Session, words: Parsed) -> None:
-    name, action = words.name(0), words.name(1)
+    name = words.name(0)
+    action = words.name(1)
     if action != "rotate":
         raise WordError(f"unexpected word {action!r}", "VOLUME rotate [BRICK]")
     body = {"brick": words.name(2)} if words.name(2) else {}
