@@ -33,7 +33,10 @@ from gd2raft.core.wording import counted
 OLDEST_LEVEL = 11
 """The level of the previous release, 1.4. It is the oldest that can share a pool with this one."""
 
-FEATURES: Mapping[str, int] = {}
+FEATURES: Mapping[str, int] = {
+    # It would ignore the pool's list of clients, and let its bricks admit every machine.
+    "client-lists": 12,
+}
 """The gated features, each with the level `OLDEST_LEVEL + 1`.
 
 A comment above each entry says what a daemon of the previous release would do wrong.
