@@ -20,6 +20,7 @@ from gd2raft.core.guards.effects import (
     BricksOffline,
     ContentsReplaced,
     ContentsSaved,
+    DefaultsUpgraded,
     DisksGivenUp,
     Effect,
     Fate,
@@ -130,6 +131,8 @@ def _of_volume(
     names = frozenset(name for name, _ in old.items() ^ after.options.items())
     if names:
         yield OptionsChanged(before, after, names, with_contents=replaced is not None)
+    if before is not None and after.safe_defaults and not before.safe_defaults:
+        yield DefaultsUpgraded(before, after)
     if replaced:
         yield replaced
     elif before is not None:

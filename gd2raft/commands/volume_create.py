@@ -34,8 +34,9 @@ from gd2raft.core.addresses import (
 )
 from gd2raft.core.kv import VALUE_BYTES_MAX
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Route, View
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.storage.placement import Spot
-from gd2raft.core.volumes import options
+from gd2raft.core.volumes import options, protections
 from gd2raft.core.volumes.option_effects import SHARD
 
 NAME_MAX = 255
@@ -183,6 +184,7 @@ def build_volume(
         metadata=request.metadata,
         capacity=request.size,
         sizing=sizing.sizing_of(request) if spots else None,
+        safe_defaults=feature_levels.enabled(view, protections.FEATURE),
     )
 
 

@@ -294,6 +294,8 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     lifted: tuple[str, ...] = ()
     # The volume has grown from one set, and its new sets may lack directories (second_set.py).
     spreading_top: bool = False
+    # The volume was created with the defaults of core/volumes/protections.py, or upgraded to them.
+    safe_defaults: bool = False
 
     def pending_name(self, brick: Brick) -> str:
         """Return the NAME in trusted.afr.NAME, where other copies record this brick's pending

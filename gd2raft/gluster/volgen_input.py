@@ -10,7 +10,7 @@ import gd2volgen
 from gd2raft.certificates import volume_tls
 from gd2raft.core import model
 from gd2raft.core.security.volume_tls import for_volfiles
-from gd2raft.core.volumes import own_bricks
+from gd2raft.core.volumes import own_bricks, protections
 from gd2raft.feature_context import FeatureContext
 from gd2volgen.description import BrickDescription, Description, Subvol, ThinArbiter
 
@@ -68,6 +68,7 @@ class Describer:
             else None,
             options={
                 **self._view.global_options(),
+                **protections.default_options(volume),
                 **for_volfiles(volume),
                 **own_bricks.allowing(self._view, volume, self._peer_id),
             },

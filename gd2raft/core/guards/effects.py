@@ -141,6 +141,13 @@ class OptionsChanged(msgspec.Struct, frozen=True):
         return self.volume if states == {model.VolumeState.STARTED} else None
 
 
+class DefaultsUpgraded(msgspec.Struct, frozen=True):
+    """An existing volume gets the protections that a new volume has by default."""
+
+    volume: model.Volume
+    after: model.Volume
+
+
 class ZoneChanged(msgspec.Struct, frozen=True):
     """A peer's zone is changed, or a peer takes over the bricks of another."""
 
@@ -168,6 +175,7 @@ Effect = (
     | BricksOffline
     | BricksChanged
     | OptionsChanged
+    | DefaultsUpgraded
     | ZoneChanged
     | NewGraph
 )

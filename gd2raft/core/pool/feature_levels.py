@@ -36,6 +36,8 @@ OLDEST_LEVEL = 11
 FEATURES: Mapping[str, int] = {
     # It would ignore the pool's list of clients, and let its bricks admit every machine.
     "client-lists": 12,
+    # It would ignore Volume.safe_defaults, and serve other volfiles than the rest of the pool.
+    "safe-defaults": 12,
 }
 """The gated features, each with the level `OLDEST_LEVEL + 1`.
 

@@ -8,7 +8,7 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import NotFound
 from gd2raft.core.security.secret_options import shown_options
-from gd2raft.core.volumes import heal_tuning, jobs, open_files, refills
+from gd2raft.core.volumes import heal_tuning, jobs, open_files, protections, refills
 from gd2raft.core.volumes.options import Option, OptionRefused, OptionTable, default_of, find
 from gd2raft.core.volumes.own_options import OWN_OPTIONS
 from gd2raft.rest.schemas import GlobalOptionInfo, OptionHelp, OptionInfo
@@ -64,9 +64,11 @@ def _infos(
         _in_effect(view, volume, online),
         lookup.op_version(view),
     )
+    protected = protections.default_options(volume)
 
     def info(option: Option) -> OptionInfo:
-        default = default_of(option, subvol.type.value, subvol.replica_count)
+        usual = default_of(option, subvol.type.value, subvol.replica_count)
+        default = protected.get(option.name, usual)
         if option.op_version > op_version:  # The pool's op-version is too low for it.
             default = ""
         return OptionInfo(
