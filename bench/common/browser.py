@@ -53,7 +53,7 @@ class Page:
     def open(self, host: str, page: str = "") -> None:
         self.browser.get(f"http://{host}:{CLIENT_PORT}/ui#/{page}")
         self.find("h1")
-        if not self.run("return isSecureContext"):
+        if not self.run("return isSecureContext"):  # The pool accepts plain HTTP.
             self.click("a", "HTTPS")
             self.find("h1")
 

@@ -64,6 +64,8 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     `restored_at` is the revision of the export or the log from which this pool was made, or 0.
     `raised_from` is the level before the first upgrade that release 1.4.0 or later finished, or 0.
+    `defaults` holds the defaults of pool options that were stored when the pool was created
+    (core/pool/new_pool.py). Unlike options that were set, they remain after a reset.
     """
 
     id: str
@@ -74,6 +76,7 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     upgrade: Literal["auto", "hold", "finish"] = "auto"
     restored_at: int = 0
     raised_from: int = 0
+    defaults: dict[str, str] = {}
 
 
 class Maintenance(Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -11,6 +11,7 @@ from typing import Any
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import CommandError
+from gd2raft.core.security import rest_options
 from gd2raft.core.security.option_reach import SECRET_OPTIONS
 from gd2raft.core.security.secret_options import HIDDEN, shown_options
 from gd2raft.core.volumes import options, tcp_timeouts
@@ -191,8 +192,9 @@ async def of_volume(call: GlusterCall, name: str) -> dict[str, str]:
     """Return the value of every option, including those for the pool or other volume types."""
     table, pool = call.api.option_table.options, call.view().global_options()
     found: list[OptionInfo] = await call.get(OF_VOLUME, volume=name)
+    values = {**rest_options.defaults(call.view()), **pool}
     others = {
-        option.name: shown(option.name, pool.get(option.name, default), option.name in pool)
+        option.name: shown(option.name, values.get(option.name, default), option.name in pool)
         for option in table.values()
         for default in (options.default_of(option),)
     }

@@ -17,7 +17,7 @@ from gd2raft.config import Config, join_address
 from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.pool import feature_levels
+from gd2raft.core.pool import new_pool
 from gd2raft.log_shipping.feed import LARGE_POOL
 from gd2raft.log_shipping.raft_transport import RaftTransport
 from gd2raft.peers import identity as identities
@@ -298,17 +298,9 @@ class PoolSwitch:
             return
         host = self._config.peer_host or socket.gethostname()
         peer = self._own_record(host)
+        founded = new_pool.records(self.pool.pool_id, installed.op_version())
         records = [
-            (
-                model.CLUSTER,
-                model.dump(
-                    model.Cluster(
-                        id=self.pool.pool_id,
-                        op_version=installed.op_version(),
-                        feature_level=feature_levels.FEATURE_LEVEL,
-                    )
-                ),
-            ),
+            *((key, model.dump(record)) for key, record in founded.items()),
             (model.peer_key(peer.id), model.dump(peer)),
             ("peers", b"1"),
         ]

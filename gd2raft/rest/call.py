@@ -205,6 +205,11 @@ class Call(ApiSender):
         """Whether the request arrived over TLS or came from within this daemon."""
         return True
 
+    @property
+    def forwarded(self) -> bool:
+        """Whether the request came through a reverse proxy."""
+        return False
+
     # The body
 
     def note_user(self) -> None:

@@ -41,6 +41,10 @@ class HttpCall(Call):
     def encrypted(self) -> bool:
         return self._sender.encrypted
 
+    @property
+    def forwarded(self) -> bool:
+        return self._sender.forwarded
+
     def note_user(self) -> None:
         if self.user:
             cast(Protocol, self.request.protocol).trust()

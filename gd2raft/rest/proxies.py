@@ -29,6 +29,7 @@ class Sender(NamedTuple):
     address: str | None
     encrypted: bool
     private: bool
+    forwarded: bool = False
 
 
 def sender_of(hop: Sender, headers: Mapping[str, str], *, local: bool, http_1_0: bool) -> Sender:
@@ -48,6 +49,7 @@ def sender_of(hop: Sender, headers: Mapping[str, str], *, local: bool, http_1_0:
         address=client if believed else hop.address,
         encrypted=safe or (hop.encrypted and not schemes),
         private=safe,
+        forwarded=True,
     )
 
 

@@ -268,7 +268,8 @@ class RestServer:
 
     async def _answer(self, call: Call) -> Reply:
         call.check()
-        plain_http.check(call)
+        if (to_https := plain_http.check(call)) is not None:
+            return to_https
         if self._heketi.owns(call.raw_path):
             return await self._answer_heketi(call)
         await accounts.load_cryptography(call)

@@ -124,7 +124,9 @@ def test_an_arbiter_alone_has_no_data() -> None:
 
 
 def test_plain_http_on_all_addresses_is_reported_but_is_not_a_problem() -> None:
-    (found,) = findings(pool(**{model.GLOBAL_OPTIONS: model.GlobalOptions()}), WELL)
+    (found,) = findings(
+        pool(**{model.GLOBAL_OPTIONS: model.GlobalOptions(options={PLAIN_HTTP: "on"})}), WELL
+    )
     assert found.code == "PLAIN_HTTP" and catalog()[found.code].severity is Severity.INFO
 
 

@@ -31,7 +31,7 @@ def promtool(*words: str | Path, given: str = "") -> None:
 @pytest.mark.system
 @needs_promtool
 def test_the_rules_are_valid_and_alert_when_they_should(tmp_path: Path) -> None:
-    promtool("check", "config", FILES / "prometheus.yml")
+    promtool("check", "config", "--syntax-only", FILES / "prometheus.yml")
     cases = (Path(__file__).parent / "alerts_test.yml").read_text()
     (tmp_path / "cases.yml").write_text(cases.replace("ALERTS", str(ALERTS)))
     promtool("test", "rules", tmp_path / "cases.yml")

@@ -148,7 +148,6 @@ def sites(*sizes: int, spare: int = 0) -> Iterator[list[Site]]:
                 pool.start_daemon(at)
         for pool, size in zip(pools, sizes, strict=True):
             pool.assemble(size)
-            pool.gd2("cluster", "set", "rest.plain-http", "local")  # As install.md advises.
         yield [Site(pool) for pool in pools]
 
 

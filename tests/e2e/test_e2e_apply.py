@@ -77,9 +77,6 @@ def test_a_pool_that_follows_the_install_page_shows_no_notice(make_pool: MakePoo
     for peer in pool.peers:
         mount_new_disk(peer, "mkfs.xfs")  # Snapshots of loop devices need reflinks.
     applied(first, file_of_the_install_page(pool))
-    assert "plain HTTP" in first.gd2_done("health", "acknowledge", "PLAIN_HTTP").out
-    assert "PLAIN_HTTP" not in first.gd2_done("health").prose
-    first.gd2_done("health", "unmute", "PLAIN_HTTP")
     page = (ROOT / "docs" / "install.md").read_text().partition("## Protect the pool")[2]
     page = page.replace("/backup", str(first.directory))
     for command in re.findall(r"^ +# gd2 (?!alert)(.+)", page, re.M):  # See test_e2e_alerts.py.

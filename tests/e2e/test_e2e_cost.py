@@ -49,7 +49,7 @@ def test_an_idle_learner_shows_every_change_to_a_repeated_scrape(make_pool: Make
     with contextlib.closing(learner.connection()) as kept:
 
         def value(name: str) -> float:
-            kept.request("GET", "/metrics")
+            kept.request("GET", "/metrics", headers=learner.headers("GET", "/metrics"))
             text = kept.getresponse().read().decode()
             return float(text.partition(f"\ngd2raft_{name} ")[2].partition("\n")[0])
 

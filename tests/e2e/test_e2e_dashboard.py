@@ -149,6 +149,7 @@ def create(page: Page, pool: Pool) -> None:
     page.find(".tile", "Space for files")
     page.find("td .space", " of ")
     scene(page, "well")
+    pool[0].gd2_done("cluster", "set", "rest.plain-http", "on")
     acknowledge_a_notice(page)
     assert page.run(SPACE_USED) == "90 %", "as df says it"
     page.click("nav a", "Events")

@@ -125,6 +125,7 @@ def passwd(site: Pool) -> str:
 
 
 def metrics(site: Pool) -> str:
+    site.gd2("cluster", "set", "rest.metrics", "public")
     fetch = "import urllib.request as u; print(u.urlopen('http://localhost:24007/metrics').read())"
     return site.run("/usr/bin/python3", "-c", fetch).stdout
 

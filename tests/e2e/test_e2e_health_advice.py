@@ -157,6 +157,7 @@ def a_server_is_restored(pool: Pool) -> None:
 
 
 def notices_are_followed(pool: Pool) -> None:
+    pool[0].gd2_done("cluster", "set", "rest.plain-http", "on")
     pool[0].gd2_done("peer", "maintenance", pool[1].address, "enter", "--wait")
     notices = pool[0].gd2_done("health").err
     assert "PEER_MAINTENANCE" in notices and "PLAIN_HTTP" in notices

@@ -195,6 +195,7 @@ def test_the_dashboard_streams_and_gd2_work_behind_nginx(make_pool: MakePool) ->
         files = "--secret-file", peer.state / "auth", "--cacert", peer.directory / "site-ca.pem"
         return run(BIN / "gd2", "--endpoints", endpoints, *files, *arguments)
 
+    peer.gd2_done("cluster", "set", "rest.plain-http", "on")  # For the servers without HTTPS.
     with nginx(peer):
         for port in (DOCUMENTED, DEFAULTS, WITH_PASSWORD):
             browser = {

@@ -94,7 +94,6 @@ def test_the_examples_of_the_page_work(
 
     assert "a token is required" in remote(f"curl -s http://{peer.address}:24007/metrics").lines[0]
     assert_prometheus_scrapes(peer.address, tmp_path)
-    peer.gd2_done("cluster", "set", "rest.metrics", "public")
 
 
 def assert_prometheus_scrapes(address: str, directory: Path) -> None:

@@ -101,6 +101,8 @@ def test_another_issuer_is_unknown(role: Any) -> None:
         ({"exp": None}, "Token missing exp claim"),
         ({"exp": NOW - 1}, "Token is expired"),
         ({"exp": NOW - 0.5}, "Token is expired"),
+        ({"exp": NOW + 25 * 3600}, "Token is valid for more than 24 hours"),
+        ({"exp": 10**300}, "Token is valid for more than 24 hours"),
         ({"exp": "soon"}, "the token's exp is not a number"),
         ({"iat": NOW + IAT_LEEWAY_S + 1}, "Token used before issued"),
         ({"nbf": NOW + 1}, "Token is not valid yet"),
@@ -120,7 +122,7 @@ def test_a_claim_that_is_missing_or_wrong_is_named(claims: dict[str, Any], why: 
         {"nbf": NOW},
         {"exp": NOW},
         {"exp": NOW + 0.4},
-        {"exp": 10**300},
+        {"exp": NOW + 24 * 3600},
     ],
 )
 def test_tokens_that_heketi_accepts_are_accepted(claims: dict[str, Any]) -> None:

@@ -131,7 +131,7 @@ def test_stale_cookies_and_those_of_other_applications_are_ignored(rest: Rest, o
 def test_a_remote_client_gains_nothing_from_forwarding_headers() -> None:
     hop = Sender("192.0.2.1", encrypted=False, private=False)
     headers = {"X-Forwarded-Proto": "https", "X-Forwarded-For": "127.0.0.1"}
-    assert sender_of(hop, headers, local=False, http_1_0=False) == hop
+    assert sender_of(hop, headers, local=False, http_1_0=False) == hop._replace(forwarded=True)
 
 
 def test_null_from_a_go_client_counts_as_absent(rest: Rest) -> None:

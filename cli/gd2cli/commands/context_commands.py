@@ -86,9 +86,9 @@ def _whoami(settings: Settings) -> dict[str, Any]:
 def _fetched_authority(settings: Settings) -> bytes:
     for endpoint in settings.endpoints if settings.user == "gd2" else ():
         try:
-            if proved := to_https.proved_authority(endpoint._replace(scheme="http"), settings):
+            if proved := to_https.proved_authority(endpoint, settings):
                 return proved.encode()
-        except NoAnswer:
+        except NoAnswer, to_https.CredentialsRefused:
             continue
     return b""
 

@@ -89,6 +89,7 @@ class Client:
         self.settings = settings
         self.request_id = str(uuid.uuid4())
         self.writing = self.has_written = self.has_heard = False
+        self.ways = to_https.Ways(settings)
         self.silent: set[Endpoint] = set()
         self.walking = ""  # The id of the transaction for whose walks a write is waiting.
         self.accepted: set[str] = set()
@@ -257,20 +258,20 @@ class _Attempt:
                 alive_by = min(deadline, time.monotonic() + patience_s)
                 if unreachable := look_alive(endpoint, self.settings.tls, alive_by):
                     raise NotSent(unreachable)
-            way, tls = to_https.way_for(self.protected_as, endpoint, self.settings)
-            guarded = (way.fallback and self.write) or (self.has_secret and not way.typed)
-            if guarded and to_https.exposes(self.protected_as, way):
+            patience_left_s = min(patience_s, deadline - time.monotonic())
+            way = self.client.ways.to(endpoint, self.protected_as, patience_left_s)
+            if self._would_expose_secret(endpoint, way):
                 raise NeedsCacert(EXPOSED)
-            if self.settings.api_token and to_https.readable_by_others(way):
-                raise NeedsCacert(EXPOSED)
-            https = way._replace(scheme="https").url
+            https = endpoint._replace(scheme="https").url
             why = self.failures.get(https)
-            if way.scheme == "http" and isinstance(why, Untrusted):
+            if way.endpoint.scheme == "http" and isinstance(why, Untrusted):
                 self.in_clear[endpoint] = f"{https}: {why}"
-            answer = exchange(way, self._request(way), tls, deadline, patience_s)
+            answer = exchange(way.endpoint, self._request(way), way.tls, deadline, patience_s)
             if answer.gateway_error:  # The proxy may have forwarded the request.
                 raise Lost(answer.gateway_error)
             return answer
+        except to_https.CredentialsRefused as refused:
+            return refused.answer
         except NotSent as error:
             self._note(endpoint, error)
             plain = endpoint._replace(scheme="http", fallback=True)
@@ -283,12 +284,21 @@ class _Attempt:
                 again.append(endpoint)
         return None
 
+    def _would_expose_secret(self, endpoint: Endpoint, way: to_https.Way) -> bool:
+        if not way.may_be_overheard or not to_https.readable_by_others(endpoint):
+            return False
+        guarded = (endpoint.fallback and self.write) or (self.has_secret and not endpoint.typed)
+        return bool(self.settings.api_token) or (
+            guarded and to_https.exposes(self.protected_as, endpoint)
+        )
+
     def _note(self, endpoint: Endpoint, error: NoAnswer) -> None:
+        self.client.ways.forget(endpoint)
         self.failures[endpoint.url] = error
         if error.timed_out:
             self.client.silent.add(endpoint)
 
-    def _request(self, endpoint: Endpoint) -> Request:
+    def _request(self, way: to_https.Way) -> Request:
         headers = {
             "Accept": "application/json",
             "X-Request-Id": self.client.request_id,
@@ -307,7 +317,7 @@ class _Attempt:
                 rsh=token.request_hash(
                     self._query()[1:], self.key if self.write else "", self.body or b""
                 ),
-                plain=endpoint.scheme == "http",
+                plain=way.may_be_overheard,
             )
             headers["Authorization"] = f"Bearer {signed}"
         if self.body is not None:

@@ -1,15 +1,30 @@
-"""Upgrade a request to HTTPS if it or its response contains a secret, even without --cacert.
+"""Upgrade a request to HTTPS even without --cacert.
 
-The daemon presents the pool's CA certificate and authenticates it with the pool's secret.
+That happens if the request or its response contains a secret, or if the pool refuses plain HTTP
+from this machine. The daemon presents the pool's CA certificate and proves that it belongs to the
+pool, with the pool's secret or with the user's public key. A detached peer still knows the public
+keys, so only the pool's secret proves enough for requests that carry secrets.
 """
 
 import hmac
 import json
 import time
+from typing import NamedTuple
 
 from gd2cli.settings import Settings
 from gd2cli.transport import token
-from gd2cli.transport.wire import Endpoint, NoAnswer, NotSent, Request, Tls, connect, exchange
+from gd2cli.transport.wire import (
+    HANGS,
+    PING,
+    Endpoint,
+    NoAnswer,
+    NotSent,
+    RawAnswer,
+    Request,
+    Tls,
+    connect,
+    exchange,
+)
 
 PATH = "/v1/cluster/authority"
 ALERTS, WEBHOOKS, SHARE_USERS = "/v1/alerts", "/v1/events/webhook", "/v1/smb/users"
@@ -58,35 +73,94 @@ def has_secret(route: str, body: object) -> bool:
     )
 
 
-def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint, Tls]:
-    """Return the endpoint and TLS settings to use for a request.
+class Way(NamedTuple):
+    """How to send a request. `may_be_overheard` means that it must not carry or fetch a secret."""
 
-    The given endpoint is kept if it cannot be upgraded, as with a proxy or a
-    user's personal secret. Raises NotSent if the daemon does not respond in time.
-    """
-    if exposes(path, endpoint) and (proved := proved_authority(endpoint, settings)):
-        return endpoint._replace(scheme="https"), Tls(proved_ca=proved)
-    return endpoint, settings.tls
+    endpoint: Endpoint
+    tls: Tls
+    may_be_overheard: bool
+
+
+class CredentialsRefused(Exception):
+    """The daemon proved no CA, because it refused the credentials with `answer`."""
+
+    def __init__(self, answer: RawAnswer) -> None:
+        self.answer = answer
+
+
+class Ways:
+    """Chooses the way to each endpoint, and remembers what it has learned for later requests."""
+
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+        self._refuses_plain: dict[Endpoint, bool] = {}
+        self._authorities: dict[Endpoint, str] = {}
+
+    def to(self, endpoint: Endpoint, path: str, patience_s: float) -> Way:
+        """Return the way for a request. The endpoint is kept if it cannot be upgraded, as a proxy.
+
+        Raises NotSent if the daemon does not respond in time, or CredentialsRefused.
+        """
+        settings = self._settings
+        unchanged = Way(endpoint, settings.tls, may_be_overheard=endpoint.scheme == "http")
+        if not readable_by_others(endpoint) or not settings.secret or settings.api_token:
+            return unchanged
+        is_user_key = token.USER_KEY.fullmatch(settings.secret_now()) is not None
+        protects_secret = exposes(path, endpoint) and not is_user_key
+        if not protects_secret and not self._needs_https(endpoint, patience_s):
+            return unchanged
+        if not self._authorities.get(endpoint):
+            self._authorities[endpoint] = proved_authority(endpoint, settings)
+        if not (proved := self._authorities[endpoint]):
+            return unchanged
+        return Way(endpoint._replace(scheme="https"), Tls(proved_ca=proved), is_user_key)
+
+    def forget(self, endpoint: Endpoint) -> None:
+        """Forget an endpoint that has failed, because its daemon may come back changed."""
+        self._refuses_plain.pop(endpoint, None)
+        self._authorities.pop(endpoint, None)
+
+    def _needs_https(self, endpoint: Endpoint, patience_s: float) -> bool:
+        """Return whether the daemon refuses plain HTTP from here.
+
+        The question carries no token, because an eavesdropper could replay one over HTTPS.
+        """
+        if endpoint.host.startswith("127."):  # The daemon counts all of these as its own machine.
+            return False
+        if endpoint not in self._refuses_plain:
+            try:
+                answer = exchange(endpoint, PING, self._settings.tls, time.monotonic() + patience_s)
+            except NoAnswer as error:
+                raise NotSent(HANGS if error.timed_out else str(error), error.timed_out) from None
+            self._refuses_plain[endpoint] = answer.status == 403
+        return self._refuses_plain[endpoint]
 
 
 def proved_authority(endpoint: Endpoint, settings: Settings) -> str:
-    """Fetch the pool's CA certificate from a peer, and verify it with the pool's secret.
+    """Fetch the pool's CA certificate from a peer, and verify it with the secret of `settings`.
 
-    Returns "" if that is not possible. Raises NotSent if the daemon does not respond in time.
+    Returns "" if that is not possible. Raises NotSent if the daemon does not respond in time, or
+    CredentialsRefused.
     """
     if not settings.secret or settings.api_token:
         return ""
+    endpoint = endpoint._replace(scheme="https")
     secret, deadline = settings.secret_now(), time.monotonic() + ASK_S
     signed = token.bearer(settings.user, secret, "GET", PATH, int(time.time()), plain=True)
     headers = {"Authorization": f"Bearer {signed}", "User-Agent": "gd2", "Connection": "close"}
     try:
-        answer = exchange(endpoint, Request("GET", PATH, headers, None), settings.tls, deadline)
+        # The certificate cannot be verified yet. The token is good for this request only.
+        request = Request("GET", PATH, headers, None)
+        answer = exchange(endpoint, request, Tls(insecure=True), deadline)
+        if answer.status == 401:
+            raise CredentialsRefused(answer)
         shown = json.loads(answer.body)
         proved = f"gd2raft authority\n{headers['Authorization']}\n{shown['certificate']}"
-        if hmac.digest(secret, proved.encode(), "sha256").hex() not in shown["proofs"]:
+        proof = hmac.digest(token.known_to_pool(secret), proved.encode(), "sha256")
+        if proof.hex() not in shown["proofs"]:
             return ""
         tls = Tls(proved_ca=shown["certificate"])
-        connect(endpoint._replace(scheme="https"), tls, deadline).close()
+        connect(endpoint, tls, deadline).close()
     except NoAnswer as error:
         if error.timed_out:
             raise NotSent(str(error), timed_out=True) from None

@@ -30,7 +30,7 @@ def bearer(user: str, secret: bytes, method: str, path: str, now_s: int, **more:
     key = USER_KEY.fullmatch(secret)
     header = {"alg": "EdDSA" if key else "HS256", "typ": "JWT"}
     signed = f"{_part(header)}.{_part(claims)}".encode()
-    signature = _ed25519(key[1], signed) if key else hmac.digest(secret, signed, "sha256")
+    signature = _private_key(key[1]).sign(signed) if key else hmac.digest(secret, signed, "sha256")
     return f"{signed.decode()}.{_base64(signature)}"
 
 
@@ -39,8 +39,14 @@ def request_hash(query: str, idempotency_key: str, body: bytes) -> str:
     return hashlib.sha256(f"{query}\n{idempotency_key}\n".encode() + body).hexdigest()
 
 
-def _ed25519(digits: bytes, signed: bytes) -> bytes:
-    return Ed25519PrivateKey.from_private_bytes(bytes.fromhex(digits.decode())).sign(signed)
+def known_to_pool(secret: bytes) -> bytes:
+    """Return what the pool knows of a secret: a user's public key in hex, or the secret itself."""
+    key = USER_KEY.fullmatch(secret)
+    return _private_key(key[1]).public_key().public_bytes_raw().hex().encode() if key else secret
+
+
+def _private_key(digits: bytes) -> Ed25519PrivateKey:
+    return Ed25519PrivateKey.from_private_bytes(bytes.fromhex(digits.decode()))
 
 
 def _part(claims: Mapping[str, object]) -> str:

@@ -3,7 +3,8 @@
 A client sends `Authorization: Bearer TOKEN` (the scheme is case-insensitive), signed with
 HMAC-SHA256, 384 or 512. `iss` is the role, admin or user, and selects the key. `exp` is required
 and has no leeway. heketi's Python client creates tokens that are valid for one second. `iat` may be
-up to IAT_LEEWAY_S ahead of our clock. `qsh` is the same as in /v1 (see auth.py).
+up to IAT_LEEWAY_S ahead of our clock. As in /v1 (see auth.py), a token may be valid for 24 hours at
+most, and `qsh` binds it to its method and path.
 
 The role `user` may access /volumes, everything below it, and /queue. That is what heketi documents,
 although heketi itself allows only /volumes.
@@ -17,7 +18,7 @@ import jwt
 import msgspec
 
 from gd2raft.core.plan import Refused
-from gd2raft.rest.auth import ALGORITHMS, Unauthorized, key_for, qsh_fits
+from gd2raft.rest.auth import ALGORITHMS, LIFE_S_MAX, Unauthorized, key_for, qsh_fits
 
 IAT_LEEWAY_S = 120
 SECONDS_MAX = 1 << 53
@@ -114,6 +115,11 @@ def _check_times(claims: dict[str, Any], now: float) -> None:
         raise Unauthorized("Token missing exp claim")
     if second > expires:
         raise Unauthorized("Token is expired", hint="check the clocks of client and peer")
+    if expires > second + LIFE_S_MAX + IAT_LEEWAY_S:
+        raise Unauthorized(
+            "Token is valid for more than 24 hours",
+            hint="create a token with an earlier exp, and check the clocks of client and peer",
+        )
     if issued is not None and second < issued - IAT_LEEWAY_S:
         raise Unauthorized("Token used before issued", hint="check the clocks of client and peer")
     if begins is not None and second < begins:

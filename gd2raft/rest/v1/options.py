@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import NotFound
+from gd2raft.core.security import rest_options
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes import heal_tuning, jobs, open_files, protections, refills
 from gd2raft.core.volumes.options import Option, OptionRefused, OptionTable, default_of, find
@@ -86,6 +87,7 @@ def global_options(table: OptionTable, view: model.View) -> list[GlobalOptionInf
     """Return every known or stored pool-wide option, including the pool's op-versions."""
     stored = {**view.global_options(), **op_versions(view)}
     defaults = {o.name: default_of(o) for o in table.options.values() if o.scope == "pool"}
+    defaults |= rest_options.defaults(view)
     names = [*defaults, *[name for name in stored if name not in defaults]]
     return [
         GlobalOptionInfo(

@@ -206,7 +206,7 @@ class Peer:
         path = quote(path)
         data = None if body is None else json.dumps(body).encode()
         try:
-            headers = self._headers(method, path, data) | ({"Idempotency-Key": key} if key else {})
+            headers = self.headers(method, path, data) | ({"Idempotency-Key": key} if key else {})
             headers |= {"X-Gluster-Accept": accept} if accept else {}
             connection.request(
                 method, path + (f"?{urlencode(query)}" if query else ""), data, headers
@@ -225,7 +225,7 @@ class Peer:
         connection.sock = self.machine.connect(REST_PORT, timeout_s)
         return connection
 
-    def _headers(self, method: str, path: str, data: bytes | None) -> dict[str, str]:
+    def headers(self, method: str, path: str, data: bytes | None = None) -> dict[str, str]:
         headers = {"Content-Type": "application/json"} if data is not None else {}
         try:
             secret = self.machine.seen(self.state / "auth").read_bytes().strip()
@@ -242,10 +242,10 @@ class Peer:
         return answer.body
 
     def text(self, path: str) -> str:
-        """The body of a read that isn't JSON and needs no token."""
+        """The body of a read that need not be JSON."""
         connection = self.connection()
         try:
-            connection.request("GET", path)
+            connection.request("GET", path, headers=self.headers("GET", path))
             return connection.getresponse().read().decode()
         finally:
             connection.close()
