@@ -1,11 +1,13 @@
 """The pools and mounts of `bench files` and `bench caches`."""
 
+import json
 import re
 from pathlib import Path
 
 from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, OutagePool
 from bench.rig.namespaces import Host
 from bench.rig.sides import wait_for
+from gd2raft.core.volumes.protections import HIDE_META
 from gd2raft.core.volumes.read_mostly import GROUP
 
 
@@ -15,6 +17,11 @@ class OurPool(Gd2raftPool):
     def apply_group(self, volume: str) -> str:
         """Apply read-mostly, and return the mount options that the command names."""
         return self.manage("volume", "set", volume, "group", GROUP).split()[-1]
+
+    def mount_options(self, volume: str) -> str:
+        """Return the options of `mount-line`. `.meta` stays visible, because `mounted` reads it."""
+        found = json.loads(self.manage("--json", "volume", "mount-line", volume))["options"]
+        return ",".join(option for option in found if option != HIDE_META)
 
 
 def mounted(pool: OutagePool, host: Host, volume: str, options: str = "defaults") -> Path:

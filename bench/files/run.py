@@ -1,7 +1,9 @@
-"""`bench files`: compare what an application gets under glusterd, gd2raft and `group read-mostly`.
+"""`bench files`: compare what an application gets from glusterd's defaults and from gd2raft's.
 
-One client mounts a replica 3 volume of each kind, and the three take turns in every round. The mount
-of the read-mostly volume has the options that the group asks for, and the others have none.
+One client mounts a volume of each side, and the sides take turns in every round. `default` is a new
+replica 3 volume, and `read_mostly` also has that group. `dispersed` is a new volume of 2 + 1 bricks.
+Our mounts have the options of `gd2 volume mount-line`, and each ratio is to glusterd's volume of the
+same type.
 """
 
 import argparse
@@ -15,17 +17,21 @@ from pathlib import Path
 
 from bench.common import arguments, report
 from bench.common.proof import proved
-from bench.files import workloads
+from bench.files import database, workloads
 from bench.files.pools import OurPool, mounted
 from bench.files.workloads import WORKLOADS, Client, Cost, Size
 from bench.outage.pools import HOSTS, GlusterdPool
 from bench.rig import namespaces, ours, theirs
 from bench.rig.namespaces import Rig
 
-SIDES = THEIRS, DEFAULT, READ_MOSTLY = "glusterd", "default", "read_mostly"
-OURS = DEFAULT, READ_MOSTLY
-REPLICA_3 = ("replica", "3")
+THEIRS, DEFAULT, READ_MOSTLY = "glusterd", "default", "read_mostly"
+THEIRS_DISPERSED, DISPERSED = "glusterd_dispersed", "dispersed"
+SIDES = THEIRS, DEFAULT, READ_MOSTLY, THEIRS_DISPERSED, DISPERSED
+OURS = {DEFAULT: THEIRS, READ_MOSTLY: THEIRS, DISPERSED: THEIRS_DISPERSED}
+"""Each of our sides, with the side of glusterd that it is compared with."""
+SHAPES = {THEIRS: ("replica", "3"), THEIRS_DISPERSED: ("disperse", "3", "redundancy", "1")}
 GOAL = 0.2
+SLOWDOWN_MAX = 2.0
 
 
 @dataclass
@@ -43,11 +49,11 @@ class Outcome:
         return round(statistics.median(cost.packets for cost in self.costs[side, work]))
 
     def ratio(self, side: str, work: str) -> float:
-        mine, other = (statistics.median(self.seconds(each, work)) for each in (side, THEIRS))
+        mine, other = (statistics.median(self.seconds(each, work)) for each in (side, OURS[side]))
         return mine / other
 
     def table(self) -> list[list[str]]:
-        rows = [["", *(f"{s}, ms" for s in SIDES), *(f"{s} / {THEIRS}" for s in OURS), "packets"]]
+        rows = [["", *(f"{s}, ms" for s in SIDES), *(f"{s}, ratio" for s in OURS), "packets"]]
         for work in WORKLOADS:
             times = (_spread(self.seconds(side, work)) for side in SIDES)
             ratios = (f"{self.ratio(side, work):.2f}" for side in OURS)
@@ -57,10 +63,17 @@ class Outcome:
 
     def conclusion(self) -> str:
         ratio = self.ratio(READ_MOSTLY, "reread")
+        slow = [
+            f"`{work}` on `{side}`"
+            for side in (DEFAULT, DISPERSED)
+            for work in WORKLOADS
+            if self.ratio(side, work) > SLOWDOWN_MAX
+        ]
         return (
             "Times are the median and range of the rounds, and packets are those that the client "
             f"sent. With the group, the ratio for `reread` is {ratio:.2f} (goal: at most {GOAL:g}, "
-            f"{'met' if ratio <= GOAL else 'MISSED'})."
+            f"{'met' if ratio <= GOAL else 'MISSED'}). With default settings, these take over "
+            f"{SLOWDOWN_MAX:g} times as long as under glusterd: {', '.join(slow) or 'none'}."
         )
 
     def as_json(self) -> dict[str, object]:
@@ -78,13 +91,15 @@ def _spread(seconds: list[float]) -> str:
 
 
 def _clients(our_rig: Rig, their_rig: Rig, size: Size) -> dict[str, Client]:
-    mine = OurPool(our_rig, dict.fromkeys(OURS, REPLICA_3))
+    mine = OurPool(our_rig, {side: SHAPES[other] for side, other in OURS.items()})
     clients = {}
-    for pool in (GlusterdPool(their_rig, {THEIRS: REPLICA_3}), mine):
+    for pool in (GlusterdPool(their_rig, SHAPES), mine):
         pool.form()
         pool.client.count_sent()
         for side in pool.volumes:
-            needed = mine.apply_group(side) if side == READ_MOSTLY else "defaults"
+            if side == READ_MOSTLY:
+                mine.apply_group(side)
+            needed = mine.mount_options(side) if side in OURS else "defaults"
             pool.manage("volume", "start", side)
             own = mounted(pool, pool.client, side, needed)
             other = mounted(pool, pool.other_client, side, needed)
@@ -99,7 +114,7 @@ def measure(directory: Path, rounds: int, size: Size) -> Outcome:
         clients = _clients(rigs[0], rigs[1], size)
         for number in range(rounds):
             print(f"round {number + 1}", file=sys.stderr)
-            turns = SIDES[number % 3 :] + SIDES[: number % 3]
+            turns = SIDES[number % len(SIDES) :] + SIDES[: number % len(SIDES)]
             for client in clients.values():
                 client.begin_round(number)
             for name in workloads.ORDER:
@@ -142,12 +157,13 @@ def main(words: list[str]) -> int:
     options = parser.parse_args(words)
     size = workloads.SMALL if options.small else workloads.FULL
     no_fio = None if shutil.which("fio") else "fio is not installed"
+    no_pgbench = None if database.programs() else "PostgreSQL is not installed"
     return proved(
         "files",
         options,
         f"{options.rounds} rounds",
         lambda directory: measure(directory, options.rounds, size),
-        cannot=namespaces.why_not() or ours.why_not() or theirs.why_not() or no_fio,
+        cannot=namespaces.why_not() or ours.why_not() or theirs.why_not() or no_fio or no_pgbench,
         show=_show,
         write_docs=lambda outcome: _write_docs(outcome, options.rounds, size),
         as_json=Outcome.as_json,

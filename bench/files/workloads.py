@@ -2,6 +2,7 @@
 
 import io
 import json
+import os
 import random
 import subprocess
 import tarfile
@@ -10,6 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+from bench.files import database
 from bench.rig.namespaces import Host
 from bench.rig.sides import NotDone
 
@@ -17,6 +19,7 @@ DIRECTORIES = 10
 EXPIRY_S = 2.2
 """After this pause, no side has names or attributes in its caches."""
 DEADLINE_S = 300.0
+BLOCK, TABLE_BLOCKS = 4096, 2048
 
 
 class Size(NamedTuple):
@@ -24,9 +27,11 @@ class Size(NamedTuple):
     reread_s: float
     large_mib: int
     synced_writes: int
+    bursts: int
+    transactions: int
 
 
-FULL, SMALL = Size(334, 6.0, 128, 300), Size(20, 1.0, 2, 5)
+FULL, SMALL = Size(334, 6.0, 128, 300, 100, 500), Size(20, 1.0, 2, 5, 2, 5)
 
 
 class Cost(NamedTuple):
@@ -130,6 +135,37 @@ class Client:
         amount = f"--io_size={4 * self._size.synced_writes}k"
         return self._fio("write", "--rw=randwrite", "--bs=4k", "--fsync=1", amount)
 
+    def scattered_writes(self) -> Cost:
+        """Write 1,200 random blocks of 4 KiB with fio, and sync once at the end."""
+        amount = f"--io_size={16 * self._size.synced_writes}k"
+        return self._fio("write", "--rw=randwrite", "--bs=4k", "--end_fsync=1", amount)
+
+    def read_own(self) -> Cost:
+        """Read a file of 8 MiB that this mount has just written and closed."""
+        (path := self._top / "table").write_bytes(bytes(BLOCK * TABLE_BLOCKS))
+        return self._measured(path.read_bytes)
+
+    def bursts(self) -> Cost:
+        """In that cached file, write 8 random blocks of 4 KiB and read 64, 100 times. Then sync."""
+        places = random.Random(0)
+
+        def work() -> None:
+            for _ in range(self._size.bursts):
+                for block in places.sample(range(TABLE_BLOCKS), 8):
+                    os.pwrite(file.fileno(), bytes(BLOCK), block * BLOCK)
+                for block in places.sample(range(TABLE_BLOCKS), 64):
+                    os.pread(file.fileno(), BLOCK, block * BLOCK)
+            os.fsync(file.fileno())
+
+        with open(self._top / "table", "r+b", buffering=0) as file:
+            file.readall()
+            return self._measured(work)
+
+    def pgbench(self) -> Cost:
+        """Run 500 transactions of pgbench at scale 1, with its tables on the volume and 1 MB of buffers."""
+        with database.served(self._host, self._mount) as run_pgbench:
+            return self._measured(lambda: run_pgbench(self._size.transactions))
+
 
 WORKLOADS: dict[str, Callable[[Client], Cost]] = {
     work.__name__: work
@@ -137,6 +173,7 @@ WORKLOADS: dict[str, Callable[[Client], Cost]] = {
         *(Client.reread, Client.reread_after_pause, Client.first_read),
         *(Client.unpack, Client.listing),
         *(Client.large_write, Client.large_read, Client.synced_writes),
+        *(Client.scattered_writes, Client.read_own, Client.bursts, Client.pgbench),
     )
 }
 ORDER = sorted(WORKLOADS, key=lambda name: name != "first_read")

@@ -81,7 +81,6 @@ def power_cut_in_rebalance(cell: Cell) -> None:
 
 def life_of_a_database(cell: Cell) -> None:
     """Replace a brick, grow the volume, and then cut the power of one peer."""
-    cell.pool.gluster("volume", "set", cell.volume, "group", "db-workload")  # As the manual says.
     cell.remount()
     reshaping.exchange_brick(cell)
     cell.settle()

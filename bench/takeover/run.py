@@ -16,7 +16,7 @@ from bench.rig.namespaces import Host
 from bench.rig.sides import wait_for
 from bench.takeover.cluster import BASE_PORT, BRICKS, MAX_PORT, READY_S, Cluster, alias
 from bench.takeover.kills import at_point
-from bench.volfiles.compare import IN_QUOTAD, file_differences
+from bench.volfiles.compare import file_differences
 from gd2raft.process import installed
 from gd2raft.takeover import quotad_filter
 
@@ -167,9 +167,8 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
         ours = getspec(peer, key).replace(f"{peer.directory}/state/vols/", MARKS)
         if "option least-prio-threads " not in theirs:  # This default differs on purpose.
             ours = ours.replace("    option least-prio-threads 64\n", "")
-        for difference in file_differences(theirs, ours):
-            if not IN_QUOTAD.match(f"{key.rpartition('/')[2]}.vol: {difference}"):
-                yield f"{name} {key}: {difference}"
+        for difference in file_differences(theirs, ours, f"{key.rpartition('/')[2]}.vol"):
+            yield f"{name} {key}: {difference}"
 
 
 def change(cluster: Cluster, volume: str) -> Iterator[str]:

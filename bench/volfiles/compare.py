@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from types import MappingProxyType
 from typing import NamedTuple
 
+from bench.volfiles import deliberate
 from bench.volfiles.cases import VolumeState, Words
 from bench.volfiles.volfile_sides import Outcome
 from gd2raft.core.security.secret_options import shown_options
@@ -19,11 +20,6 @@ from gd2volgen.tables import option_table
 
 OF_THE_DISKS = frozenset({"shared-brick-count"})
 """Options that follow from a peer's disks."""
-IN_QUOTAD = re.compile(
-    r"quotad\.vol: .*: (quorum-type = 'none'|arbiter-count = '0'|read-hash-mode = '0'"
-    r"|(choose-local|\w+-self-heal) = 'off'),"
-)
-"""The options with which self-heal can remove a deleted directory under quota."""
 MAY_BE_OLD = (
     "quotad.vol",
     "bitd-server.vol",
@@ -66,9 +62,18 @@ def blocks_of(text: str) -> list[Block]:
     return found
 
 
-def file_differences(theirs: str, ours: str) -> Iterator[str]:
-    """Return readable differences, the most informative first."""
-    want, have = blocks_of(theirs), blocks_of(ours)
+def _without_added_xlators(blocks: list[Block]) -> list[Block]:
+    below = {b.name: b.subvolumes[0] for b in blocks if deliberate.is_added_xlator(b.name)}
+    return [
+        block._replace(subvolumes=tuple(below.get(name, name) for name in block.subvolumes))
+        for block in blocks
+        if block.name not in below
+    ]
+
+
+def file_differences(theirs: str, ours: str, file: str = "") -> Iterator[str]:
+    """Return the differences that are not deliberate, the most informative first."""
+    want, have = blocks_of(theirs), _without_added_xlators(blocks_of(ours))
     names, own = [b[:2] for b in want], [b[:2] for b in have]
     if names != own:
         missing, extra = [b for b in names if b not in own], [b for b in own if b not in names]
@@ -82,8 +87,9 @@ def file_differences(theirs: str, ours: str) -> Iterator[str]:
         if one.subvolumes != other.subvolumes:
             yield f"{one.name}: subvolumes {other.subvolumes}, glusterd {one.subvolumes}"
         for key in sorted(one.options.keys() | other.options.keys()):
-            if one.options.get(key) != other.options.get(key):
-                yield f"{one.name} ({one.type}): {key} = {other.options.get(key)!r}, glusterd {one.options.get(key)!r}"
+            wanted, got = one.options.get(key), other.options.get(key)
+            if wanted != got and not deliberate.is_added_option(file, one.type, key, got, wanted):
+                yield f"{one.name} ({one.type}): {key} = {got!r}, glusterd {wanted!r}"
 
 
 def volfile_differences(theirs: Mapping[str, str], ours: Mapping[str, str]) -> Iterator[str]:
@@ -96,8 +102,8 @@ def volfile_differences(theirs: Mapping[str, str], ours: Mapping[str, str]) -> I
             if not name.endswith("-rebalance.vol") and ".client." not in name:
                 yield f"{name}: glusterd makes no such file"
         else:
-            found = (f"{name}: {text}" for text in file_differences(theirs[name], ours[name]))
-            yield from (text for text in found if not IN_QUOTAD.match(text))
+            found = file_differences(theirs[name], ours[name], name)
+            yield from (f"{name}: {text}" for text in found)
 
 
 def seen_differences(theirs: VolumeState, ours: VolumeState) -> Iterator[str]:

@@ -139,6 +139,10 @@ TREE = {
             ),
             "tls": Leaf("tls_commands:tls", "Encrypt traffic between clients and bricks."),
             "rekey": Leaf("tls_commands:rekey-volume", "Rotate the volume's internal password."),
+            "mount-line": Leaf("defaults_commands:mount-line", "Print how to mount a volume."),
+            "upgrade": Leaf(
+                "defaults_commands:upgrade", "Give an older volume the safe defaults of a new one."
+            ),
             "set": Leaf("option_commands:set", "Set volume options."),
             "get": Leaf("option_commands:get", "Show volume options."),
             "reset": Leaf("option_commands:reset", "Reset volume options to their defaults."),

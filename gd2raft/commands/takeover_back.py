@@ -1,8 +1,8 @@
 """takeover back: freeze the pool's state, so that every peer returns the same state to glusterd."""
 
-import msgspec
+from msgspec.structs import replace
 
-from gd2raft.core import plan
+from gd2raft.core import model, plan
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 
@@ -33,8 +33,18 @@ def plan_back(view: View, request: TakeoverBack, ids: Ids) -> Plan:
             code="takeover",
         )
     others = tuple(p for p in found.glusterds if p != peer.id)
-    going = msgspec.structs.replace(found, back=True, glusterds=(*others, peer.id))
-    return Plan(locks=("takeover",), changes=(plan.put(view, takeover.KEY, going),), result={})
+    going = replace(found, back=True, glusterds=(*others, peer.id))
+    # glusterd cannot generate the graph of the safe defaults. Mounts change to its graph now, once,
+    # and while the rules can still protect their open files.
+    plain = [replace(v, safe_defaults=False) for v in view.volumes() if v.safe_defaults]
+    return Plan(
+        locks=("takeover", *(f"volume/{volume.name}" for volume in plain)),
+        changes=(
+            plan.put(view, takeover.KEY, going),
+            *(plan.put(view, model.volume_key(volume.name), volume) for volume in plain),
+        ),
+        result={},
+    )
 
 
 COMMAND = Command(

@@ -61,6 +61,7 @@ class Describer:
             password=volume.password,
             op_version=op_version or (peer.op_version_max if peer else model.OP_VERSION),
             quota_version=volume.quota_version,
+            safe_defaults=volume.safe_defaults,
             origin=volume.origin,
             workdir=self._workdir,
             certificates=str(volume_tls.directory_of(Path(self._workdir), volume.tls))

@@ -8,14 +8,14 @@ appends the mount point. This module runs nothing.
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from gd2raft.core.volumes.protections import HIDE_META
 from gd2raft.mount_table import Mount
 from gd2raft.process import installed
 
 Words = tuple[str, ...]
 
 RESTRICTIONS = ("nosuid", "nodev")
-HIDE_PASSWORD = "--xlator-option=meta-autoload.meta-dir-name=./"
-"""Hides `.meta`, which shows the volfile to every user. No name can contain a slash."""
+HIDE_PASSWORD = f"--{HIDE_META}"
 _RESTRICT_FUSE = f"--fuse-mountopts={','.join(RESTRICTIONS)}"
 CLIENT_RESTRICTIONS = (_RESTRICT_FUSE, HIDE_PASSWORD)
 _RESET_BY_REMOUNT = ("noexec", "nosymfollow")

@@ -14,7 +14,7 @@ from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.peer_usage import Usage
-from gd2raft.core.volumes import multi_client
+from gd2raft.core.volumes import mount_lines
 from gd2raft.core.volumes.availability import usable
 from gd2raft.rest.backend import BrickFacts, SizeInfo
 
@@ -135,7 +135,7 @@ class SubvolumeInfo(Shape, frozen=True, kw_only=True):
 class VolumeInfo(Shape, frozen=True, kw_only=True):
     """A volume. `capacity` is the requested size, or 0 if the bricks were given explicitly.
 
-    `mount-options` are the options that every mount of this volume needs, if it needs any.
+    `mount-options` are the options that every mount of this volume needs for right results, if any.
     """
 
     id: str
@@ -356,7 +356,7 @@ def volume_info(view: model.View, volume: model.Volume) -> VolumeInfo:
         metadata=volume.metadata,
         snap_list=view.snapshot_names(volume.name),
         capacity=volume.capacity,
-        mount_options=multi_client.mount_options(volume.options) or msgspec.UNSET,
+        mount_options=mount_lines.for_right_results(volume) or msgspec.UNSET,
     )
 
 

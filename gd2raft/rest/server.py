@@ -55,6 +55,7 @@ from gd2raft.rest.v1 import (
     system,
     tokens,
     upgrade,
+    volume_defaults,
     volume_tls,
     watch,
     webhooks,
@@ -112,6 +113,7 @@ class RestServer:
         self._heketi = HeketiServer(self.api, self.log, outlets, self._heketi_keys)
         endpoints = [
             *read_routes.ROUTES,
+            *volume_defaults.ROUTES,
             *jobs.ROUTES,
             *self._registered,
             *self_heal.ROUTES,

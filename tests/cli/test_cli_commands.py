@@ -85,13 +85,6 @@ OPTION_HELP = {
             "v2: success",
         ),
         (
-            "volume start v1",
-            "POST /v1/volumes/v1/start",
-            {"force-start-bricks": False},
-            (200, volume_info()),
-            "v1: success",
-        ),
-        (
             "volume start v1 --force",
             "POST /v1/volumes/v1/start",
             {"force-start-bricks": True},
@@ -294,3 +287,12 @@ def test_the_peers_of_a_pool_with_zones_are_listed_with_their_usage(gd2, peer):
     peer.answers["GET /v1/peers"] = (200, [peer_info(zone="rack-1")])
     assert "rack-1" in gd2("pool", "list", peers=peer).out
     assert "/v1/peers?usage=true" in [seen.target for seen in peer.seen]
+
+
+def test_start_prints_the_mount_command_and_succeeds_without_it(gd2, peer):
+    peer.answers["POST /v1/volumes/v1/start"] = (200, volume_info())
+    result = gd2("volume", "start", "v1", peers=peer)
+    assert (result.code, result.out, result.err) == (0, "volume start: v1: success\n", "")
+    assert peer.seen[0].body == {"force-start-bricks": False}
+    peer.answers["GET /v1/volumes/v1/mount-line"] = (200, {"command": "mount it so"})
+    assert gd2("volume", "start", "v1", peers=peer).out.endswith("\nmount it: mount it so\n")

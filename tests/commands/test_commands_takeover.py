@@ -63,3 +63,10 @@ def test_glusterd_does_not_get_a_thin_arbiter_volume_with_three_sets() -> None:
     pool.volume("v", *bricks, "elsewhere:/ta", replica=2, thin_arbiter=1, force=True)
     with pytest.raises(Refused, match="thin arbiter and more than two sets"):
         pool.plan("takeover-back", peer="node1")
+
+
+def test_the_return_takes_away_the_graph_that_glusterd_cannot_generate() -> None:
+    pool = going()
+    assert pool.volume("v", "node1:/b").safe_defaults
+    pool.do("takeover-back", None, peer="node1")
+    assert not pool.view().volume("v").safe_defaults

@@ -1,14 +1,21 @@
 """The defaults of a new volume, and how an existing volume gets them."""
 
+from pathlib import Path
+
 import pytest
 from msgspec.structs import replace
 from pool_kit import Pool
 
 import gd2volgen
+from bench.volfiles import compare, deliberate
 from gd2raft.core import model
+from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
-from gd2raft.core.volumes import protections
+from gd2raft.core.volumes import mount_lines, protections
+from gd2raft.features.share import files as share_files
+from gd2raft.gluster import client_graph
 from gd2raft.gluster.volgen_input import Describer
+from gd2raft.process.mount_commands import CLIENT_RESTRICTIONS
 
 pytestmark = pytest.mark.fast
 BRICKS = ("node1:/b", "node2:/b", "node3:/b")
@@ -50,3 +57,86 @@ def test_an_option_overrides_a_protection_until_it_is_reset():
     assert "option eager-lock on" in client_volfile(pool)
     pool.do("volume-reset", volume="v", all=True)
     assert "option eager-lock off" in client_volfile(pool)
+
+
+def test_an_existing_volume_keeps_its_graph_and_mount_options_until_it_is_upgraded():
+    pool = with_existing_volume(disperse=3, options={"disperse.eager-lock": "enable"})
+    pool.do("volume-start", volume="v")
+    assert "lower-md-cache" not in client_volfile(pool)
+    assert mount_lines.options_of(volume_of(pool)) == []
+    kept = protections.overriding(volume_of(pool), protections.DISPERSED_SIZES)
+    assert kept == {"disperse.eager-lock": "enable"}
+
+    assert client_graph.new_graphs(pool.view(), pool.plan("volume-upgrade", volume="v"))
+    pool.do("volume-upgrade", volume="v")
+    assert "option eager-lock enable" in client_volfile(pool)
+    assert "use-readdirp=no" in mount_lines.options_of(volume_of(pool))
+    assert protections.missing(volume_of(pool)) == []
+
+
+def test_a_volume_is_not_upgraded_before_its_pool():
+    pool = with_existing_volume(replica=3)
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=OLDEST_LEVEL))
+    with pytest.raises(Refused, match="until all peers are upgraded"):
+        pool.plan("volume-upgrade", volume="v")
+
+
+def test_the_lines_have_the_options_of_the_protections_and_of_the_group():
+    pool = Pool()
+    volume = pool.volume("v", *BRICKS, disperse=3, group="multi-client-locking")
+    options = (
+        f"nosuid,nodev,{protections.HIDE_META},"
+        "direct-io-mode=enable,attribute-timeout=0,entry-timeout=0,use-readdirp=no"
+    )
+    remote = f"{options},backup-volfile-servers=node2:node3"
+    assert mount_lines.lines(pool.view(), volume, "/d") == (
+        f"mkdir -p /d && mount -t glusterfs -o {remote} node1:/v /d",
+        f"node1:/v /d glusterfs defaults,_netdev,{remote} 0 0",
+        f"localhost:/v /d glusterfs defaults,_netdev,{options},"
+        "x-systemd.requires=glusterd.service 0 0",
+    )
+
+
+def test_a_client_of_an_ipv6_volume_gets_the_one_xlator_option_that_it_needs():
+    pool = Pool()
+    volume = pool.volume("v", *BRICKS, replica=3, options={"transport.address-family": "inet6"})
+    lines = mount_lines.lines(pool.view(), volume)
+    assert lines.fstab.count("xlator-option") == 1
+    assert mount_lines.OVER_IPV6 in lines.fstab
+    assert protections.HIDE_META in lines.peer_fstab
+
+
+@pytest.mark.parametrize("protection", protections.PROTECTIONS, ids=lambda each: each.name)
+def test_the_mounts_of_shares_have_the_mount_options_of_every_protection(protection):
+    for name, value in protection.mount_options.items():
+        assert f"--{name}={value}" in share_files._FOR_USERS
+    assert all(option in " ".join(CLIENT_RESTRICTIONS) for option in protection.restrictions)
+
+
+@pytest.mark.parametrize("shape", [{}, {"replica": 3}, {"disperse": 3}], ids=str)
+def test_the_list_of_deliberate_differences_explains_a_new_volume(shape):
+    pool = with_existing_volume(**shape)
+    as_glusterd = client_volfile(pool)
+    pool.do("volume-upgrade", volume="v")
+    assert client_volfile(pool) != as_glusterd
+    assert list(compare.file_differences(as_glusterd, client_volfile(pool))) == []
+    root = Path(__file__).parents[2]
+    assert all((root / code).exists() for _, code in deliberate.NOT_COMPARED.values())
+
+
+def test_the_lower_md_cache_never_caches_and_stays_in_the_graph_when_it_is_turned_off():
+    pool = Pool()
+    pool.volume("v", *BRICKS, replica=3, group="metadata-cache")
+    pool.do("volume-start", volume="v")
+
+    def lower():
+        blocks = {block.name: block for block in compare.blocks_of(client_volfile(pool))}
+        assert blocks["v-write-behind"].subvolumes == ("v-lower-md-cache",)
+        assert blocks["v-md-cache"].options["md-cache-timeout"] == "600"
+        return blocks["v-lower-md-cache"].options
+
+    assert lower()["md-cache-timeout"] == "0" and "pass-through" not in lower()
+    off = {"volume": "v", "options": {protections.DETECT_OVERWRITES: "off"}}
+    assert client_graph.new_graphs(pool.view(), pool.plan("volume-set", **off)) == []
+    pool.do("volume-set", **off)
+    assert lower()["pass-through"] == "true"

@@ -9,6 +9,7 @@ import jinja2
 from deploy_machines import DEPLOY, ROOT
 
 from gd2raft.core.monitoring.redundancy import XFS_FSTAB_OPTIONS
+from gd2raft.core.volumes.protections import RESTRICTED_MOUNTS
 
 ROLE = DEPLOY / "roles/gd2raft"
 
@@ -34,7 +35,8 @@ def test_every_fstab_line_for_a_brick_has_the_same_options() -> None:
 def test_every_fstab_line_for_a_volume_has_the_same_options() -> None:
     particular = r",(backup-volfile-servers=|x-systemd.requires=|x-mount.mkdir)[^,]*"
     (options,) = {re.sub(particular, "", each) for each in options_in_manual("glusterfs")}
-    assert f"'{options}'" in (ROLE / "tasks/mount.yml").read_text()
+    assert options == ",".join(("defaults,_netdev", *RESTRICTED_MOUNTS.restrictions))
+    assert "'defaults,_netdev', gd2raft_needed" in (ROLE / "tasks/mount.yml").read_text()
 
 
 def test_the_role_installs_the_manuals_unit_for_a_mount() -> None:

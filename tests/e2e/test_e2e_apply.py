@@ -15,6 +15,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "docs"))
 
 from docs_console import ROOT, blocks
 
+from gd2raft.core.volumes.protections import HIDE_META
+
 pytestmark = pytest.mark.real
 
 
@@ -38,7 +40,8 @@ def file_of_the_install_page(pool: Pool) -> str:
     """Directories stand in for the disks, because LVM works only in a guest (lvm_in_guest.py)."""
     (block,) = blocks(ROOT / "docs" / "install.md", "## Build the pool", "## Upgrade")
     write, apply, mount = (step.command for step in block.steps)
-    assert (apply, mount) == ("gd2 -y apply -f pool.yaml", "mount -t glusterfs node1:/data /mnt")
+    assert apply == "gd2 -y apply -f pool.yaml"
+    assert mount == f"mount -t glusterfs -o nosuid,nodev,{HIDE_META} node1:/data /mnt"
     text = "\n".join(write.splitlines()[1:-1]).replace("100GiB", "1GiB")
     text = text.replace(" snapshot-factor: 1.5,", "")  # Only LVM can reserve room for snapshots.
     for number, peer in enumerate(pool.peers, 1):

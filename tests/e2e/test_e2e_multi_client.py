@@ -148,4 +148,4 @@ def test_the_dashboard_shows_the_mount_options(make_pool: MakePool) -> None:
     with open_page() as page:
         page.log_in(pool[0].address, (pool[0].state / "auth").read_text().strip())
         page.open(pool[0].address, "volumes/db")
-        page.find(".command", f"mount -t glusterfs -o {options} ")
+        page.find(".command", f",{options} ")

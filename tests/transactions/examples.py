@@ -340,6 +340,7 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
         Example({"volume": "v1"}, (CREATED,)),
         Example({"volume": "v1"}, (CREATED, STARTED)),
     ),
+    "volume-upgrade": (Example({"volume": "v1"}, (CREATED, STARTED)),),
     "volume-tls": (
         Example({"volume": "v1", "tls": "on"}, (CREATED,)),
         Example({"volume": "v1", "tls": "on"}, (CREATED, STARTED)),

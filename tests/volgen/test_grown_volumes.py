@@ -150,6 +150,7 @@ def made(pool: Pool, name: str, texts: list[str], **fields: Any) -> None:
     volume = pool.volume(name, *texts, force=True, **fields)
     golden = json.loads((GOLDEN / name / "volume.json").read_text())
     known = {key: golden[key] for key in ("id", "username", "password")}
+    known["safe_defaults"] = False  # glusterd made the golden volume.
     pool.store(model.volume_key(name), msgspec.structs.replace(volume, **known))
     done(pool, "volume-start", volume=name)
 

@@ -115,6 +115,8 @@ class Description(_Record, frozen=True):
     op_version: Annotated[int, Meta(ge=1)] = 100000
     """The op-version of the target GlusterFS: 100000 for 10, and 110000 for 11."""
     quota_version: Count = 0
+    safe_defaults: bool = False
+    """Whether the graphs have the xlators that gd2raft adds to those of glusterd."""
     origin: Annotated[
         str, Meta(max_length=NAME_MAX, pattern=r"^([A-Za-z0-9_][A-Za-z0-9_-]*)?$")
     ] = ""

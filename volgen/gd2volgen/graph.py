@@ -60,6 +60,8 @@ class _Maker:
             self.facts |= {"glusterfs-11"}
         if description.snapshot:
             self.facts |= {"snapshot"}
+        if description.safe_defaults:
+            self.facts |= {"safe-defaults"}
         if description.snapd_password:
             self.facts |= {"snapd-login"}
         self.words = {
@@ -158,7 +160,9 @@ class _Maker:
                 blocks.append(self._leaf(layer))
                 below = (*below, blocks[-1].name)
                 continue
-            blocks.append(self.block(layer.type, layer.name, below, words, facts))
+            blocks.append(
+                self.block(layer.type, layer.name, below, words, facts.union(layer.facts))
+            )
             below = (blocks[-1].name,)
         return blocks
 

@@ -23,7 +23,7 @@ UNCHANGING = {
     "token": "list",
     "transaction": "list show",
     "user": "list",
-    "volume": "info list status get diagnose top",
+    "volume": "info list status get diagnose top mount-line",
     "webhook": "list test",
     "worker": "list",
     "zone": "list",
@@ -31,6 +31,7 @@ UNCHANGING = {
 """The commands that do not change the pool, by their group."""
 
 EXCLUDED = {
+    "It changes only the volumes of an earlier release or of glusterd.": ("volume upgrade",),
     "It needs hardware that is lost for good or misplaced, which `bench advice` provides.": (
         *("peer replace", "volume adopt-brick", "device adopt"),
     ),

@@ -36,7 +36,7 @@ def undo(session: Session, words: Parsed) -> None:
     """
     session.confirm("This peer will be returned to glusterd.")
     try:
-        session.client.write("POST", "takeover", "back", body={})
+        session.write("POST", "takeover", "back", body={})
     except Problem as problem:
         if problem.exit_code not in (NO_QUORUM, OUTCOME_UNKNOWN) and not isinstance(
             problem, NoPeerAnswered

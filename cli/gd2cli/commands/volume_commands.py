@@ -1,6 +1,7 @@
 """gd2 volume: create, start, stop, delete and inspect volumes. See option_commands for options."""
 
 import sys
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -14,6 +15,7 @@ from gd2cli.output.volume_text import (
     volume_text,
     volumes_text,
 )
+from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, flags
 lazy from gd2cli.commands.inspect_commands import status_of, status_of_all
@@ -54,6 +56,9 @@ def start(session: Session, words: Parsed) -> None:
         "POST", "volumes", name, "start", body={"force-start-bricks": words.flag("force")}
     )
     session.show(answer, lambda _: f"volume start: {name}: success")
+    if session.settings.output == "table" and not words.flag("force"):
+        with suppress(Problem):  # The volume is started, whatever becomes of this request.
+            print(f"mount it: {clean(session.get('volumes', name, 'mount-line').data['command'])}")
 
 
 def stop(session: Session, words: Parsed) -> None:

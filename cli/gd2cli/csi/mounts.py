@@ -21,7 +21,8 @@ from grpclib import GRPCError, Status
 from gd2cli.csi.handles import Handle
 from gd2cli.transport.wire import Endpoint
 from gd2raft import mount_table
-from gd2raft.core.volumes import multi_client, read_mostly
+from gd2raft.core import model
+from gd2raft.core.volumes import mount_lines, multi_client, read_mostly
 
 TEMPORARY = Path("/run/gd2raft-csi")
 LOGS = Path("/var/log/glusterfs")
@@ -48,7 +49,7 @@ def opened(peers: Sequence[Endpoint], handle: Handle, options: Sequence[str] = (
     with ExitStack() as stack:
         path = stack.enter_context(temporary())
         _mount(peers, handle.volume, path, options)
-        if needed := _needed_options(path, handle.volume):
+        if needed := mount_lines.options_of(_as_served(path, handle.volume)):
             path = stack.enter_context(temporary())
             _mount(peers, handle.volume, path, [*needed, *options])
         for name in (".", *handle.parts):
@@ -75,8 +76,8 @@ def _mount(peers: Sequence[Endpoint], volume: str, point: str, options: Sequence
         raise GRPCError(Status.UNAVAILABLE, message)
 
 
-def _needed_options(point: str, volume: str) -> list[str]:
-    """Derive a volume's mount options from a client's graph, as a node has no credentials."""
+def _as_served(point: str, volume: str) -> model.Volume:
+    """Read what decides the mount options from a client's graph, as a node has no credentials."""
     graph = Path(point, ".meta/graphs/active")
     xlators = os.listdir(graph)
     caches = multi_client.CACHES.items()
@@ -87,7 +88,20 @@ def _needed_options(point: str, volume: str) -> list[str]:
         key, settings = name.partition(".")[2], graph / xlator / "options"
         if xlator in xlators and key in os.listdir(settings):
             options[name] = (settings / key).read_text().strip()
-    return [f"{name}={value}" for name, value in multi_client.mount_options(options).items()]
+    kind = next(
+        (kind for kind in model.SubvolumeType if f"{volume}-{kind.value}-0" in xlators),
+        model.SubvolumeType.DISTRIBUTE,
+    )
+    return model.Volume(
+        id="",
+        name=volume,
+        state=model.VolumeState.STARTED,
+        username="",
+        password="",
+        subvols=(model.Subvolume(type=kind, bricks=()),),
+        options=options,
+        safe_defaults=f"{volume}-lower-md-cache" in xlators,
+    )
 
 
 def _answers(peer: Endpoint) -> bool:

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from gd2raft.core.guards import consent
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.options import Option, OptionRefused, validate
+from gd2raft.core.volumes.protections import DETECT_OVERWRITES
 from gd2raft.core.wording import closest
 
 PREFIX = "user."
@@ -43,6 +44,13 @@ _ROWS = (
         help="Choose who moves the files of a rebalance or a remove-brick: only gd2raft's own mover "
         "(on), or GlusterFS's process (off). If this is not set, gd2raft's mover goes first where "
         "it can, and GlusterFS's process takes what is left of a remove-brick.",
+    ),
+    Option(
+        name=DETECT_OVERWRITES,
+        type="bool",
+        default="off",
+        help="Let a mount notice that another client has overwritten a file that the mount itself has "
+        "written. This applies only to a volume with safe defaults.",
     ),
     Option(
         name="user.isolate-hung-bricks",

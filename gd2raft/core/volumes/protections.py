@@ -12,12 +12,20 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from gd2raft.core.records import Volume
+from gd2raft.core.volumes.option_values import truth
 
 FEATURE = "safe-defaults"
+DETECT_OVERWRITES = "user.detect-overwrites"
+HIDE_META = "xlator-option=meta-autoload.meta-dir-name=./"
+"""Hides `.meta`, which shows the volfile to every user. No name can contain a slash."""
 
 
 class Protection(NamedTuple):
-    """One row of the table. `volume upgrade` prints `prevents` and `cost` as sentences."""
+    """One row of the table. `volume upgrade` prints `prevents` and `cost` as sentences.
+
+    A mount needs `mount_options` for right results. `restrictions` are mount options that protect
+    the machine that mounts.
+    """
 
     name: str
     prevents: str
@@ -25,12 +33,40 @@ class Protection(NamedTuple):
     applies: Callable[[Volume], bool] = lambda _volume: True
     options: Mapping[str, str] = {}
     mount_options: Mapping[str, str] = {}
+    restrictions: tuple[str, ...] = ()
 
 
 def _is_dispersed(volume: Volume) -> bool:
     return volume.kind == "disperse"
 
 
+CURRENT_READS = Protection(
+    "current-reads",
+    prevents="A mount that has written a file sees it when another client overwrites that file.",
+    cost="The writes to one file are sent one at a time, which is slower on slow disks and networks.",
+    applies=lambda volume: not _is_dispersed(volume),
+    options={
+        DETECT_OVERWRITES: "on",
+        # Parallel writes look like another client's, and would keep emptying the page cache.
+        "performance.strict-write-ordering": "on",
+        # Larger writes make up for that. No window of write-behind can be smaller than this.
+        "performance.aggregate-size": "512KB",
+    },
+)
+CURRENT_READS = Protection(
+    "current-reads",
+    prevents="A mount that has written a file sees it when another client overwrites that file.",
+    cost="The writes to one file are sent one at a time, which is slower on slow disks and networks.",
+    # It made some workloads of a dispersed volume 4 to 30 times slower (docs/operate/defaults.md).
+    applies=lambda volume: not _is_dispersed(volume),
+    options={
+        DETECT_OVERWRITES: "on",
+        # Parallel writes look like another client's, and would keep emptying the page cache.
+        "performance.strict-write-ordering": "on",
+        # Larger writes make up for that. No window of write-behind can be smaller than this.
+        "performance.aggregate-size": "512KB",
+    },
+)
 DISPERSED_SIZES = Protection(
     "dispersed-sizes",
     prevents="Listing a directory no longer makes a program overwrite the end of its file.",
@@ -39,7 +75,17 @@ DISPERSED_SIZES = Protection(
     options={"disperse.eager-lock": "off"},
     mount_options={"use-readdirp": "no"},
 )
-PROTECTIONS = (DISPERSED_SIZES,)
+RESTRICTED_MOUNTS = Protection(
+    "restricted-mounts",
+    prevents="A mount gives its machine's users neither root's rights nor the volume's password.",
+    cost="With the new mount options, setuid programs, device files and .meta do not work.",
+    restrictions=("nosuid", "nodev", HIDE_META),
+)
+PROTECTIONS = (
+    RESTRICTED_MOUNTS,
+    CURRENT_READS,
+    DISPERSED_SIZES,
+)
 
 
 def has(volume: Volume, protection: Protection) -> bool:
@@ -60,3 +106,14 @@ def missing(volume: Volume) -> list[Protection]:
 def default_options(volume: Volume) -> dict[str, str]:
     """Return the values that the volume's protections give to options while these are not set."""
     return {name: value for each in of_volume(volume) for name, value in each.options.items()}
+
+
+def overriding(volume: Volume, protection: Protection) -> dict[str, str]:
+    """Return the volume's options that are set to another value than the protection's."""
+    given = {name: volume.options[name] for name in protection.options if name in volume.options}
+    return {
+        name: value
+        for name, value in given.items()
+        if value != protection.options[name]
+        and (truth(value) is None or truth(value) != truth(protection.options[name]))
+    }

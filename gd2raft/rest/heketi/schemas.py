@@ -14,7 +14,7 @@ from gd2raft.core import model
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage import devices, disk_copies, heketi
 from gd2raft.core.storage.devices import State, hex_of
-from gd2raft.core.volumes import multi_client
+from gd2raft.core.volumes import mount_lines
 
 KIB, GIB = 1 << 10, 1 << 30
 MANAGE = "heketi.manage"
@@ -324,7 +324,7 @@ def volume(view: model.View, found: model.Volume, cluster_id: str) -> Volume:
                 device=f"{hosts[0]}:{found.name}",
                 options={
                     "backup-volfile-servers": ",".join(hosts[1:]),
-                    **multi_client.mount_options(found.options),
+                    **mount_lines.for_right_results(found),
                 },
             )
         ),

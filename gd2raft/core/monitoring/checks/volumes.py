@@ -16,8 +16,10 @@ from gd2raft.core.findings import (
 from gd2raft.core.monitoring import old_files, recovery_advice, redundancy
 from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED, of_peers
 from gd2raft.core.monitoring.observations import Facts
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import (
     heal_blockers,
+    protections,
     rating,
     stopped_heals,
     stored_evidence,
@@ -28,7 +30,7 @@ from gd2raft.core.volumes.availability import usable
 from gd2raft.core.volumes.option_conflicts import ORDERED, has_unordered_shards
 from gd2raft.core.volumes.option_effects import SHARD
 from gd2raft.core.volumes.stored_format import MISFIT
-from gd2raft.core.wording import counted
+from gd2raft.core.wording import counted, listed
 
 VOLUME_OFFLINE = Code(
     "VOLUME_OFFLINE",
@@ -117,6 +119,17 @@ TIMEOUTS_UNSAFE = Code(
     "multiplexing, unmount it first, because its bricks move to another process.",
     f"gd2 volume reset {{volume}} group {tcp_timeouts.GROUP}",
 )
+OLD_DEFAULTS = Code(
+    "OLD_DEFAULTS",
+    Severity.WARNING,
+    "Some volumes still have glusterd's defaults, which give wrong results in ordinary use. An "
+    "earlier release or glusterd created them, and an upgrade or a takeover does not change a "
+    "volume ([safe defaults](../operate/defaults.md)).",
+    "Run `gd2 volume upgrade all` when the volumes are idle. It shows what changes and what that "
+    "costs before it asks you. To keep the old defaults instead, mute this finding.",
+    "gd2 volume upgrade all --dry-run",
+)
+NAMED_MAX = 10
 
 
 def find(view: model.View, facts: Facts) -> Iterator[Finding]:
@@ -161,6 +174,15 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     for volume in suspect_copies.volumes(view):
         yield from redundancy.stale_bricks(view, volume)
     yield from old_files.find(view)
+    yield from _of_old_defaults(view)
+
+
+def _of_old_defaults(view: model.View) -> Iterator[Finding]:
+    if not feature_levels.enabled(view, protections.FEATURE):
+        return  # No volume can be upgraded yet.
+    if names := [volume.name for volume in view.volumes() if protections.missing(volume)]:
+        what = f"these volumes lack the safe defaults of a new volume: {listed(names, NAMED_MAX)}"
+        yield Finding(OLD_DEFAULTS.name, what, About.POOL)
 
 
 def _of_stopped_heal(

@@ -5,17 +5,9 @@ import { h } from "./dom.js";
 import { may } from "./me.js";
 import { action, card, choice, command, field, table, wrapped } from "./parts.js";
 
-const BACKUP_SERVERS = 2;
 const CAUTIONS = new Map([["read-mostly", ": for web applications, not for databases"], ["fast-failover", ": a network break can release locks"]]);
 
-export function mounting(volume) {
-  const [first, ...others] = new Set(volume.subvols.flatMap((s) => s.bricks.map((b) => b.host)));
-  const backups = others.filter((host) => !host.includes(":")).slice(0, BACKUP_SERVERS); // The list is separated by colons.
-  const needed = Object.entries(volume["mount-options"] ?? {}).map(([name, value]) => `${name}=${value}`);
-  if (backups.length) needed.push(`backup-volfile-servers=${backups.join(":")}`);
-  const option = needed.length ? ` -o ${needed.join(",")}` : "";
-  return card("Mount", command(`mkdir -p /mnt/${volume.name} && mount -t glusterfs${option} ${first}:/${volume.name} /mnt/${volume.name}`));
-}
+export const mounting = (lines) => card("Mount", command(lines.command));
 
 export function options(volume) {
   const path = `/v1/volumes/${part(volume.name)}/options`;

@@ -20,14 +20,30 @@
     msg: "WARNING: Programs can write to {{ gd2raft_mount.path }} while the volume is not mounted. {{ gd2raft_protected.stderr }}"
   when: gd2raft_protected.rc | default(0) != 0
 
+- name: Ask the peers for the volume's mount options
+  ansible.builtin.command:
+    argv: ["{{ gd2raft_gd2 }}", --json, volume, mount-line, "{{ gd2raft_mount.volume | regex_replace('^/?(snaps/[^/]+/)?([^/]+).*', '\\2') }}"]
+  delegate_to: "{{ item }}"
+  loop: "{{ groups[gd2raft_group][:3] }}"
+  register: gd2raft_lines
+  changed_when: false
+  failed_when: false
+  ignore_unreachable: true
+  check_mode: false
+
 - name: Add the mount to fstab
   ansible.builtin.lineinfile:
     path: /etc/fstab
     regexp: ^\S+\s+{{ gd2raft_mount.path | regex_escape }}\s
     line: >-
       {{ gd2raft_names | first }}:/{{ gd2raft_mount.volume }} {{ gd2raft_mount.path }} glusterfs
-      {{ ['defaults,_netdev', gd2raft_backups, gd2raft_mount.options | default('')] | select | join(',') }} 0 0
+      {{ ['defaults,_netdev', gd2raft_needed, gd2raft_backups, gd2raft_mount.options | default('')] | select | join(',') }} 0 0
+  when: gd2raft_answers | length > 0 or not ansible_check_mode # In check mode, the volume may not exist yet.
   vars:
+    gd2raft_answers: "{{ gd2raft_lines.results | selectattr('rc', 'defined') | selectattr('rc', '==', 0) | list }}"
+    gd2raft_needed: >-
+      {{ (gd2raft_answers[0].stdout | from_json).options | join(',') if gd2raft_answers
+         else undef(hint='No peer answered `gd2 volume mount-line`. Check that the peers run and that the volume exists.') }}
     gd2raft_backups: "{{ 'backup-volfile-servers=' ~ (gd2raft_names[1:] | join(':')) if gd2raft_names[1:] else '' }}"
 
 - name: Retry the mount at boot until the peers are up
