@@ -93,6 +93,17 @@ def _connection(family: int, reply: bytes) -> Connection:
 
 def owner(local: str, port: int, remote: str, remote_port: int) -> int | None:
     """Return the uid of the socket with these ends, or None if no process has it. Raises OSError."""
+    found = _user_and_inode(local, port, remote, remote_port)
+    return found[0] if found else None
+
+
+def inode_of(local: str, port: int, remote: str, remote_port: int) -> int | None:
+    """Like `owner`, but return the inode of the socket."""
+    found = _user_and_inode(local, port, remote, remote_port)
+    return found[1] if found else None
+
+
+def _user_and_inode(local: str, port: int, remote: str, remote_port: int) -> tuple[int, int] | None:
     source = ipaddress.ip_address(local)
     destination = ipaddress.ip_address(remote)
     family = socket.AF_INET if source.version == 4 else socket.AF_INET6
@@ -107,7 +118,7 @@ def owner(local: str, port: int, remote: str, remote_port: int) -> int | None:
     found, _ = _SOCKET.unpack_from(reply)
     # If there is no such connection, the kernel returns the socket that listens on that port.
     is_connection = _ENDS.unpack_from(found)[:2] == (port, remote_port)
-    return int(user) if inode and is_connection else None
+    return (user, inode) if inode and is_connection else None
 
 
 def reset(inodes: AbstractSet[int]) -> None:

@@ -260,6 +260,7 @@ def sites(directory: Path, python_path: str = "") -> Iterator[Sites]:
             list(threads.map(first.install, range(SERVERS)))
             installing.result()
         first.gd2("peer", "probe", *map(server_name, range(1, FIRST_PEERS)))
+        first.gd2("cluster", "set", "accept", "power-cut")  # Some bricks are on btrfs.
         first.read_state()
         second.read_state()
         with _receiver(client.host) as receiver:

@@ -22,6 +22,10 @@ def _files_below(root: Path) -> Files:
     return {str(file.relative_to(root)): file.read_bytes() for file in files}
 
 
+ANY_COPIES = "accept-split-brain"
+"""A pool of two peers has volumes with two copies."""
+
+
 class Plain:
     """The replicated volume `v` in directories. `wanted` has the files of each mountable name."""
 
@@ -52,7 +56,8 @@ class Plain:
         return [self.lab.brick(f"{name}{at}", at) for at in range(self.lab.size)]
 
     def create(self) -> None:
-        self.lab.gd2("volume", "create", "v", "replica", str(self.lab.size), *self.bricks())
+        shape = ("replica", str(self.lab.size))
+        self.lab.gluster("volume", "create", "v", *shape, *self.bricks(), "force")
 
     def before_fault(self) -> None:
         """Begin the operation that the fault interrupts."""
@@ -178,7 +183,7 @@ class Sized(Plain):
         for host in self.lab.peers if self.redundant else self.lab.peers[:1]:
             self.lab.gd2("device", "add", host.name, BRICKS, "provisioner", "loop")
         shape = ("replica", str(self.lab.size)) if self.redundant else ()
-        self.lab.gd2("volume", "create", "v", "size", "1GiB", *shape)
+        self.lab.gd2("volume", "create", "v", "size", "1GiB", *shape, ANY_COPIES)
 
 
 class SizedDistribute(Sized):
@@ -220,7 +225,9 @@ class SizedReplicated(Plain):
     def create(self) -> None:
         for host in self.lab.peers:
             self.lab.gd2("device", "add", host.name, BRICKS, "provisioner", "loop")
-        self.lab.gd2("volume", "create", "v", "size", self.size, self.shape, str(self.lab.size))
+        self.lab.gd2(
+            "volume", "create", "v", "size", self.size, self.shape, str(self.lab.size), ANY_COPIES
+        )
         if self.lab.redundancy()[0] != self.lab.size:
             raise NotDone("a server has no brick, so the fault might miss the volume")
 
@@ -235,7 +242,9 @@ class SizedWithRoom(SizedReplicated):
         *others, last = (host.name for host in self.lab.peers)
         for name in others:
             self.lab.gd2("device", "add", name, BRICKS, "provisioner", "loop")
-        self.lab.gd2("volume", "create", "v", "size", self.size, "replica", str(len(others)))
+        self.lab.gd2(
+            "volume", "create", "v", "size", self.size, "replica", str(len(others)), ANY_COPIES
+        )
         self.lab.gd2("device", "add", last, BRICKS, "provisioner", "loop")
 
 
@@ -294,7 +303,7 @@ class Migration(Plain):
 
     def create(self) -> None:
         bricks = (*self.bricks(), *self.bricks("w"))
-        self.lab.gd2("volume", "create", "v", "replica", str(self.lab.size), *bricks)
+        self.lab.gd2("volume", "create", "v", "replica", str(self.lab.size), *bricks, ANY_COPIES)
 
     def before_fault(self) -> None:
         self.lab.gd2("volume", "remove-brick", "v", *self.bricks("w"), "start")

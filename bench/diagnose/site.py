@@ -18,7 +18,7 @@ from bench.rig.sides import wait_for
 SERVERS = 3
 TYPES = {
     "replica-3": "replica 3",
-    "replica-2": "replica 2",
+    "replica-2": "replica 2 accept-split-brain",
     "arbiter": "replica 3 arbiter 1",
     "distributed": "",
     "dispersed": "disperse 3 redundancy 1",

@@ -24,12 +24,17 @@ class Machines(Pool):
     def __init__(self, daemon: str, rig: Rig) -> None:
         super().__init__(daemon, rig.hosts, rig.hosts[0], rig)
         self._running: dict[int, Process] = {}
+        self._has_consent = False
 
     def up(self, *peers: int) -> None:
         for peer in peers:
             self.start_daemon(peer - 1)
         for peer in peers:
             self.until_answers(peer - 1)
+        if self.daemon != GLUSTERD and not self._has_consent:
+            # The scenes create volumes without force, and their bricks are in memory.
+            self.gluster("volume", "set", "all", "accept", "power-cut", at=peers[0] - 1)
+            self._has_consent = True
 
     def down(self, peer: int) -> None:
         """Stop the daemon, and leave its bricks running."""

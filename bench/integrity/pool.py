@@ -216,7 +216,7 @@ class Pool(RigPool):
 
     def create(self, kind: VolumeType, sets: int, places: Sequence[str] = ()) -> None:
         places = places or self.new_bricks(kind.name, range(kind.width * sets))
-        self.gd2("volume", "create", kind.name, *kind.arguments.split(), *places, "force")
+        self.gluster("volume", "create", kind.name, *kind.arguments.split(), *places, "force")
         if kind.sharded:
             self.gluster("volume", "set", kind.name, *_virt(kind))
             self.gluster("volume", "set", kind.name, "features.shard-block-size", "4MB")

@@ -35,7 +35,7 @@ class OutagePool(BarePool):
         super().form()
         for volume, counts in self.volumes.items():
             bricks = [self.brick(volume, at) for at in range(PEERS)]
-            self.manage("volume", "create", volume, *counts, *bricks, "force")
+            self.gluster("volume", "create", volume, *counts, *bricks, "force")
 
     def manage(self, *arguments: str) -> str:
         """Run the side's own management command on the first peer, and return its output."""

@@ -32,6 +32,8 @@ VOTERS = {1: 1, 2: 1, 3: 3, 4: 3, 5: 3, 6: 3}  # by pool size; 5 from seven peer
 PROGRAM, LOG = "gd2raft", "gd2raft.log"
 
 Json = Any  # what json.loads gives
+LAB_BRICKS = {"X-Gluster-Accept": "split-brain:two-copies,power-cut"}
+"""The labs have volumes with two copies, and bricks in memory or on btrfs."""
 
 
 def token(secret: str, method: str, path: str) -> str:
@@ -68,6 +70,7 @@ def request(
     data = None
     if body is not None:
         data, headers["Content-Type"] = json.dumps(body).encode(), "application/json"
+        headers |= LAB_BRICKS
     connection.request(method, path, data, headers)
     reply = connection.getresponse()
     answer = reply.read()

@@ -8,7 +8,7 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from bench.rig.ours import Inside, Peer, token
+from bench.rig.ours import LAB_BRICKS, Inside, Peer, token
 
 ANSWER_S = 4.0
 
@@ -41,6 +41,7 @@ class RestClient:
         secret = (peer.state / "auth").read_text().strip()
         sent = {
             "Authorization": f"Bearer {token(secret, method, path.partition('?')[0])}",
+            **LAB_BRICKS,
             **(headers or {}),
         }
         if body is not None:

@@ -56,6 +56,7 @@ class Office:
             server.run("btrfs subvolume create /bricks/data")
         bricks = " ".join(f"{server.name}:/bricks/data/brick" for server in self.servers)
         self.run("gd2 peer probe peer2 peer3")
+        self.run("gd2 cluster set accept power-cut")  # The bricks are on btrfs for its snapshots.
         self.run(f"gd2 volume create data replica 3 {bricks} && gd2 volume start data")
 
     def share(self) -> None:

@@ -8,6 +8,7 @@ from typing import Any
 lazy import json
 
 from gd2cli.output.wrapping import clean as clean
+from gd2cli.output.wrapping import clean_lines
 
 FAILED, USAGE, NOT_FOUND, CONFLICT, NO_QUORUM, OUTCOME_UNKNOWN = 1, 2, 4, 5, 6, 7
 INTERRUPTED, BROKEN_PIPE = 130, 141
@@ -60,8 +61,10 @@ class Problem(Exception):
         """Format the error with one line for each part."""
         head = ": ".join(part for part in ("gd2", self.what, self.message) if part)
         lines = [clean(head)]
-        for label, text in (*self.lines, ("what to do", self.hint), *self.trail):
-            lines += [f"  {label}: {clean(text)}"] if text else []
+        hint = clean_lines(self.hint).replace("\n", "\n    ")
+        lines += [f"  {label}: {clean(text)}" for label, text in self.lines if text]
+        lines += [f"  what to do: {hint}"] if hint else []
+        lines += [f"  {label}: {clean(text)}" for label, text in self.trail if text]
         return "\n".join(lines)
 
 

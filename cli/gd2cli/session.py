@@ -16,6 +16,7 @@ lazy import yaml
 from gd2cli.output.progress import progress
 from gd2cli.output.tables import Paint
 from gd2cli.output.terminal import columns_of, fitting
+from gd2cli.output.wrapping import clean_lines
 from gd2cli.problems import INTERRUPTED, BadShape, OutcomeUnknown, Problem, Unwritable, clean
 from gd2cli.settings import Settings
 from gd2cli.transport.client import Client, Response
@@ -91,7 +92,7 @@ class Session:
                 if not is_new or self.settings.script or not self.can_ask():
                     raise
                 self.client.writing = False
-                texts = filter(None, (clean(problem.message), clean(problem.advice)))
+                texts = filter(None, (clean(problem.message), clean_lines(problem.advice)))
                 self.confirm("\n".join(f"{text[:1].upper()}{text[1:]}." for text in texts))
                 self.client.accepted.update(problem.accept)
 

@@ -16,7 +16,7 @@ lazy from difflib import get_close_matches
 COUNT_DIGITS_MAX = 6
 ALL = -1
 """The value of a keyword whose optional count was omitted."""
-HARMS = ("loss", "open-files", "mounts", "split-brain", "exposure")
+HARMS = ("loss", "open-files", "mounts", "split-brain", "power-cut", "exposure")
 """Every command takes the word accept-HARM for each of these."""
 ACCEPT_WORDS = {f"accept-{harm}": harm for harm in HARMS}
 

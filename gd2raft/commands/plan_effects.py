@@ -125,8 +125,8 @@ def _of_volume(
             fates = {brick.id: _fate(view, final, brick) for brick in bricks}
             yield BricksGivenUp(before, None, bricks, fates)
         return
-    yield from _changed_bricks(plan, final, before, after)
     replaced = _replaced_contents(view, plan, before, after)
+    yield from _changed_bricks(plan, final, before, after, with_contents=replaced is not None)
     old = before.options if before else options.glusterd_defaults(after.kind)
     names = frozenset(name for name, _ in old.items() ^ after.options.items())
     if names:
@@ -141,7 +141,12 @@ def _of_volume(
 
 
 def _changed_bricks(
-    plan: Plan, final: Mapping[str, Change], before: model.Volume | None, after: model.Volume
+    plan: Plan,
+    final: Mapping[str, Change],
+    before: model.Volume | None,
+    after: model.Volume,
+    *,
+    with_contents: bool,
 ) -> Iterator[BricksChanged]:
     former = {brick.id: brick for brick in before.bricks()} if before else {}
 
@@ -160,7 +165,8 @@ def _changed_bricks(
         prepared = [step.arguments for step in _steps(plan, PREPARE_BRICK.name)]
         expects = any(each.get("reuse") and not each.get("empty") for each in prepared)
         admits = any(each.get("force") and not each.get("empty") for each in prepared)
-        yield BricksChanged(before, after, new, admits or expects, expects)
+        are_chosen = not with_contents and any(not each.get("keep") for each in prepared)
+        yield BricksChanged(before, after, new, admits or expects, expects, are_chosen)
 
 
 def _of_bricks(

@@ -32,6 +32,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.addresses import (
     only_ipv6,
 )
+from gd2raft.core.guards.consent import FORCED_BRICKS
 from gd2raft.core.kv import VALUE_BYTES_MAX
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Route, View
 from gd2raft.core.pool import feature_levels
@@ -253,4 +254,5 @@ COMMAND = Command(
     plan=plan_create,
     route=Route("POST", "/v1/volumes", 201, "volume", internal=("identity", "gid", "has_shards")),
     summary="Create a volume from bricks.",
+    force_accepts=(FORCED_BRICKS,),
 )

@@ -29,6 +29,7 @@ from gd2raft.commands.peer_names import naming_peers
 from gd2raft.commands.step_kinds import HOLD_BRICK, HoldBrick
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
+from gd2raft.core.guards.consent import FORCED_BRICKS
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.storage import devices, evacuation
 from gd2raft.core.storage.placement import Spot
@@ -233,5 +234,5 @@ COMMAND = Command(
     ),
     summary="Replace a brick with an empty one, which self-heal then fills.",
     event="BRICK_REPLACE",
-    force_accepts=("loss:does-not-fit",),
+    force_accepts=("loss:does-not-fit", FORCED_BRICKS),
 )

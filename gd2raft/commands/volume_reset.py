@@ -9,7 +9,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import VolumeText
-from gd2raft.core.volumes import options, own_options, stored_format
+from gd2raft.core.volumes import availability, options, own_options, stored_format
 
 
 class VolumeReset(Request, frozen=True, kw_only=True):
@@ -30,6 +30,13 @@ class VolumeReset(Request, frozen=True, kw_only=True):
     if_set: bool = False
 
 
+def _chosen_quorum(volume: model.Volume) -> set[str]:
+    """Return the option without which two copies would have needed consent."""
+    is_pair = volume.safe_defaults and volume.kind == "replicate" and volume.set_size == 2
+    has_quorum = volume.options.get(availability.TYPE) == "auto"
+    return {availability.TYPE} if is_pair and has_quorum else set()
+
+
 def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
     check_chosen(request.options, request.all)
@@ -39,7 +46,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
         chosen = [key for key in volume.options if resettable(view, key, request.force)]
         formats = stored_format.kept_by_reset(volume.options)
         fixed = set(volume_tls.fixed_options(volume))
-        protections = own_options.protections(volume.options) - fixed
+        protections = own_options.protections(volume.options) - fixed | _chosen_quorum(volume)
         chosen = [key for key in chosen if key not in {*fixed, *formats, *protections}]
         if formats:
             remarks.append(

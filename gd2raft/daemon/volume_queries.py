@@ -17,7 +17,6 @@ from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.plan import BadExtension
 from gd2raft.core.volumes import jobs
-from gd2raft.daemon.admission import undurable_bricks
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import client_statedump, volfile_delivery
 from gd2raft.gluster.brick_status import brick_facts
@@ -61,7 +60,7 @@ class VolumeQueries:
                 brick_listing.LIST,
                 REPLICA_ROOT,
                 previews.QUERY,
-                undurable_bricks.QUERY,
+                brick_disks.NAMES,
                 brick_disks.USAGE,
                 brick_disks.OWN_USAGE,
                 brick_disks.TRACES,

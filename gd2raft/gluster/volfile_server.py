@@ -20,13 +20,19 @@ from gd2raft.certificates import volume_tls
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
-from gd2raft.core.security import peer_access, removed_acls
+from gd2raft.core.security import peer_access, removed_acls, whole_mounts
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes import heal_tuning, jobs
 from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
-from gd2raft.gluster import caller_version, changelog_links, multiplexing, partial_graphs
+from gd2raft.gluster import (
+    caller_version,
+    changelog_links,
+    multiplexing,
+    partial_graphs,
+    subdirectory_mounts,
+)
 from gd2raft.gluster.brick_names import BrickNames
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
@@ -135,11 +141,21 @@ class VolfileServer:
             return self._rebalance_reply(key[len("rebalance/") :])
         if key.startswith(partial_graphs.PREFIX):
             return self._partial_reply(key)
+        mounted = self._membership.view().volume(volume_of(key))
+        if await subdirectory_mounts.is_forbidden(mounted, request.connection):
+            return self._unprivileged_reply(key)
         view = self._membership.view()
         describer = self._describer()
         if (volume := view.volume(volume_of(key))) is not None:
             return self._client_reply(request, volume, describer)
         return await self._brick_reply(request, view, key, describer)
+
+    def _unprivileged_reply(self, key: str) -> GetspecReply | None:
+        """Serve a graph without the password. Unlike a refusal, it also ends a running mount."""
+        if (volume := self._membership.view().volume(volume_of(key))) is None:
+            return None
+        spec = self.client_volfile(volume, trusted=False)
+        return GetspecReply(spec, {}, CLIENT_GROUP + volume.name)
 
     def _partial_reply(self, key: str) -> GetspecReply | None:
         name, _, top = key.removeprefix(partial_graphs.PREFIX).partition("/")
@@ -226,6 +242,7 @@ class VolfileServer:
                 version = caller_version.of_brick(request, status.pid)
                 seen = self._former.for_brick(view, peer_access.for_brick(view, volume, brick))
                 seen = removed_acls.for_brick(view, seen, running=status.online)
+                seen = whole_mounts.for_brick(seen)
                 spec = gd2volgen.brick_volfile(describer.describe(seen, version), brick.index)
                 if self._processes.is_shared(brick.path) and not self._processes.may_load(
                     brick.path, multiplexing.settings_of(spec)

@@ -66,6 +66,7 @@ class GlusterCall(ApiSender):
         self._shows_warnings = shows_warnings
         self.warnings: list[str] = []
         self.force_is_consent = True
+        self.accepts: tuple[str, ...] = ()
         self._requests = 0
         self._resolved: Mapping[str, Sequence[str]] = {}
 
@@ -141,6 +142,7 @@ class GlusterCall(ApiSender):
             idempotency_key=f"{self._key}/{self._requests}" if self._key else "",
             shows_warnings=self._shows_warnings,
             force_is_consent=self.force_is_consent,
+            accepts=self.accepts,
         )
         reply = await self._ask(request)
         if isinstance(reply.body, ErrorBody):

@@ -18,6 +18,7 @@ from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Entry, Invalid, described, located
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.placement import BRICK_BYTES_MIN
+from gd2raft.core.volumes import availability
 from gd2raft.pool_file import bricks, options
 from gd2raft.pool_file.devices import tag_pairs
 from gd2raft.pool_file.options import Options
@@ -109,7 +110,14 @@ def _create_request(name: str, entry: VolumeEntry) -> VolumeCreate:
         snapshot_reserve_factor=entry.snapshot_factor or 1.0,
         provisioner=entry.provisioner or "",
         device_tags=entry.tags,
+        options=_quorum(entry),
     )
+
+
+def _quorum(entry: VolumeEntry) -> dict[str, str]:
+    """Return the option that two copies need from the start. The others are set afterwards."""
+    has_quorum = entry.replica == 2 and entry.options.get(availability.TYPE) == "auto"
+    return {availability.TYPE: "auto"} if has_quorum else {}
 
 
 def _bytes(key: str, text: str) -> int:
@@ -122,6 +130,8 @@ def _create_arguments(entry: VolumeEntry) -> Iterator[str]:
         if (value := getattr(entry, key)) and (key, value) != ("replica", 1):
             yield key.replace("_", "-")
             yield ",".join(tag_pairs(value)) if key == "tags" else str(value)
+    for option in _quorum(entry).items():
+        yield from option
     yield from entry.bricks or ()
     yield from ["force"] if entry.force else ()
 

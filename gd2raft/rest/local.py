@@ -9,6 +9,7 @@ from urllib.parse import quote, urlencode
 
 import msgspec
 
+from gd2raft.core.guards import consent
 from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.call import Call
 
@@ -17,7 +18,8 @@ class LocalRequest(msgspec.Struct, frozen=True, kw_only=True):
     """A request from within the daemon.
 
     `path` is the route's path template and `fields` holds the values of its fields. `user` is
-    recorded in the log. The caller is responsible for authorizing that user.
+    recorded in the log. The caller is responsible for authorizing that user. `accepts` holds the
+    tokens of its consent.
     """
 
     method: str
@@ -29,6 +31,7 @@ class LocalRequest(msgspec.Struct, frozen=True, kw_only=True):
     idempotency_key: str = ""
     shows_warnings: bool = False
     force_is_consent: bool = True
+    accepts: tuple[str, ...] = ()
 
 
 class LocalCall(Call):
@@ -37,12 +40,13 @@ class LocalCall(Call):
         path = request.path.format(**values)
         query = f"?{urlencode(request.query)}" if request.query else ""
         key = request.idempotency_key
+        headers = {"Idempotency-Key": key, consent.HEADER: ",".join(request.accepts)}
         super().__init__(
             api,
             limits,
             method=request.method,
             target=path + query,
-            headers={"Idempotency-Key": key} if key else {},
+            headers={name: value for name, value in headers.items() if value},
         )
         self.user = request.user
         self.shows_warnings = request.shows_warnings

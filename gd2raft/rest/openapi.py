@@ -232,7 +232,7 @@ def _parameters(endpoint: Endpoint) -> list[Json]:
                 "X-Gluster-Accept",
                 "The harms that the command may cause, separated by commas. Each is the name of a "
                 "harm, or a token from the field `accept` of a refusal or a dry run.",
-                "^((loss|open-files|mounts|split-brain|exposure)(:[a-z0-9-]{1,40})?,?){0,512}$",
+                "^((loss|open-files|mounts|split-brain|power-cut|exposure)(:[a-z0-9-]{1,40})?,?){0,512}$",
             )
         )
         found.append(

@@ -7,11 +7,10 @@ from collections.abc import Iterable, Mapping
 
 from gd2raft.commands.step_kinds import CHECK_BRICK, CheckBrick
 from gd2raft.core.volumes import options
-from gd2raft.core.volumes.brick_layout import INDICES
 from gd2raft.gluster import tls_files, user_xlators
 from gd2raft.process import disk_errors
 from gd2raft.process.disk_calls import DISKS
-from gd2raft.steps import brick_identity, brick_paths
+from gd2raft.steps import brick_contents, brick_identity, brick_paths
 from gd2raft.steps.step import (
     Facts,
     StepCode,
@@ -106,7 +105,7 @@ def _check(arguments: CheckBrick, advice: str) -> None:
             hint=f"{MOUNTED} {advice}",
         )
     with brick_paths.explained(path):
-        os.makedirs(os.path.join(path, INDICES), mode=0o700, exist_ok=True)
+        brick_contents.make_indices(path)
 
 
 def _check_tls(options: Mapping[str, str]) -> None:

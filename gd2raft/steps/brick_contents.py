@@ -8,7 +8,8 @@ import os
 from pathlib import Path
 
 from gd2raft.brick.marks import AFR, EC
-from gd2raft.core.volumes.brick_layout import is_internal
+from gd2raft.core.volumes.brick_layout import INDICES, is_internal
+from gd2raft.devices import durable_names
 from gd2raft.steps.brick_paths import explained, mark_of
 from gd2raft.steps.step import StepFailed, StepRefused
 
@@ -105,3 +106,16 @@ def _not_empty(path: str, found: str, danger: str, hint: str) -> StepFailed:
         kind="in-use-not-empty" if former else "not-empty",
         path=path,
     )
+
+
+def make_indices(path: str) -> None:
+    """Create the directory of the index xlator, which starts before the posix xlator would do so.
+
+    It does not keep ext4's attribute D, which would flush the disk several times for each append.
+    An entry is linked before the mark that it stands for is written, and ext4's journal keeps that
+    order. A mark that survives a power cut therefore has its entry.
+    """
+    indices = os.path.join(path, INDICES)
+    os.makedirs(indices, mode=0o700, exist_ok=True)
+    if durable_names.has_attribute(indices):
+        durable_names.set_attribute(indices, on=False)

@@ -17,6 +17,7 @@ from gd2raft.core import model
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.brick_layout import INDICES
 from gd2raft.core.volumes.peer_bricks import BrickIndex
+from gd2raft.devices import durable_names
 from gd2raft.devices.snapshots import btrfs
 from gd2raft.steps import brick_contents, brick_identity, brick_paths, brick_use, notes
 from gd2raft.steps.brick_paths import VOLUME_ID, explained
@@ -37,7 +38,8 @@ class Note(msgspec.Struct, frozen=True):
 
     `made` means that the step creates the directory. `mark` is its previous volume-id in hex, or
     "". `missing` lists the subdirectories that did not exist. `mount` is the mount point of its
-    file system, or "" if that is irrelevant.
+    file system, or "" if that is irrelevant. `gets_attribute` means that the step sets ext4's
+    attribute D.
     """
 
     path: str
@@ -45,6 +47,7 @@ class Note(msgspec.Struct, frozen=True):
     mark: str
     missing: tuple[str, ...] = ()
     mount: str = ""
+    gets_attribute: bool = False
 
 
 class Known(msgspec.Struct, frozen=True):
@@ -161,7 +164,14 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
         notes.write(
             context,
             _name_of(arguments),
-            Note(path, made, mark.hex() if mark else "", _missing(path), mount),
+            Note(
+                path,
+                made,
+                mark.hex() if mark else "",
+                _missing(path),
+                mount,
+                _needs_attribute(path),
+            ),
         )
         with explained(path):
             brick_contents.forget_history(path)
@@ -169,6 +179,16 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
         raise brick_use.same_directory(path)
     with explained(path):
         return _mark(path, ours, arguments.gid)
+
+
+def _needs_attribute(path: str) -> bool:
+    """Return whether ext4's attribute D would protect the whole brick, and is still missing."""
+    with explained(path):
+        disk = durable_names.disk_of(path)
+        if not disk.loses_names or disk.fstype not in durable_names.WITH_ATTRIBUTE:
+            return False
+        is_unused = not os.path.exists(path) or durable_names.is_unused(path)
+    return is_unused and not durable_names.has_attribute(path)
 
 
 def _missing(path: str) -> tuple[str, ...]:
@@ -187,8 +207,9 @@ def _mark(path: str, volume_id: bytes, gid: int) -> Facts:
         os.chown(path, -1, gid)
         os.chmod(path, GROUP_MODE)
     os.setxattr(path, VOLUME_ID, volume_id)
-    # The index xlator needs this directory, and starts before the posix xlator would create it.
-    os.makedirs(os.path.join(path, INDICES), mode=0o700, exist_ok=True)
+    if _needs_attribute(path):
+        durable_names.set_attribute(path, on=True)
+    brick_contents.make_indices(path)
     facts = {"fsid": os.statvfs(path).f_fsid, "inode": os.stat(path).st_ino}
     return {**facts, "btrfs": disk} if (disk := btrfs.uuid_of(path)) else facts
 
@@ -226,6 +247,8 @@ def _unmark(note: Note) -> None:
         os.setxattr(note.path, VOLUME_ID, bytes.fromhex(note.mark))
     else:
         os.removexattr(note.path, VOLUME_ID)
+    if note.gets_attribute:
+        durable_names.set_attribute(note.path, on=False)
     for directory in (*note.missing, *(("",) if note.made else ())):
         with contextlib.suppress(OSError):  # Keep a directory that contains data.
             os.rmdir(os.path.join(note.path, directory).rstrip("/"))

@@ -190,6 +190,9 @@ class Fleet:
             elif name == "brick-usage":
                 usage = self.disks.get(peer, Usage(disk="sda", capacity=GIB, free=GIB))
                 answers[peer] = Answered(value=msgspec.to_builtins(usage))
+            elif name == "brick-names":
+                disk = {"point": "/", "fstype": "xfs", "is_root": False, "loses_names": False}
+                answers[peer] = Answered(value=disk)
             elif name == "step-preview":
                 answers[peer] = Answered(value={"problem": self.unusable.get(peer, "")})
             elif name == "snapshot-unsuitable-paths":

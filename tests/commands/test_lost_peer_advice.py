@@ -126,6 +126,13 @@ def test_writes_during_a_reboot_are_no_error(
     assert not stopped(started(**shape), sources)
 
 
+def test_overlapping_outages_of_a_dispersed_set_forbid_renames_even_after_new_writes() -> None:
+    assert "Do not rename directories" in stopped(
+        started(**DISPERSED), {1: 50.0, 2: 150.0, 3: 50.0}
+    )
+    assert "rename" not in stopped(started(replica=3), {3: 150.0}, accused=2)
+
+
 def test_an_incomplete_brick_beside_a_lost_peer_is_an_error() -> None:
     assert "on node2:/b is incomplete" in stopped(started(replica=3), {3: 150.0}, accused=2)
     assert "on node2:/b is incomplete" in stopped(started(**DISPERSED), {1: 50.0, 3: 50.0})

@@ -75,6 +75,17 @@ def test_a_fragment_is_behind_if_enough_others_had_heals_before_the_outage():
     report_brick(pool, 5, "HEAL_PENDING", since=OUTAGE + 1)
     assert behind(pool, volume, "b1", "b2") == []
     report_brick(pool, 2, "HEAL_PENDING", since=1.0)
+    assert behind(pool, volume, "b1", "b2") == ["b5", "b6"], "b5 lists only the later writes"
+    assert behind(pool, volume, "b1") == ["b5", "b6"], "three complete bricks cannot heal"
+
+
+def test_one_absent_and_one_incomplete_brick_are_within_a_redundancy_of_two():
+    pool = Pool(6)
+    volume = shaped("disperse", 6)
+    for number in (1, 2):
+        report_offline(pool, number, OUTAGE * number)
+    for number in range(1, 6):
+        report_brick(pool, number, "HEAL_PENDING", since=1.0)
     assert behind(pool, volume, "b1", "b2") == ["b6"]
     assert behind(pool, volume, "b1") == [], "five bricks can still heal"
 

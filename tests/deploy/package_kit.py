@@ -45,7 +45,7 @@ def machine_with(package: Path, system: Path | None = None) -> Iterator[SystemdM
         made.done("rm -f /usr/sbin/policy-rc.d")  # In containers, it forbids starting services.
         made.done("rm -f /var/lib/man-db/auto-update")  # It would index all pages three times.
         made.done("rm -f /etc/apt/apt.conf.d/70debconf")  # It would unpack each package again.
-        made.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount /dev/sdb /bricks")
+        made.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount -o wsync /dev/sdb /bricks")
         yield made
 
 

@@ -32,7 +32,13 @@ def inventory(bundle: Path) -> dict[str, object]:
         "gd2raft_packages_age": 10**9,
         "gd2raft_join_secret": "of the test",
         "gd2raft_settings": {"loglevel": "DEBUG"},
-        "gd2raft_volumes": [{"name": "data", "kind": f"replica {PEERS}", "options": options}],
+        "gd2raft_volumes": [
+            {
+                "name": "data",
+                "kind": f"replica {PEERS} accept-split-brain accept-power-cut",
+                "options": options,
+            }
+        ],
         "gd2raft_mounts": [{"volume": "data", "path": "/mnt/data", "options": "log-level=WARNING"}],
     }
     peers = {f"peer{n}": None for n in range(1, PEERS + 1)}

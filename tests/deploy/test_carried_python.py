@@ -120,7 +120,9 @@ def test_a_hook_inherits_nothing_from_the_interpreter(machine: SystemdMachine) -
 
 def test_the_careful_mover_moves_the_files_of_a_volume_with_tls(machine: SystemdMachine) -> None:
     """The mover loads the system's libgfapi, which then uses the carried OpenSSL."""
-    machine.done("gd2 -y volume create secure replica 2 peer1:/bricks/secure{1,2} force")
+    machine.done(
+        "gd2 -y volume create secure replica 2 peer1:/bricks/secure{1,2} force accept-split-brain"
+    )
     machine.done("gd2 -y volume tls secure on && gd2 volume start secure")
     machine.done("gd2 volume set secure user.careful-migration on")
     assert machine.done("gd2 volume get secure server.ssl").split()[-1] == "on"

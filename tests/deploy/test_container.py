@@ -138,7 +138,9 @@ def test_three_containers_serve_a_volume_through_a_crash_and_a_replacement(podma
             create = ("gd2", "volume", "create", "v", f"{peers[0].address}:{path}", "force")
             code, output = podman.attempt("exec", "peer1", *create, on=peers[0])
             assert code and "not on a persistent volume" in " ".join(output.split()), output
-        gd2(f"volume create v replica 3 {' '.join(f'{p.address}:/bricks/v' for p in peers)}")
+        gd2(
+            f"volume create v replica 3 {' '.join(f'{p.address}:/bricks/v' for p in peers)} accept-power-cut"
+        )
         gd2("volume start v")
         client.run(["mkdir", "/run/v"])
         client.run(["mount", "-t", "glusterfs", f"{peers[0].address}:/v", "/run/v"])
@@ -215,7 +217,7 @@ def test_a_peer_stops_in_order_and_returns_after_a_boot(
     else:
         machine.run(f"set -e; {start}{enable}")
     until_healthy()
-    machine.run(f"{gd2} volume create v peer1:/bricks/v && {gd2} volume start v")
+    machine.run(f"{gd2} volume create v peer1:/bricks/v accept-power-cut && {gd2} volume start v")
     mount = "mount -t glusterfs peer1:/v /mnt"
     machine.run(f"{mount} && echo text > /mnt/file && umount /mnt")
 
@@ -245,7 +247,7 @@ def test_docker_waits_for_the_volume_that_its_containers_use(machine: Machine) -
     )
     machine.run(
         f"echo {machine.address} node1 node2 node3 >> /etc/hosts && systemctl start gd2raft"
-        " && gd2 volume create data peer1:/bricks/data && gd2 volume start data"
+        " && gd2 volume create data peer1:/bricks/data accept-power-cut && gd2 volume start data"
         " && systemctl enable mount-mnt-data && systemctl start /mnt/data && mkdir /mnt/data/app"
         " && docker load -i /exchange/image.tar"
     )

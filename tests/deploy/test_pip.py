@@ -23,7 +23,7 @@ def test_an_installation_with_pip_runs_the_main_job(tmp_path: Path, source: str)
         (wanted,) = tmp_path.glob("*.whl")
     run(venv / "bin/pip", "install", wanted)
     with systemd_machine(DISK_BYTES) as machine:
-        machine.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount /dev/sdb /bricks")
+        machine.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount -o wsync /dev/sdb /bricks")
         # The machine does not see the test's directory, and the scripts in venv name their own path.
         machine.done(f"mkdir -p {venv}")
         run("cp", "-aT", venv, machine.path(str(venv)))

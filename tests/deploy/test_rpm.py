@@ -49,7 +49,7 @@ def machine(package: Path) -> Iterator[SystemdMachine]:
         for file in (package, Path(__file__).with_name("debian_provides.spec")):
             shutil.copyfile(file, made.path(HERE) / file.name)
         made.done("rpmbuild -bb debian_provides.spec && rpm --install ~/rpmbuild/RPMS/*/*.rpm")
-        made.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount /dev/sdb /bricks")
+        made.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount -o wsync /dev/sdb /bricks")
         made.without_gsyncd()
         yield made
 

@@ -56,7 +56,7 @@ def machine() -> Iterator[SystemdMachine]:
         for name, text in UNITS.items():
             made.path(f"etc/systemd/system/{name}").write_text(text)
         made.install_checkout()
-        made.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount /dev/sdb /bricks")
+        made.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount -o wsync /dev/sdb /bricks")
         made.done("systemctl start networking")
         yield made
 
@@ -79,7 +79,9 @@ def test_bricks_stop_before_the_network_and_their_disk_at_shutdown_and_at_no_oth
     machine.done(f"systemctl start glusterd && gluster volume create old {here}:/bricks/old")
     machine.done(f"gluster volume start old && {GD2} takeover run")
     machine.done(f"{GD2} peer probe {other.address}")
-    machine.done(f"{GD2} volume create v replica 2 {here}:/bricks/v {other.brick('v')} force")
+    machine.done(
+        f"{GD2} volume create v replica 2 {here}:/bricks/v {other.brick('v')} force accept-split-brain"
+    )
     machine.done(f"{GD2} volume start v")
     bricks = machine.done(BRICKS)
     assert len(bricks.split()) == 2, "one brick is glusterd's, and one is our own"

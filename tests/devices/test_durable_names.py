@@ -31,6 +31,7 @@ def run(*arguments: str | Path) -> None:
         ("ext4", "commit=600 remount,sync", ""),
         ("ext4", "dirsync", ""),
         ("ext4", "commit=600", "dirsync"),
+        ("ext4", "commit=600 +D", ""),
     ],
 )
 def test_a_mount_that_health_accepts_keeps_its_names(
@@ -42,10 +43,14 @@ def test_a_mount_that_health_accepts_keeps_its_names(
     run(f"mkfs.{fstype}", "-q", image)
     run("mount", "--mkdir", "-o", f"loop,{options}", image, root)
     try:
+        (brick := root / "brick").mkdir()
+        if remounts == ["+D"]:
+            durable_names.set_attribute(str(brick), on=True)
+            remounts = []
         for each in remounts:
             # From util-linux 2.39 on, mount uses a newer call, which refuses to change dirsync.
             run("env", "LIBMOUNT_FORCE_MOUNT2=always", "mount", "-o", each, root)
-        (brick := root / "brick").mkdir()
+        (brick / ".glusterfs").mkdir()
         troubles = list(durable_names.troubles(mount_table.mounts(), [str(brick)]))
         run("touch", brick / "journal", brick / "head.lock")
         run("sync", "-f", root)
@@ -59,10 +64,11 @@ def test_a_mount_that_health_accepts_keeps_its_names(
     run("cp", "--sparse=always", image, copy := tmp_path / "copy")
     run("mount", "-o", f"loop,{options}", copy, root)
     try:
-        assert sorted(os.listdir(brick)) == (["head.lock", "journal"] if lacking else ["head"])
+        assert sorted(os.listdir(brick))[1:] == (["head.lock", "journal"] if lacking else ["head"])
     finally:
         run("umount", root)
-    assert troubles == [f"{root}, which holds bricks, is mounted without {lacking}"] * bool(lacking)
+    assert len(troubles) == bool(lacking)
+    assert all(text.startswith(f"{root}, which holds") and lacking in text for text in troubles)
 
 
 def test_btrfs_is_named_whatever_its_options_and_temporary_bricks_are_not() -> None:

@@ -128,7 +128,7 @@ def pool() -> Iterator[Pool]:
 def on_this_machine(command: str, pool: Pool) -> str:
     """Replace nodeN with an address and its /bricks with a directory.
 
-    The test's bricks may be on the root file system.
+    The test's bricks may be on the root file system or in memory.
     """
     for number, peer in enumerate(pool.peers, 1):
         command = re.sub(rf"(?<=node{number}[: ])/bricks/", f"{peer.bricks}/", command)
@@ -136,7 +136,7 @@ def on_this_machine(command: str, pool: Pool) -> str:
     command = re.sub(r"^(gd2 volume replace-brick .* commit)$", r"\1 force", command)
     command = command.replace(" /backup/", f" {pool[0].directory}/")
     return (
-        f"{command} --allow-root-dir"
+        f"{command} --allow-root-dir accept-power-cut"
         if re.match("gd2 volume (create|add-brick) (?!.*--size)", command)
         else command
     )

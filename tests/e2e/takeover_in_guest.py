@@ -40,7 +40,7 @@ def add_disks(peers: Sequence[Host], bricks: str, names: str) -> None:
         for name in names:
             device = f"/dev/{group}/{name}"
             sh(peer, f"lvcreate -T {group}/pool -V 1G -n {name}; mkfs.xfs -qK {device}")
-            sh(peer, f"mount --mkdir {device} {bricks}/{name}")
+            sh(peer, f"mount --mkdir -o wsync {device} {bricks}/{name}")
 
 
 @pytest.fixture

@@ -192,18 +192,6 @@ def test_a_commit_survives_the_shutdown_of_one_file_system_that_lacks_wsync(
     shell(peer, f"cd {pool.mount('v').target}; {verify}")
 
 
-def test_volume_create_warns_only_about_bricks_that_lack_wsync(make_pool: MakePool) -> None:
-    pool = make_pool(2, "namespaces")
-    for peer, options in zip(pool.peers, ("loop,wsync", "loop"), strict=True):
-        image = peer.directory / "image"
-        mount = f"mount --mkdir -o {options} {image} {peer.bricks}"
-        shell(peer, f"truncate -s 320M {image}; mkfs.xfs -q {image}; {mount}")
-    safe, unsafe = pool.start().form().peers
-    assert "power cut" not in safe.gd2_done("volume", "create", "a", safe.brick("a")).prose
-    warning = safe.gd2_done("volume", "create", "b", safe.brick("b"), unsafe.brick("b")).err
-    assert warning.count("without wsync") == 1 and f"on peer {unsafe.address}," in warning
-
-
 def test_what_a_move_that_was_cut_off_has_left_is_no_lost_file_and_is_cleared(
     make_pool: MakePool,
 ) -> None:

@@ -28,7 +28,7 @@ def create_on_btrfs(site: Pool) -> None:
         host.run(["mount", "-o", "loop", image, DISK])
         host.run(["btrfs", "-q", "subvolume", "create", f"{DISK}/{NAME}"])
     bricks = [f"{host.name}:{DISK}/{NAME}/brick" for host in site.peers]
-    site.gd2("volume", "create", NAME, "replica", "3", "arbiter", "1", *bricks, "force")
+    site.gd2("volume", "create", NAME, "replica", "3", "arbiter", "1", *bricks, "accept-power-cut")
     site.gd2("volume", "start", NAME)
 
 

@@ -140,6 +140,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         first.gd2_done("volume", "create", "d", *(f"{host}:{DISK}/d" for host in members[:2]))
         for name in ("v", "d"):
             first.gd2_done("volume", "start", name)
+        first.accepts_lab_bricks = False
         yield Site(pool, file)
 
 

@@ -126,7 +126,7 @@ def an_operation_outlives_the_peer_that_took_it(pool: Pool) -> None:
         "size": 1,
         "name": "orphan",
         "durability": {"type": "replicate", "replicate": {"replica": 2}},
-        "glustervolumeoptions": [],
+        "glustervolumeoptions": ["user.accept split-brain"],
     }
     device = next(
         d["id"]

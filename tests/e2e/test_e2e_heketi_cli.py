@@ -194,6 +194,7 @@ def nodes_and_devices(cli: Cli, pool: Pool, cluster: str, nodes: list[dict[str, 
 
 def volumes(cli: Cli, pool: Pool, cluster: str) -> None:
     options = "--gluster-volume-options=performance.rda-cache-limit 10MB,performance.nl-cache-positive-entry no"
+    pool[0].gd2_done("cluster", "set", "accept", "split-brain")
     made = cli.json(
         "volume",
         "create",

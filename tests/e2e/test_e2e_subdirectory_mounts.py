@@ -2,9 +2,11 @@
 
 import os
 import shutil
+from pathlib import Path
 
 import pytest
 from kit import stale_copies as copies
+from kit.machine import Machine
 from kit.network import health_says, healthy
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.waiting import until
@@ -15,6 +17,8 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 DEEP = "stacks/caf\u00e9 blog/data"
 SOON = "import gd2raft.features.subdirectories.sharded as m; m.AGAIN_S = m.RETRY_S = 1"
+EARLIER = "import gd2raft.core.pool.feature_levels as f; f.FEATURES['safe-defaults'] = 99"
+"""New volumes lack the protections, like those of an earlier release."""
 NO_LOOKUPS = "import gd2raft.features.subdirectories.lookups as m; m.CREATE_S = 0"
 
 
@@ -86,7 +90,10 @@ def test_a_mount_outlasts_a_brick_that_lacks_its_directory(
 def test_a_repair_leaves_the_shards_alone_after_the_mount_of_a_subdirectory(
     make_pool: MakePool,
 ) -> None:
-    pool, image = make_pool(2).start().form(), os.urandom(5 << 20)
+    pool, image = make_pool(2), os.urandom(5 << 20)
+    for peer in pool.peers:
+        peer.altered(EARLIER, after_imports=True)
+    pool.start().form()
     sharded = {"features.shard": "on", "features.shard-block-size": "4MB"}
     (copies.filled(pool, "v", sharded, replica=2) / "image").write_bytes(image)
     (pool.mount("v/dir").path / "other").write_bytes(image)
@@ -103,7 +110,7 @@ def test_a_repair_leaves_the_shards_alone_after_the_mount_of_a_subdirectory(
 
 def test_health_reports_a_mounted_subdirectory_of_a_sharded_volume(make_pool: MakePool) -> None:
     pool, code = make_pool(1, "namespaces"), "SHARD_SUBDIRECTORY_MOUNTED"
-    (peer := pool[0]).altered(SOON, after_imports=True)
+    (peer := pool[0]).altered(f"{SOON}; {EARLIER}", after_imports=True)
     pool.start().made("v")
     ((root := pool.mount("v").path) / "early").mkdir()
     (root / "late").mkdir()
@@ -122,6 +129,45 @@ def test_health_reports_a_mounted_subdirectory_of_a_sharded_volume(make_pool: Ma
     (late.path / "image").write_bytes(os.urandom(5 << 20))
     late.detach()
     health_says(peer, code, "a second .shard in the subdirectory /late")
+
+
+def test_a_sharded_volume_refuses_subdirectories_from_peers_and_clients(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1, "namespaces", spare=1).start()
+    peer, client = pool[0], pool.spare[0]
+    pool.made("v", options={"auth.allow": f"{client.address},fd00::1"})
+    root = pool.mount("v").path
+    (root / "dir").mkdir()
+
+    def mount(machine: Machine, source: str, name: str) -> Path | None:
+        (target := machine.directory / name).mkdir()
+        log = f"-olog-file={target}.log"
+        done = machine.run(
+            ["mount", "-t", "glusterfs", log, f"{peer.address}:/{source}", str(target)]
+        )
+        return None if done.returncode else machine.seen(target)
+
+    def has_ended(path: Path) -> bool:
+        return not os.path.exists(path / "file")
+
+    (root / "dir/file").touch()
+    early = [mount(machine, "v/dir", "early") for machine in (peer.machine, client)]
+    assert not any(map(has_ended, early))
+    shard = ("volume", "set", "v", "features.shard", "on", "features.shard-block-size", "4MB")
+    refused = peer.gd2(*shard)
+    assert refused.code == 5 and "would end those of /dir" in refused.prose
+    peer.gd2_done(*shard, "accept-mounts")
+    until(lambda: all(map(has_ended, early)), "the mounts of the subdirectory have ended")
+
+    (root / "image").write_bytes(image := os.urandom(5 << 20))
+    for name, allow in (("listed", f"{client.address}/32"), ("all", "*")):
+        peer.gd2_done("volume", "set", "v", "auth.allow", allow)
+        for machine in (peer.machine, client):
+            assert mount(machine, "v/dir", f"late-{name}") is None
+            is_whole = (mount(machine, "v", name) / "image").read_bytes() == image
+            assert is_whole
+    assert not (peer.brick_directory("v") / "dir/.shard").exists()
 
 
 def test_a_shared_process_whose_first_brick_has_left_gets_no_statedump(make_pool: MakePool) -> None:

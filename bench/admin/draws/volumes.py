@@ -38,7 +38,7 @@ class Shape(NamedTuple):
 
 SHAPES = (
     Shape("", 1),
-    Shape("replica 2", 2),
+    Shape("replica 2 accept-split-brain", 2),
     Shape("replica 3", 3),
     Shape("replica 3", 3),
     Shape("replica 3", 3),
@@ -105,6 +105,7 @@ def rename(dice: Dice) -> list[Event]:
         shape = f"replica {kind.width} {'arbiter 1' if kind.arbiter else ''}"
     else:
         shape = ""
+    shape += " accept-split-brain" if kind.width == 2 else ""
     name = dice.new_volume()
     return [
         *([gd2("volume heal", volume.name, "--wait")] if kind.redundant else []),

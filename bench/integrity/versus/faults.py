@@ -148,7 +148,7 @@ def _create_incomplete(pool: Pool, kind: VolumeType) -> list[str]:
         return pool.new_bricks(kind.name, range(1, 2), "new")
     bricks = pool.new_bricks(kind.name, range(kind.width * kind.sets))
     first = ["replica", "2", *bricks[:2]] if kind.arbiter else bricks[:: kind.width]
-    pool.gd2("volume", "create", kind.name, *first, "force")
+    pool.gluster("volume", "create", kind.name, *first, "force")
     # The clients keep their files open during add-brick, as they do with glusterd.
     pool.gluster("volume", "set", kind.name, "user.accept", "open-files")
     pool.gluster("volume", "start", kind.name)

@@ -8,6 +8,7 @@ from gd2cli.commands.repair_commands import brick_of
 from gd2cli.commands.waiting import WAIT, check_waitable, until_answered, until_healed
 from gd2cli.output.tables import Cell, Paint, table
 from gd2cli.output.volume_text import begun_text, brick_name
+from gd2cli.output.wrapping import clean_lines
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, WordError, check_word
@@ -177,10 +178,6 @@ def split_brain(session: Session, name: str, rest: list[str]) -> None:
     session.show(
         answer, lambda settled: clean_lines(settled["message"]) or f"volume heal: {name}: done"
     )
-
-
-def clean_lines(text: str) -> str:
-    return "\n".join(clean(line) for line in text.splitlines())
 
 
 ACTIONS: dict[str, Callable[[Session, str, list[str]], None]] = {

@@ -57,8 +57,9 @@ def name_problem(text: str) -> str:
     return f"a volume name cannot begin with '-': {text!r}" if text.startswith("-") else ""
 
 
+QUORUM = "cluster.quorum-type"
 CREATE = Grammar(
-    usage="VOLUME [replica N [arbiter 1 | thin-arbiter 1]] [disperse [N]] [disperse-data N] "
+    usage="VOLUME [replica N [arbiter 1 | thin-arbiter 1]] [cluster.quorum-type auto] [disperse [N]] [disperse-data N] "
     "[redundancy N] [transport tcp] [group NAME] BRICK... [force]"
     " | VOLUME size SIZE [replica ...] [zones strict] [distribute N] [max-brick-size SIZE] "
     "[average-file-size SIZE] [snapshot-factor N]"
@@ -79,6 +80,11 @@ CREATE = Grammar(
             after="replica",
             example="replica 2 thin-arbiter 1",
             help="One additional brick breaks ties for all sets, and stores no files.",
+        ),
+        Word(
+            QUORUM,
+            "text",
+            help="With auto, replica 2 has no split-brain, but stops without its first brick.",
         ),
         Word("disperse", "count?", help="Use erasure coding, with this many bricks in each set."),
         Word("disperse-data", "count", help="The number of data bricks in each disperse set."),
@@ -129,7 +135,7 @@ def create_body(parsed: Parsed) -> dict[str, Any]:
             f"{alone[0]} needs a size and cannot be combined with bricks", "for example size 20GiB"
         )
     body: dict[str, Any] = {"name": parsed.name(0), "bricks": list(parsed.rest), **_counts(parsed)}
-    body |= _texts(parsed, "transport", "group")
+    body |= _texts(parsed, "transport", "group") | _options(parsed)
     return {**body, **parsed.given("force"), "flags": brick_flags(parsed)}
 
 
@@ -143,7 +149,7 @@ def _by_size(parsed: Parsed) -> dict[str, Any]:
         raise WordError("both a size and bricks were specified", "leave one of them out")
     body: dict[str, Any] = {"name": parsed.name(0), **_counts(parsed)}
     body |= {name: parse_size(name, parsed.text(name)) for name in SIZES if parsed.text(name)}
-    body |= _texts(parsed, "transport", "provisioner", "group")
+    body |= _texts(parsed, "transport", "provisioner", "group") | _options(parsed)
     if parsed.count("distribute"):
         body["distribute"] = parsed.count("distribute")
     if zones := parsed.text("zones"):
@@ -163,6 +169,10 @@ def _by_size(parsed: Parsed) -> dict[str, Any]:
 
 def _texts(parsed: Parsed, *names: str) -> dict[str, str]:
     return {name: parsed.text(name) for name in names if parsed.text(name)}
+
+
+def _options(parsed: Parsed) -> dict[str, dict[str, str]]:
+    return {"options": options} if (options := _texts(parsed, QUORUM)) else {}
 
 
 def _factor(text: str) -> float:

@@ -22,6 +22,10 @@ def clean(text: str) -> str:
     return "".join(c if c.isprintable() else " " if c in "\n\t\r" else "?" for c in text)
 
 
+def clean_lines(text: str) -> str:
+    return "\n".join(clean(line) for line in text.splitlines())
+
+
 def width(text: str) -> int:
     """Return the number of terminal columns that the text occupies."""
     text = _COLOUR.sub("", text)

@@ -30,6 +30,10 @@ TOKENS_MAX = 512
 DIGEST_CHARS = 12
 BAD_REQUESTS = ("does-not-fit", "copies-first")
 """The error codes of harms that have the HTTP status 400 instead of 409."""
+TWO_COPIES = "two-copies"
+"""The error code of the harm `split-brain` for a new volume without an arbiter or a quorum."""
+SCRATCH_BRICK = "scratch-brick"
+"""The error code of the harm `power-cut` for a brick on the root file system or in memory."""
 
 
 class NeedsConsent(Conflict):
@@ -58,8 +62,12 @@ def unattended(kinds: Iterable[Kind]) -> Consent:
 
 
 NONE: Consent = frozenset()
-UNATTENDED = unattended(Kind)
-URGENT = unattended(set(Kind) - {Kind.OPEN_FILES})
+FORCED_BRICKS = narrow(Kind.POWER_CUT, SCRATCH_BRICK)
+"""What `force` accepts for new bricks, because it has always allowed such places for a trial."""
+FORCED_BY_GLUSTER = (Kind.POWER_CUT, narrow(Kind.SPLIT_BRAIN, TWO_COPIES))
+"""What `force` accepts for new bricks through `gluster`, which has no other word."""
+UNATTENDED = unattended(Kind) | {FORCED_BRICKS}
+URGENT = unattended(set(Kind) - {Kind.OPEN_FILES}) | {FORCED_BRICKS}
 """The consent of a move that restores redundancy. A copy can be healed, and a database cannot."""
 OPEN_FILES_HEADER: dict[str, Consent] = {
     "ask": NONE,
@@ -178,9 +186,10 @@ def refusal(view: model.View, harms: Sequence[Harm]) -> NeedsConsent:
     code = codes.pop() if len(codes) == 1 else NeedsConsent.code
     advice = "; ".join(dict.fromkeys(harm.advice for harm in shown if harm.advice))
     how = _how_to_accept(view, harms)
+    gap = "\n" if "\n" in advice else " "
     return NeedsConsent(
         message,
-        hint=f"{advice}. Or, {how}" if advice else how,
+        hint=f"{advice}.{gap}Or, {how}" if advice else how,
         code=code,
         http=400 if code in BAD_REQUESTS else 409,
         fields={

@@ -112,7 +112,8 @@ class BricksChanged(msgspec.Struct, frozen=True):
 
     `volume` is None for a new volume. `bricks` holds those of `after` that are new in their places.
     `admits_files` means that their directories need not be empty, and `expects_files` that the
-    caller has called them used ones.
+    caller has called them used ones. `are_chosen` is false if they come with their files, as the
+    bricks of a clone, of a takeover or of a disk that has moved do.
     """
 
     volume: model.Volume | None
@@ -120,6 +121,7 @@ class BricksChanged(msgspec.Struct, frozen=True):
     bricks: Bricks
     admits_files: bool = False
     expects_files: bool = False
+    are_chosen: bool = True
 
 
 class OptionsChanged(msgspec.Struct, frozen=True):

@@ -16,6 +16,7 @@ class Kind(enum.StrEnum):
     OPEN_FILES = "open-files"
     MOUNTS = "mounts"
     SPLIT_BRAIN = "split-brain"
+    POWER_CUT = "power-cut"
     EXPOSURE = "exposure"
 
     @property
@@ -30,8 +31,10 @@ MEANINGS = {
     Kind.OPEN_FILES: "Mounts would get a new graph while a program keeps a file open for reading "
     "and writing. A database or a disk image can then lose changes.",
     Kind.MOUNTS: "A running mount would be closed, or would lose bricks that it needs.",
-    Kind.SPLIT_BRAIN: "Some clients would write to only a part of a set that has no quorum, so its "
-    "copies can diverge.",
+    Kind.SPLIT_BRAIN: "The copies of a set could diverge, because it has no quorum. Either a new "
+    "volume has only two copies, or some clients would write to only a part of the set.",
+    Kind.POWER_CUT: "A new brick would be on a file system where a power cut can undo synced "
+    "renames and deletions, and with them saved files and the commits of a database.",
     Kind.EXPOSURE: "A secret would be sent unencrypted.",
 }
 """The rows of the table in docs/reference/harms.md."""

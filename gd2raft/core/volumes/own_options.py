@@ -53,6 +53,13 @@ _ROWS = (
         "written. This applies only to a volume with safe defaults.",
     ),
     Option(
+        name="user.durable-names",
+        type="bool",
+        default="on",
+        help="Give the directories of bricks on ext4 the attribute D, so that a power cut does not "
+        "undo renames and deletions. With off, the attribute is removed, which makes them faster.",
+    ),
+    Option(
         name="user.isolate-hung-bricks",
         type="bool",
         default="off",
@@ -76,7 +83,12 @@ _ROWS = (
 )
 OWN_OPTIONS = {option.name: option for option in _ROWS}
 
-_WAIVERS = (consent.VOLUME_OPTION, "user.await-comparison", "user.watch-speed")
+_WAIVERS = (
+    consent.VOLUME_OPTION,
+    "user.durable-names",
+    "user.await-comparison",
+    "user.watch-speed",
+)
 """Their defaults are their safest values."""
 _ACCESS = (
     "auth.",

@@ -12,7 +12,10 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from gd2raft.core.records import Volume
+from gd2raft.core.volumes.option_effects import SHARD
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
+from gd2raft.core.volumes.stored_format import is_on
 
 FEATURE = "safe-defaults"
 DETECT_OVERWRITES = "user.detect-overwrites"
@@ -34,6 +37,11 @@ class Protection(NamedTuple):
     options: Mapping[str, str] = {}
     mount_options: Mapping[str, str] = {}
     restrictions: tuple[str, ...] = ()
+
+
+def _has_own_disks(volume: Volume) -> bool:
+    """Bricks on devices are XFS with wsync, and the files of shared storage can be recreated."""
+    return not is_for_peers_only(volume.name) and not all(b.device for b in volume.bricks())
 
 
 def _is_dispersed(volume: Volume) -> bool:
@@ -81,9 +89,23 @@ RESTRICTED_MOUNTS = Protection(
     cost="With the new mount options, setuid programs, device files and .meta do not work.",
     restrictions=("nosuid", "nodev", HIDE_META),
 )
+DURABLE_NAMES = Protection(
+    "durable-names",
+    prevents="On bricks with ext4, a power cut no longer undoes synced renames and deletions.",
+    cost="Creating, renaming and deleting files on ext4 take several times as long.",
+    applies=_has_own_disks,
+)
+WHOLE_MOUNTS = Protection(
+    "whole-mounts",
+    prevents="Mounting a subdirectory can no longer make large files read as zeros.",
+    cost="Subdirectories of this sharded volume can no longer be mounted.",
+    applies=lambda volume: is_on(volume.options, SHARD),
+)
 PROTECTIONS = (
     RESTRICTED_MOUNTS,
     CURRENT_READS,
+    DURABLE_NAMES,
+    WHOLE_MOUNTS,
     DISPERSED_SIZES,
 )
 

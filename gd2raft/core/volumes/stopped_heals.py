@@ -52,10 +52,11 @@ def find(view: model.View, volume: model.Volume, absent: AbstractSet[str]) -> It
         return
     for subvol in volume.subvols:
         gone = [brick for brick in subvol.bricks if brick.id in absent]
-        if not gone or len(subvol.bricks) - len(gone) >= bricks_needed(subvol):
-            continue
-        if behind := _behind(view, subvol, gone):
-            yield StoppedHeal(subvol, gone, behind)
+        behind = _behind(view, subvol, gone) if gone else []
+        heal = StoppedHeal(subvol, gone, behind)
+        is_dispersed = subvol.type is model.SubvolumeType.DISPERSE
+        if behind and (not is_dispersed or heal.complete < subvol.data_count):
+            yield heal
 
 
 def _behind(
@@ -81,8 +82,9 @@ def _behind(
     if subvol.type is model.SubvolumeType.DISPERSE:
         if len(earlier_sources) < subvol.data_count:
             return []
-        # The complete bricks list a file for healing, and the brick that lacks it does not.
-        return [brick for brick in present if brick.id not in pending_since]
+        # The complete bricks list a file for healing, and the brick that lacks it does not. That
+        # brick lists the writes that it receives during the later outage, so those do not count.
+        return [brick for brick in present if brick.id not in earlier_sources]
     if len(subvol.bricks) == 2 and gone[0].id in earlier_sources:
         return present
     return accused

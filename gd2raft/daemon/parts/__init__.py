@@ -30,6 +30,7 @@ from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.controllers import (
     brick_walks,
+    ext4_directories,
     fragments,
     key_rotation,
     later_brick_lists,
@@ -323,6 +324,7 @@ class Parts:
             stray_bricks.CONTROLLER,
             later_brick_lists.CONTROLLER,
             fragments.CONTROLLER,
+            ext4_directories.CONTROLLER,
             *conversions_of(self.registry.features),
             *brick_walks.controllers(self._steps),
             self_heal.controller(self.local.context, self.observer.local),

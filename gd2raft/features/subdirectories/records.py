@@ -21,7 +21,8 @@ CODE = Code(
     "directory `.shard`, after which any large file of the volume "
     "[can read as zeros](../operate/known-issues.md#a-subdirectory-mount-breaks-a-sharded-volume).",
     "Unmount the subdirectory now. Mount the whole volume instead, and give the application a bind "
-    "mount. The finding clears within a minute, unless the second directory already exists.",
+    "mount. The finding clears within a minute, unless the second directory already exists. After "
+    "`gd2 volume upgrade VOLUME`, the bricks refuse such mounts.",
     "gd2 volume status {volume} clients",
     remark="subdirectory mounted",
 )

@@ -1,4 +1,4 @@
-"""Queries the space and the format of directories that are bricks or are about to become bricks."""
+"""Queries the space, format and durability of directories that are bricks or are about to become bricks."""
 
 import asyncio
 import os
@@ -13,6 +13,7 @@ from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import HELD, KEPT, PURGED, SET_ASIDE_DIRECTORY
 from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.core.volumes.stored_format import Traces
+from gd2raft.devices import durable_names
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.kind import Sender
@@ -148,6 +149,11 @@ async def _traces(wanted: BrickDiskQuery) -> Traces:
     return await _read(wanted, lambda: format_traces.read(wanted.path))
 
 
+async def _names(wanted: BrickDiskQuery) -> durable_names.Disk:
+    return await _read(wanted, lambda: durable_names.disk_of(wanted.path))
+
+
+NAMES = DiskQuery("brick-names", _names, BrickDiskQuery)
 USAGE = DiskQuery("brick-usage", _usage, BrickDiskQuery)
 OWN_USAGE = DiskQuery("brick-own-usage", _own_usage, BrickDiskQuery)
 TRACES = DiskQuery("brick-traces", _traces, BrickDiskQuery)

@@ -4,6 +4,7 @@ Tests start and kill it, and query it as users do: over REST and with `gd2`.
 """
 
 import http.client
+import itertools
 import json
 import os
 import signal
@@ -29,6 +30,8 @@ STOP_S = 20.0
 LOG_TAIL_CHARS = 12_000
 NO_TIME_WAIT = struct.pack("ii", 1, 0)
 """Each poll would leave a socket behind for a minute."""
+LAB_BRICKS = "split-brain:two-copies,power-cut"
+"""What requests accept by default. Most tests have two copies or bricks in memory to save time."""
 
 
 class PeerResponse(NamedTuple):
@@ -90,6 +93,7 @@ class Peer:
         self.log = self.directory / "daemon.log"
         self.process: Running | None = None
         self.cut_off = False
+        self.accepts_lab_bricks = True  # A test of the harms of new bricks turns this off.
         self.program: list[Path | str] = [BIN / "gd2raft"]
         self.configure(**settings)
 
@@ -207,6 +211,7 @@ class Peer:
         data = None if body is None else json.dumps(body).encode()
         try:
             headers = self.headers(method, path, data) | ({"Idempotency-Key": key} if key else {})
+            accept = accept or (LAB_BRICKS if self.accepts_lab_bricks else "")
             headers |= {"X-Gluster-Accept": accept} if accept else {}
             connection.request(
                 method, path + (f"?{urlencode(query)}" if query else ""), data, headers
@@ -266,8 +271,18 @@ class Peer:
             str(self.state / "auth"),
             *(["-y"] if yes else []),
         ]
-        done = self.machine.run([str(BIN / "gd2"), *options, *map(str, words)], timeout_s)
+        arguments = [*map(str, words)]
+        arguments += self._lab_consent(arguments)
+        done = self.machine.run([str(BIN / "gd2"), *options, *arguments], timeout_s)
         return Ran(done.returncode, done.stdout, done.stderr)
+
+    def _lab_consent(self, arguments: list[str]) -> list[str]:
+        """Return the words that stand for LAB_BRICKS, if the command can make bricks."""
+        if not self.accepts_lab_bricks or "--" in arguments:
+            return []
+        if ("volume", "create") in itertools.pairwise(arguments) or "apply" in arguments:
+            return ["accept-split-brain", "accept-power-cut"]
+        return ["accept-power-cut"] if {"add-brick", "replace-brick"} & {*arguments} else []
 
     def gd2_done(self, *words: object) -> Ran:
         """A command that must succeed."""

@@ -103,9 +103,11 @@ NAMES_NOT_DURABLE = Code(
     Severity.INFO,
     "A power cut can undo the last renames and deletions on a brick, and with them the commits of "
     "programs such as SQLite and git. See [mount options](../operate/devices.md#mount-options).",
-    "Add wsync (XFS) or dirsync (ext4) to /etc/fstab unless gd2raft mounts the brick, and reboot "
+    "On ext4, run `gd2 volume upgrade VOLUME` and leave `user.durable-names` on. The notice ends "
+    "when all directories have the attribute. "
+    "On XFS, add wsync to /etc/fstab unless gd2raft mounts the brick, and reboot "
     "the peer in maintenance. A remount does not apply it. btrfs has no such option, so keep "
-    "databases on XFS, and accept the limit with `gd2 health acknowledge NAMES_NOT_DURABLE`.",
+    "databases on XFS or ext4, and accept the limit with `gd2 health acknowledge NAMES_NOT_DURABLE`.",
 )
 MOUNT_SHOWS_PASSWORD = Code(
     "MOUNT_SHOWS_PASSWORD",

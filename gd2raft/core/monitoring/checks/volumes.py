@@ -47,9 +47,12 @@ HEAL_STOPPED = Code(
     Severity.ERROR,
     "A running brick is incomplete, and self-heal cannot fill it because another brick of its set "
     "is absent. GlusterFS heals replicas only while all of them are online. Clients usually cannot "
-    "read the files that the brick lacks, although another brick has them.",
+    "read the files that the brick lacks, although another brick has them. On a dispersed volume, "
+    "renaming such a file or its directory now [destroys the file]"
+    "(../operate/known-issues.md#files-are-lost-after-two-overlapping-outages).",
     "Bring the absent brick back, replace its peer, or continue without it. The finding shows the "
-    "commands. Do not stop the bricks that are complete.",
+    "commands. Do not stop the bricks that are complete. On a dispersed volume, rename no directory "
+    "or file until self-heal has finished.",
     "gd2 volume status {volume}",
     always_counts=True,
     state=Serving.UNAVAILABLE,
@@ -190,7 +193,10 @@ def _of_stopped_heal(
 ) -> Finding:
     name, online = volume.name, facts.seen.online
     what = f"self-heal of volume {name} has stopped, and files may be unreadable: "
-    found = Finding(HEAL_STOPPED.name, what + heal.describe(view), About.VOLUME, name, volume=name)
+    what += heal.describe(view)
+    if volume.kind == "disperse":
+        what += ". Do not rename directories or files now, because self-heal would destroy them"
+    found = Finding(HEAL_STOPPED.name, what, About.VOLUME, name, volume=name)
     lost = next((brick.peer_id for brick in heal.absent if brick.peer_id not in online), "")
     if not lost or not facts.seen.quorum:
         return found._replace(caused_by=("NO_QUORUM", "BRICK_OFFLINE"))

@@ -11,6 +11,7 @@ const LAYOUTS = [
   { text: "Replica 3: three copies", peers: 3, body: { replica: 3 } },
   { text: "Replica 2 with an arbiter: two copies and a tiebreaker", peers: 3, body: { replica: 2, arbiter: 1 } },
   { text: "Replica 2: two copies, which can end in split-brain", peers: 2, body: { replica: 2 } },
+  { text: "Replica 2 with a quorum: two copies, which stop without the first peer", peers: 2, body: { replica: 2, options: { "cluster.quorum-type": "auto" } } },
   { text: "Disperse 2 + 1: survives the loss of one peer", peers: 3, body: { disperse: 3, "disperse-redundancy": 1 } },
   { text: "Disperse 4 + 2: survives the loss of two peers", peers: 6, body: { disperse: 6, "disperse-redundancy": 2 } },
   { text: "Distribute: no copies", peers: 1, body: {} },

@@ -29,6 +29,7 @@ gd2raft_brick_folder: /bricks
 gd2raft_group: gd2raft_peers
 
 # The volumes to create and start: [{name: data, kind: replica 3, options: {performance.io-cache: "off"}, bricks: ["peer1:/path"], force: false}].
+# Two copies need a choice, such as `kind: replica 2 cluster.quorum-type auto` or `kind: replica 2 accept-split-brain`.
 # kind holds the arguments of `gd2 volume create` between the name and the bricks. The default bricks are gd2raft_brick_folder/NAME on each peer.
 gd2raft_volumes: []
 
