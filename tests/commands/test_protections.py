@@ -135,7 +135,8 @@ def test_the_lower_md_cache_never_caches_and_stays_in_the_graph_when_it_is_turne
         assert blocks["v-md-cache"].options["md-cache-timeout"] == "600"
         return blocks["v-lower-md-cache"].options
 
-    assert lower()["md-cache-timeout"] == "0" and "pass-through" not in lower()
+    assert lower()["md-cache-timeout"] == "0"
+    assert lower().keys() == {"md-cache-timeout", "force-readdirp", "global-cache-invalidation"}
     off = {"volume": "v", "options": {protections.DETECT_OVERWRITES: "off"}}
     assert client_graph.new_graphs(pool.view(), pool.plan("volume-set", **off)) == []
     pool.do("volume-set", **off)

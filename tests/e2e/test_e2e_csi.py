@@ -258,6 +258,19 @@ def test_a_volume_for_several_clients_gets_its_mount_options(driver: Driver) -> 
         driver.clients(0)
 
 
+def test_a_new_dispersed_volume_gets_the_mount_options_of_its_protections(driver: Driver) -> None:
+    peer = driver.pool[0]
+    peer.gd2_done("volume", "create", "ec", "disperse", "3", *map(peer.brick, "xyz"), "force")
+    peer.gd2_done("volume", "start", "ec")
+    target = driver.publish("ec", "/run/ec")
+    driver.clients(1)
+    (arguments,) = driver.machine.gluster_processes().values()
+    assert "--use-readdirp=no" in arguments and not (target / ".meta").exists()
+    assert os.statvfs(target).f_flag & os.ST_NOSUID and os.statvfs(target).f_flag & os.ST_NODEV
+    driver.unpublish("ec", "/run/ec")
+    driver.clients(0)
+
+
 def test_a_class_applies_its_group_unless_files_are_open(make_pool: MakePool) -> None:
     def create(name: str, group: str) -> str:
         return driver.create(name, parameters={"volume": "gv0", "group": group})

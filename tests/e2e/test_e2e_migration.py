@@ -51,7 +51,8 @@ def layout_of(pool, path, bricks):
 
 
 def caches_for(peer, seconds):
-    return b"option md-cache-timeout %d\n" % seconds in volfile(peer, "v")
+    upper_cache = volfile(peer, "v").partition(b"volume v-md-cache\n")[2]
+    return b"option md-cache-timeout %d\n" % seconds in upper_cache
 
 
 def test_glusterfs_keeps_our_layouts_and_no_old_link_file_blocks_a_rename(pool):

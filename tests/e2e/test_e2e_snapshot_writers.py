@@ -115,7 +115,11 @@ def stuck_snapshot(pool: Pool, name: str) -> Iterator[tuple[Writers, Future[Peer
 
     A program that is started meanwhile waits too, because it inherits and closes the writers' files.
     """
-    options = {"disperse.eager-lock-timeout": "60", "disperse.optimistic-change-log": "off"}
+    options = {
+        "disperse.eager-lock": "on",
+        "disperse.eager-lock-timeout": "60",
+        "disperse.optimistic-change-log": "off",
+    }
     writers = Writers([volume(pool, name, THREE, options, **DISPERSE).path])
     mount, body = pool.mount(name, 2), {"snapname": "s", "volname": name}
     with writers.running(), ThreadPoolExecutor(1) as thread:

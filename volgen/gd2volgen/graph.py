@@ -160,9 +160,8 @@ class _Maker:
                 blocks.append(self._leaf(layer))
                 below = (*below, blocks[-1].name)
                 continue
-            blocks.append(
-                self.block(layer.type, layer.name, below, words, facts.union(layer.facts))
-            )
+            block = self.block(layer.alias or layer.type, layer.name, below, words, facts)
+            blocks.append(block._replace(type=layer.type))
             below = (blocks[-1].name,)
         return blocks
 

@@ -20,14 +20,14 @@ GRAPHS_BY_DEFAULT = ("brick", "client", "rebalance", "shd", "quotad")
 class Layer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One block of a stack. A `leaf` is placed beside the stack instead of on top of it.
 
-    `facts` are true for this block alone, so that rules can tell it from another of its type.
+    With an `alias`, the block gets the options for that name instead of those for its type.
     """
 
     type: str
     name: str
     when: tuple[str, ...] = ()
     leaf: bool = False
-    facts: tuple[str, ...] = ()
+    alias: str = ""
 
 
 class Rule(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

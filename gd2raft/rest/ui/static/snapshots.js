@@ -13,11 +13,11 @@ const schedule_path = (volume) => `/v1/volumes/${part(volume.name)}/snapshot-sch
 
 export const sources = (volume) => ({ snapshots: `/v1/snapshots?volume=${part(volume.name)}`, schedule: schedule_path(volume) });
 
-export function show(volume, { snapshots, schedule }) {
+export function show(volume, { snapshots, schedule, mount }) {
   const rows = (snapshots?.[0]?.snaps ?? []).toReversed().map((s) => ({
     key: s.id,
     cells: [
-      [h("strong", {}, wrapped(s.name)), h("div", { class: "quiet" }, s.description), s.active && command(mount_command(volume, s))],
+      [h("strong", {}, wrapped(s.name)), h("div", { class: "quiet" }, s.description), s.active && command(mount_command(volume, s, mount?.options ?? []))],
       [status(s.active ? "ok" : "", s.active ? "active" : "inactive"), s["missing-bricks"].length > 0 && status("warn", "lacks a brick"), Boolean(s.warning) && status("warn", "may be corrupt")],
       when(s["created-at"]),
       ...(may("operator") ? [buttons(volume, s)] : []),
@@ -30,9 +30,10 @@ export function show(volume, { snapshots, schedule }) {
     rows.length > SHOWN && h("details", {}, h("summary", {}, `${rows.length - SHOWN} older`), list(rows.slice(SHOWN))));
 }
 
-function mount_command(volume, s) {
+function mount_command(volume, s, options) {
+  const given = options.length ? ` -o ${options.join(",")}` : "";
   const directory = `/mnt/${volume.name}@${s.name}`;
-  return `mkdir -p ${directory} && mount -t glusterfs ${volume.subvols[0].bricks[0].host}:/snaps/${s.name}/${volume.name} ${directory}`;
+  return `mkdir -p ${directory} && mount -t glusterfs${given} ${volume.subvols[0].bricks[0].host}:/snaps/${s.name}/${volume.name} ${directory}`;
 }
 
 const create = (volume) => ({

@@ -44,7 +44,7 @@ export async function load(redraw) {
     bricks: path(volume, "/bricks"),
     refills: started && `/v1/refills?volume=${part(volume.name)}`,
     jobs: started && `/v1/jobs?volume=${part(volume.name)}`,
-    mount: started && path(volume, "/mount-line"),
+    mount: path(volume, "/mount-line"),
     whole: started && path(volume, "/status"),
     heals: started && volume.subvols[0].type !== "Distribute" && path(volume, "/heal-count"),
     clients: started && path(volume, "/status/clients"),
