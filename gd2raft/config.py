@@ -16,17 +16,18 @@ from typing import Any
 import msgspec
 
 from gd2raft import __version__
+from gd2raft.core.addresses import PEER_PORT as PEER_PORT
 from gd2raft.core.addresses import is_any
 from gd2raft.core.addresses import join_address as join_address
 from gd2raft.core.text_file import NotText, decoded, without_mark
 from gd2raft.timeouts import MULTIPLIER_MAX
 
-PEER_PORT = 24008
 CLIENT_PORT = 24007
 LEVELS = ("DEBUG", "INFO", "WARNING", "ERROR")
 LEVELS_OF_GLUSTERD2 = {"TRACE": "DEBUG", "WARN": "WARNING", "FATAL": "ERROR", "PANIC": "ERROR"}
 ZONE_CHARS_MAX = 255
 SERVICE_CONFIG = "/etc/gd2raft/gd2raft.toml"
+JOIN_SECRET = "/etc/gd2raft/join-secret"
 """The configuration file that the systemd service uses."""
 FROM_GLUSTERD = "from-glusterd.toml"
 """Settings that `gd2 takeover` found in glusterd.vol, saved in the state directory.
@@ -65,7 +66,6 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
     zone: str = ""
     hooksdir: str = "/var/lib/glusterd/hooks"
     joinsecretfile: str = ""
-    joinneedstoken: bool = False
     globalthreading: bool = False
     timeoutmultiplier: int = 1
     store: str = "raft"
@@ -81,6 +81,10 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
     glusterdrundir: str = ""
     glusterdlogdir: str = ""
     config: str = ""
+
+    def join_secret_path(self) -> str:
+        """Return the file of the join secret, or "". The default file may appear at any time."""
+        return self.joinsecretfile or (JOIN_SECRET if os.path.exists(JOIN_SECRET) else "")
 
     @property
     def state(self) -> Path:
@@ -124,10 +128,8 @@ HELP = {
     "zone": "failure zone of this peer; by default, its own id",
     "hooksdir": "directory for scripts that run before and after commands, in glusterd's layout: "
     "HOOKSDIR/1/OPERATION/{pre,post}",
-    "joinsecretfile": "file with a secret that a probing peer must know; without it, the first peer that "
-    "probes is trusted",
-    "joinneedstoken": "true or false: allow joins only with `gd2 peer invite` and `gd2 peer join`, never with "
-    "`gd2 peer probe`, both by and through this peer",
+    "joinsecretfile": "file with the secret that both sides of `gd2 peer probe` must know; by "
+    f"default, {JOIN_SECRET} if it exists",
     "globalthreading": "true or false: run this peer's services, such as the self-heal daemon, with "
     "GlusterFS's global thread pool, as `glusterd --global-threading` does",
     "timeoutmultiplier": f"1 to {MULTIPLIER_MAX}: on slow or overloaded machines, wait this many times as "
@@ -175,9 +177,12 @@ MEANINGLESS = frozenset(
         "templatesdir",
         "profiling",
         "statedump",
+        "joinneedstoken",
+        "join-needs-token",
     }
 )
-"""GlusterD2 keys that have no effect here. They are accepted with a warning."""
+"""Keys of GlusterD2 and of earlier releases that have no effect. They are accepted with a warning.
+"""
 
 
 def load(arguments: Sequence[str]) -> tuple[Config, list[str]]:
@@ -224,9 +229,8 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument("--config", metavar="FILE", help="configuration file in TOML format")
     for key, text in HELP.items():
         made.add_argument(f"--{key}", dest=key, metavar="VALUE", help=f"{text} [{default_of(key)}]")
-    made.add_argument("--join-needs-token", dest="joinneedstoken", help=argparse.SUPPRESS)
     for key in sorted(MEANINGLESS):
-        made.add_argument(f"--{key}", nargs="?", const="", help=argparse.SUPPRESS)
+        made.add_argument(f"--{key}", dest=key, nargs="?", const="", help=argparse.SUPPRESS)
     return made
 
 
@@ -253,8 +257,6 @@ def read_file(path: Path) -> tuple[dict[str, Any], list[str]]:
             f"configuration file {path} is not valid TOML: {error}; correct that line, and start "
             "the daemon again"
         ) from error
-    if "join-needs-token" in data:  # A security setting must not be disabled by a spelling variant.
-        data["joinneedstoken"] = data.pop("join-needs-token")
     warnings = []
     for key in list(data):
         if key in MEANINGLESS:
@@ -271,7 +273,7 @@ def checked(values: dict[str, Any], path: str) -> Config:
     for key, value in values.items():
         if key == "timeoutmultiplier":
             values[key] = _multiplier(value)
-        elif isinstance(value, str) and key in ("restauth", "joinneedstoken", "globalthreading"):
+        elif isinstance(value, str) and key in ("restauth", "globalthreading"):
             values[key] = _truth(key, value)
         elif isinstance(value, str) and key in ("baseport", "maxport"):
             values[key] = _port(key, value)
@@ -343,7 +345,7 @@ def read_secret(path: str) -> bytes:
     if not (secret := secret.strip()):
         raise ConfigError(
             f"joinsecretfile {path} is empty: write the same secret into it on all peers, or "
-            "remove the setting"
+            "remove the file and the setting"
         )
     return secret
 

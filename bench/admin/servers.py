@@ -90,7 +90,8 @@ class Servers(Pool):
         self.until_answers(at)
 
     def start_daemon(self, at: int) -> None:
-        self.hosts[at].popen([*self._environment, PROGRAMS / GD2RAFT], log=ours.LOG)
+        host = self.hosts[at]
+        host.popen([*self._environment, PROGRAMS / GD2RAFT, ours.join_flag(host)], log=ours.LOG)
 
     def reachable(self) -> list[int]:
         """Return the servers that are in the pool and run their daemon."""

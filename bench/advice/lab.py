@@ -53,7 +53,7 @@ class Lab(Pool):
             self.probe(at)
 
     def start_daemon(self, at: int) -> None:
-        self.hosts[at].popen([self.programs / GD2RAFT])
+        self.hosts[at].popen([self.programs / GD2RAFT, ours.join_flag(self.hosts[at])])
 
     def note(self, text: str) -> None:
         with (self.rig.directory / "commands.log").open("a") as log:

@@ -55,7 +55,8 @@ class Machines(Pool):
             command = [GLUSTERD, "--no-daemon"]
         else:
             config = host.directory / "gd2raft.toml"
-            config.write_text(ours.settings(host.directory / "gd2", host.address))
+            settings = ours.settings(host.directory / "gd2", host.address)
+            config.write_text(settings + ours.join_setting(host))
             command = [str(ours.binary()), "--config", str(config)]
         self._running[at] = host.popen(command)
 

@@ -29,6 +29,7 @@ TOKEN_LIFETIME_S = 120
 CALL_DEADLINE_S = 60.0
 EXIT_S = 20.0
 VOTERS = {1: 1, 2: 1, 3: 3, 4: 3, 5: 3, 6: 3}  # by pool size; 5 from seven peers on
+JOIN_SECRET = "the join secret of the labs"
 PROGRAM, LOG = "gd2raft", "gd2raft.log"
 
 Json = Any  # what json.loads gives
@@ -92,6 +93,24 @@ def settings(directory: Path, address: str, loglevel: str = "INFO") -> str:
     )
 
 
+def join_secret(directory: Path) -> str:
+    """Write the join secret that all machines of the labs share, and return its path."""
+    file = directory / "lab-join-secret"
+    file.touch(0o600)
+    file.write_text(JOIN_SECRET)
+    return str(file)
+
+
+def join_flag(host: Host) -> str:
+    """Return the daemon's flag with which it can probe, and be probed by, the rig's other hosts."""
+    return f"--joinsecretfile={join_secret(host.directory)}"
+
+
+def join_setting(host: Host) -> str:
+    """Return the line of a configuration file that has the effect of `join_flag`."""
+    return f'joinsecretfile = "{join_secret(host.directory)}"\n'
+
+
 def binary() -> Path | None:
     """The daemon of this very Python environment, else of PATH."""
     beside = Path(sys.executable).parent / PROGRAM
@@ -129,7 +148,7 @@ class Peer:
         self.id = ""  # known after its first answer
         self._connection = Inside(host, self.call_s)
         self._secret: str | None = None
-        self._config().write_text(settings(self.directory, host.address))
+        self._config().write_text(settings(self.directory, host.address) + join_setting(host))
 
     def _config(self) -> Path:
         return self.directory / "gd2raft.toml"

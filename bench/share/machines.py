@@ -60,6 +60,7 @@ ln -s "$prefix" root/opt/gd2raft
 cp "$checkout"/docs/deploy/package/systemd/*.service root/usr/lib/systemd/system
 mkdir root/etc/gd2raft
 touch root/etc/gd2raft/gd2raft.toml
+echo 'the join secret of the labs' | install -m 600 /dev/stdin root/etc/gd2raft/join-secret
 [ ! -d root/etc/samba ] || systemctl --quiet --root=root disable winbind nfs-ganesha rpcbind rpcbind.socket
 systemctl --quiet --root=root mask "$@"
 """

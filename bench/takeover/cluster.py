@@ -19,6 +19,7 @@ import xml.etree.ElementTree as ET
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from bench.rig import ours
 from bench.rig.namespaces import Host, Rig, RigError
 from bench.rig.pool import GLUSTERD, PROGRAMS, Pool
 from bench.rig.sides import wait_for
@@ -306,6 +307,7 @@ def _furnish(peer: Host, hosts: Sequence[Host], ipv6: bool) -> None:
     )
     config(peer).write_text(
         f'localstatedir = "{peer.directory}/state"\nrundir = "/run/gd2raft"\nlogdir = "{peer.directory}/log"\n'
+        + ours.join_setting(peer)
     )
 
 

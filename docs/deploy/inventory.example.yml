@@ -2,7 +2,6 @@
 # An example with three peers and a client. Copy and edit it, then run: ansible-playbook -i inventory.yml docs/deploy/site.yml
 all:
   vars:
-    gd2raft_join_secret: change-this
     gd2raft_brick_disk: /dev/sdb
     gd2raft_volumes:
       - name: data

@@ -12,6 +12,7 @@ import msgspec
 
 from gd2raft.commands import old_daemons, op_versions
 from gd2raft.commands.found_peer import FoundPeer as FoundPeer
+from gd2raft.commands.join_advice import NEEDS_TOKEN, invite_line, needs_token
 from gd2raft.commands.layout import check_host
 from gd2raft.commands.peer_names import is_new, listed_too, named_too
 from gd2raft.commands.step_kinds import INVITE_PEER, WELCOME_PEER, InvitePeer
@@ -118,11 +119,17 @@ def plan_join(view: View, newcomers: Sequence[model.Peer], result: dict[str, Any
 
 
 def check_found(
-    view: View, peers: Sequence[model.Peer], found: FoundPeer, *, replaces: str = ""
+    view: View,
+    peers: Sequence[model.Peer],
+    found: FoundPeer,
+    *,
+    replaces: str = "",
+    force: bool = False,
 ) -> None:
     """Raise Refused if the probed daemon cannot join a pool that consists of `peers`.
 
-    `replaces` is the id of a peer whose place and address the daemon may take.
+    `replaces` is the id of a peer whose place and address the daemon may take, and `force` is
+    that of the replacement.
     """
     if found.id == view.initiator:
         raise Refused(
@@ -140,11 +147,10 @@ def check_found(
     assert cluster is not None, "the pool has no cluster record"
     op_versions.check_may_join(view, found.hostname, found.op_version_min, found.op_version_max)
     old_daemons.check_feature_level(cluster, found.hostname, found.steps)
-    if found.refusal:
+    if found.refusal and found.refusal_kind != NEEDS_TOKEN:
         raise Conflict(
             f"peer {found.hostname} refused to join: {found.refusal}",
-            hint="a peer can join only if it has no volumes and is not in another pool; if it "
-            "has joinneedstoken set, use `gd2 peer invite`",
+            hint="a peer can join only if it has no volumes and is not in another pool",
             code="peer-refuses",
             fields={"kind": found.refusal_kind} if found.refusal_kind else {},
         )
@@ -159,6 +165,13 @@ def check_found(
                 f"bricks are lost too): gd2 peer replace {peer.id} {found.address}",
                 code="address-taken",
             )
+    if found.refusal:
+        old = view.peer(replaces) if replaces else None
+        raise needs_token(
+            f"peer {found.hostname} refused to join: {found.refusal}",
+            invite_line(found.address, old.name if old else "", force=force),
+            code="peer-refuses",
+        )
     if len(peers) >= PEERS_MAX:
         raise Refused(
             f"the pool already has the maximum of {PEERS_MAX} peers; detach a peer before you add "

@@ -9,6 +9,7 @@ from typing import Annotated
 
 import msgspec
 
+from gd2raft.commands import join_advice
 from gd2raft.commands.peer_add import (
     PEERS_MAX,
     FoundPeer,
@@ -123,11 +124,12 @@ def all_of(problems: Sequence[CommandError], count: int) -> CommandError:
     if count == 1:
         return first
     more = f"; and {len(problems) - PROBLEMS_SHOWN} more" if len(problems) > PROBLEMS_SHOWN else ""
+    hint = "fix these peers, or leave them out" + (f"; {first.hint}" if first.hint else "")
     return type(first)(
         f"{len(problems)} of {count} peers cannot join, so none were added: "
         + "; ".join(p.message for p in problems[:PROBLEMS_SHOWN])
         + more,
-        hint="fix these peers, or leave them out" + (f"; {first.hint}" if first.hint else ""),
+        hint=join_advice.hint_for_all(problems[:PROBLEMS_SHOWN]) or hint,
         code=first.code,
         http=first.http,
     )

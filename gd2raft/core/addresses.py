@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from gd2raft.core.records import Peer
 
+PEER_PORT = 24008
 ANY_HOST = frozenset({"", "*", "0.0.0.0", "::"})
 """Listening on one of these means listening on every address of the machine."""
 LOCALHOST = frozenset(

@@ -75,15 +75,14 @@ class OwnInfo:
         return identity.key() if key_id == key_id_of(identity.pool_id) else None
 
     def join_secret(self) -> bytes | None:
-        """Return the secret that a probing peer must know, or None to trust the first one."""
-        if not self._config.joinsecretfile:
+        """Return the secret that both sides of a probe must know, or None if this peer has none."""
+        if not (path := self._config.join_secret_path()):
             return None
         try:
-            return read_secret(self._config.joinsecretfile)
+            return read_secret(path)
         except ConfigError as error:
             log.error(
-                "no peer can join because the join secret cannot be read; check the file "
-                "named by joinsecretfile",
+                "no peer can join because the join secret cannot be read; check its file",
                 cause=str(error),
             )
             return os.urandom(32)

@@ -59,6 +59,8 @@ class Connection(asyncio.BufferedProtocol):
     join_mode  whether only methods with join=True are allowed
     link       the other end's TLS identity
     token      the id of the join token that both ends know, if any
+
+    `local` is this end's address. For `proved_secret`, see handshake.Agreed.
     """
 
     def __init__(self, agreed: Agreed, endpoint: Endpoint, on_close: OnClose | None = None) -> None:
@@ -67,7 +69,9 @@ class Connection(asyncio.BufferedProtocol):
         self.join_mode = agreed.join
         self.link = agreed.link
         self.token = agreed.token
+        self.proved_secret = agreed.proved_secret
         self.remote = "?"
+        self.local = "?"
         self.close_reason = ""
         self._endpoint = endpoint
         self._limits = endpoint.limits
@@ -97,6 +101,7 @@ class Connection(asyncio.BufferedProtocol):
         transport.set_protocol(self)
         self._transport = transport
         self.remote = address_text(transport.get_extra_info("peername"))
+        self.local = address_text(transport.get_extra_info("sockname"))
         transport.set_write_buffer_limits(high=self._limits.send_pause_bytes)
         self._may_write.set()
         self._arm_keepalive()

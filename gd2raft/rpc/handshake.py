@@ -64,6 +64,7 @@ class Agreed:
 
     `dialled` is the address that the dialer used to reach the listener. `token` is the key id, in
     hex, of the join token whose secret both ends proved. It is empty if no token was used.
+    `proved_secret` means that both ends of a join proved a token or the join secret.
     """
 
     peer: HelloInfo
@@ -72,6 +73,7 @@ class Agreed:
     last_bytes: bytes = b""  # Bytes that still have to be sent.
     link: Link = CLEAR
     token: str = ""
+    proved_secret: bool = False
 
 
 # Returns the TLS details, which are known only once the first bytes are sent.
@@ -180,7 +182,12 @@ def _dialer_steps(
     if join is None:
         _judge_member(policy, peer, key_id, link)
     return Agreed(
-        peer, join is not None, dialled, link=link, token=_token(join is not None, key_id)
+        peer,
+        join is not None,
+        dialled,
+        link=link,
+        token=_token(join is not None, key_id),
+        proved_secret=join is not None and join.secret is not None,
     )
 
 
@@ -267,6 +274,7 @@ def _listener_steps(
         wire.encode(wire.Hello(policy.own_info(), greeting.dialled)),
         link,
         _token(join, theirs[8:16]),
+        proved_secret=join and key != hello.join_key(None),
     )
 
 

@@ -11,8 +11,9 @@ that are declared with join=True are allowed. The key comes from one of three so
 * If the fresh daemon has a join secret configured, both ends must know it.
 * With a token from `gd2 peer invite`, both ends know the token's secret, and the key id names the
   token. The proofs are then safe on any network.
-* Otherwise the key is a public constant, which means TRUST ON FIRST USE. The proofs then prove
-  nothing, and only `accept_join` admits the first prober and refuses all later ones.
+* Otherwise the key is a public constant, and the proofs prove nothing. Such a connection can ask
+  who the daemon is. It leads to a join only between root's daemons on one machine (see
+  peers/joining/trust.py).
 
 This module does not depend on sockets or frames.
 """
@@ -86,7 +87,7 @@ class HelloPolicy:
                  ends.
     fits         Checks that the public key belongs to the peer. It runs on both ends.
     accept_join  Decides whether a prober may add this daemon to its pool. It runs on the listener.
-    join_secret  Returns the listener's configured join secret, or None for trust on first use.
+    join_secret  Returns the listener's join secret, or None if it has none.
     token        Returns the secret of the token that a key id names, or None for an unknown token.
     guest_key    Returns the key that a program other than a peer may prove instead of the pool key.
     """
@@ -123,7 +124,7 @@ def key_id_of(pool_id: str) -> bytes:
 def join_key(secret: bytes | None) -> bytes:
     """Derive the key for a join handshake.
 
-    Without a secret, the key is a deliberately public constant (trust on first use).
+    Without a secret, the key is a deliberately public constant, which admits nobody.
     """
     if secret is None:
         return hashlib.sha256(b"gd2raft join without a secret").digest()

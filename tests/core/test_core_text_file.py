@@ -44,6 +44,7 @@ def test_glusterd2s_log_levels_map_to_ours(tmp_path: Path) -> None:
         loaded(tmp_path / "a.toml", b'loglevel = "loud"')
 
 
-def test_the_join_guard_flag_has_two_spellings() -> None:
-    for flag in ("--join-needs-token", "--joinneedstoken"):
-        assert load([flag, "true"])[0].joinneedstoken is True
+def test_the_former_join_guard_is_accepted_in_both_spellings(tmp_path: Path) -> None:
+    for key in ("join-needs-token", "joinneedstoken"):
+        assert loaded(tmp_path / "a.toml", f"{key} = true".encode()).joinsecretfile == ""
+        assert load([f"--{key}", "true"])[1] == [f"flag --{key} has no effect in gd2raft"]

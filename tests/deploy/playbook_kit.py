@@ -30,7 +30,6 @@ def inventory(bundle: Path) -> dict[str, object]:
         "gd2raft_bundle": str(bundle),
         "gd2raft_service_manager": "process",
         "gd2raft_packages_age": 10**9,
-        "gd2raft_join_secret": "of the test",
         "gd2raft_settings": {"loglevel": "DEBUG"},
         "gd2raft_volumes": [
             {

@@ -78,7 +78,7 @@ def test_bricks_stop_before_the_network_and_their_disk_at_shutdown_and_at_no_oth
     here = machine.host.address
     machine.done(f"systemctl start glusterd && gluster volume create old {here}:/bricks/old")
     machine.done(f"gluster volume start old && {GD2} takeover run")
-    machine.done(f"{GD2} peer probe {other.address}")
+    other.gd2_done(*machine.done(f"{GD2} peer invite {other.address} 2> /dev/null").split()[1:])
     machine.done(
         f"{GD2} volume create v replica 2 {here}:/bricks/v {other.brick('v')} force accept-split-brain"
     )

@@ -39,7 +39,7 @@ def applied(peer: Peer, text: str, *more: str) -> str:
 def file_of_the_install_page(pool: Pool) -> str:
     """Directories stand in for the disks, because LVM works only in a guest (lvm_in_guest.py)."""
     (block,) = blocks(ROOT / "docs" / "install.md", "## Build the pool", "## Upgrade")
-    write, apply, mount = (step.command for step in block.steps)
+    write, apply, mount = (step.command for step in block.steps[2:])  # See test_e2e_join.py.
     assert apply == "gd2 -y apply -f pool.yaml"
     assert mount == f"mount -t glusterfs -o nosuid,nodev,{HIDE_META} node1:/data /mnt"
     text = "\n".join(write.splitlines()[1:-1]).replace("100GiB", "1GiB")

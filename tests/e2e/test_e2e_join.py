@@ -1,7 +1,10 @@
 """Joining with a single-use token that expires, and the credentials that a detached peer keeps."""
 
 import asyncio
+import re
+import shlex
 import shutil
+import signal
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +13,7 @@ from kit.backups import back_up
 from kit.machine import run_well
 from kit.network import defaults, knows
 from kit.peer import BIN, PEER_PORT, Peer
-from kit.pool import MakePool
+from kit.pool import MakePool, Pool
 from kit.waiting import until
 
 from gd2raft.certificates.peer_tls import open_tls
@@ -30,16 +33,8 @@ def invited(by: Peer, *host: str) -> list[str]:
 
 
 def test_a_token_admits_exactly_one_machine(make_pool: MakePool) -> None:
-    pool = make_pool(3)
+    pool = make_pool(3).start()
     first, second, third = pool.peers
-    for peer in (first, second):
-        peer.configure(**{"join-needs-token" if peer is first else "joinneedstoken": True})
-    pool.start()
-
-    refused = first.gd2("peer", "probe", third.address)
-    assert refused.code and "gd2 peer invite" in refused.err
-    refused = third.gd2("peer", "probe", second.address)
-    assert refused.code and "can only join with a token" in refused.err
 
     line = invited(first)
     joined = second.gd2_done(*line)
@@ -55,7 +50,7 @@ def test_a_token_admits_exactly_one_machine(make_pool: MakePool) -> None:
     refused = second.gd2(*invited(first))
     assert refused.code and "already in the pool that issued the token" in refused.err
     refused = second.gd2(*invited(third))
-    assert refused.code and "it is in another pool, which has 2 peers" in refused.err
+    assert refused.code and "it is in another pool" in refused.err
     refused = third.gd2("peer", "join", line[-1][:-9])
     assert refused.code and "invalid or incomplete" in refused.err
 
@@ -66,26 +61,58 @@ def test_a_token_admits_exactly_one_machine(make_pool: MakePool) -> None:
     lost = third.id
     third.kill()
     shutil.rmtree(third.state)
-    third.configure(joinneedstoken=True)
     third.start().ready()
     until(
         lambda: not pool.leader([first, second]).get(f"/v1/peers/{lost}")["online"],
         "the peer is seen as offline",
     )
-    refused = first.gd2("peer", "replace", lost, third.address)
-    assert refused.code and "(joinneedstoken" in refused.err
     third.gd2_done(*invited(first, "replace", lost))
     assert first.volumes()["v"]["subvols"][0]["bricks"][0]["peer-id"] == third.id != lost
 
 
-def test_the_printed_line_is_piped_to_a_machine_without_dns(make_pool: MakePool) -> None:
-    pool = defaults(make_pool(2, "namespaces"))
+def type_line(line: str, pool: Pool) -> None:
+    """Run `gd2 ... | ssh HOST gd2 peer join -` on the first peer, with a pipe in place of ssh."""
+    invite, _, join = line.partition(" | ssh ")
+    host, _, command = join.partition(" ")
+    (target,) = (peer for peer in pool.peers if peer.address == host)
+    assert command == "gd2 peer join -"
+    token = pool[0].gd2_done(*shlex.split(invite)[1:]).out
+    gd2 = BIN / "gd2", "--secret-file", target.state / "auth"
+    run_well(target.machine, ["sh", "-c", 'printf %s "$0" | "$@" peer join -', token, *gd2])
+
+
+def printed_lines(text: str) -> list[str]:
+    return re.findall(r"gd2 peer invite [^|`\n]+\| ssh \S+ gd2 peer join -", text)
+
+
+def test_fresh_machines_refuse_a_probe_and_join_by_the_lines_that_it_prints(
+    make_pool: MakePool,
+) -> None:
+    """They have the package's defaults and no DNS, and the second is a clone of the first."""
+    pool = defaults(make_pool(3, "namespaces"), joinsecretfile="")
+    first, second, third = pool.peers
     for peer in pool.peers:
         knows(peer.machine)
-    first, second = pool.start().peers
-    line = first.gd2_done("peer", "invite").out
-    gd2 = BIN / "gd2", "--secret-file", second.state / "auth"
-    run_well(second.machine, ["sh", "-c", 'printf %s "$0" | "$@" peer join -', line, *gd2])
+    first.start().ready().kill(signal.SIGTERM)
+    shutil.copytree(first.state, second.state)
+    pool.start()
+
+    (file := first.directory / "pool.yaml").write_text(f"peers: [{third}]\n")
+    assert printed_lines(first.gd2("apply", "-f", file).err)
+    assert printed_lines(first.gluster("peer", "probe", third).prose)
+    refused = first.gd2("peer", "probe", second, third)
+    assert refused.code and [len(peer.peers()) for peer in pool.peers] == [1, 1, 1]
+    for line in printed_lines(refused.err):
+        type_line(line, pool)
+    pool.whole()
+
+    lost = third.id
+    third.kill()
+    shutil.rmtree(third.state)
+    third.start().ready()
+    (line,) = until(lambda: printed_lines(first.gd2("health").prose), "health offers a replacement")
+    assert printed_lines(first.gd2("peer", "replace", lost, third).err) == [line]
+    type_line(line, pool)
     pool.whole()
 
 

@@ -150,7 +150,7 @@ def a_wiped_peer_with_another_join_secret_is_reported_too(pool: Pool, tmp_path: 
     wiped.configure(joinsecretfile=str(secret))
     wiped.start().ready()
     message = foreign_daemon_notice(leader, wiped)
-    assert "with a different join secret" in message and "joinsecretfile" in message
+    assert "with a different join secret" in message and f"| ssh {wiped} gd2 peer join -" in message
 
 
 def foreign_daemon_notice(asked: Peer, where: Peer) -> str:

@@ -81,7 +81,8 @@ def test_many_peers_join_at_once_and_one_failure_keeps_all_of_them_out(make_pool
     assert (
         ran.code == 5
         and "1 of 4 peers cannot join, so none were added" in ran.err
-        and "it has 1 volume (precious)" in ran.err
+        and "it has volumes" in ran.err
+        and "precious" not in ran.err
     )
     answer = first.call("POST", "/v1/peers", {"addresses": [precious.address]})
     assert answer.body["errors"][0]["fields"]["kind"] == "has-volumes"
@@ -188,7 +189,7 @@ def test_a_daemon_with_a_join_secret_joins_only_a_pool_that_knows_it(make_pool: 
     pool.start()
     for outsider in (pool[0], pool[2]):  # knows a wrong secret, knows none
         status, message = probe(outsider, pool[1].address)
-        assert status == 500
+        assert status == 409
         assert "secret" in message
         assert alone(pool[1])
         assert alone(outsider)

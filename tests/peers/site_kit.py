@@ -26,6 +26,7 @@ import structlog
 from network_kit import HOST, Network, VirtualLoop
 from searches import draws
 
+from bench.rig.ours import join_secret
 from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.config import PEER_PORT, Config
@@ -60,6 +61,8 @@ class Peer:
         self.address = f"{host}:{PEER_PORT}"
         directory = site.directory / host
         self.state = directory / "state"
+        site.directory.mkdir(parents=True, exist_ok=True)
+        settings.setdefault("joinsecretfile", join_secret(site.directory))
         self.config = Config(
             localstatedir=str(self.state),
             rundir=str(directory / "run"),

@@ -103,7 +103,7 @@ def test_a_daemon_that_cannot_join_and_one_with_another_secret_are_reported_as_s
     }
     (_, first), (_, second) = scene.look()
     assert "which cannot join: it has 2 volumes" in first and "wiped" not in first
-    assert "with a different join secret" in second and "joinsecretfile" in second
+    assert "with a different join secret" in second and second.endswith("gd2 peer join -")
 
 
 def test_many_missing_peers_are_queried_in_batches_until_all_are_covered(

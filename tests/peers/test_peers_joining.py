@@ -64,7 +64,8 @@ async def test_a_probed_peer_joins_under_its_own_id_with_the_pools_keys(site: Si
 )
 @virtual
 async def test_a_peer_that_is_in_use_refuses_probes_and_invitations(site: Site, kind: str) -> None:
-    founder, used = await site.peer(), await site.peer(joinneedstoken=kind == "needs-token")
+    settings = {"joinsecretfile": ""} if kind == "needs-token" else {}
+    founder, used = await site.peer(**settings), await site.peer(**settings)
     if kind == "has-volumes":
         await add_volume(used)
     elif kind == "has-devices":
@@ -80,6 +81,33 @@ async def test_a_peer_that_is_in_use_refuses_probes_and_invitations(site: Site, 
     with pytest.raises(StepRefused):
         await invite(founder, used)
     assert used.pool.identity == before and founder.member.members() == {founder.id}
+
+
+@pytest.mark.parametrize("credulous", ["probe", "probed"])
+@virtual
+async def test_each_side_of_a_probe_refuses_a_stranger_by_itself(
+    site: Site, monkeypatch: pytest.MonkeyPatch, credulous: str
+) -> None:
+    """The other side behaves like release 1.4, which trusted on first use."""
+    monkeypatch.setattr(f"gd2raft.peers.joining.{credulous}.is_trusted", lambda _: True)
+    founder, fresh = await site.peer(joinsecretfile=""), await site.peer(joinsecretfile="")
+    with pytest.raises(CommandError, match="share no join secret"):
+        await founder.probe(fresh)
+    with pytest.raises(StepRefused, match="share no join secret"):
+        await invite(founder, fresh)
+    assert fresh.pool.pool_id != founder.pool.pool_id
+
+
+@virtual
+async def test_the_default_join_secret_needs_no_setting_and_no_restart(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file = site.directory / "join-secret"
+    monkeypatch.setattr("gd2raft.config.JOIN_SECRET", str(file))
+    founder, fresh = await site.peer(joinsecretfile=""), await site.peer(joinsecretfile="")
+    file.write_text("copied to both machines")
+    await founder.probe(fresh)
+    await agree(founder, fresh)
 
 
 @virtual
@@ -100,8 +128,9 @@ async def test_a_join_secret_must_be_the_same_on_both_sides(site: Site) -> None:
 
     guarded = await site.peer(joinsecretfile=secret_file("a"))
     for file in ("", secret_file("b")):
-        with pytest.raises(CommandError, match="could not connect"):
+        with pytest.raises(CommandError, match="its join secret differs") as refused:
             await (await site.peer(joinsecretfile=file)).probe(guarded)
+        assert refused.value.hint.endswith(f"| ssh {guarded.host} gd2 peer join -")
     await (await site.peer(joinsecretfile=secret_file("a"))).probe(guarded)
     assert len(guarded.member.members()) == 2
 
@@ -259,7 +288,7 @@ async def test_an_id_is_reset_only_on_an_unused_peer(site: Site) -> None:
     assert await peer.do(peer.parts.probed.reset_id()) == ""
     second_id = peer.id
     await add_volume(peer)
-    assert "1 volume" in await peer.do(peer.parts.probed.reset_id())
+    assert "it has volumes" in await peer.do(peer.parts.probed.reset_id())
     assert first_id != second_id == peer.id
 
 

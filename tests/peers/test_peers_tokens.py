@@ -42,7 +42,7 @@ async def assert_refused(peer: Peer, token: Token, why: str, **changed: Any) -> 
 
 @virtual
 async def test_a_token_admits_one_machine_where_a_probe_would_be_refused(site: Site) -> None:
-    member, first, second = [await site.peer(joinneedstoken=True) for _ in range(3)]
+    member, first, second = [await site.peer(joinsecretfile="") for _ in range(3)]
     site.names["first"] = (first.host,)
     token = await token_of(member, host="first")
     await join(first, token, addresses=("192.0.2.99:24008", member.address))

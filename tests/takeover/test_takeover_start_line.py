@@ -14,7 +14,7 @@ def test_the_line_that_starts_the_daemon_names_the_configuration_of_the_takeover
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file = tmp_path / "my own.toml"
-    file.write_text(f'localstatedir = "{tmp_path}"\njoin-needs-token = true\n')
+    file.write_text(f'localstatedir = "{tmp_path}"\nzone = "rack1"\n')
     monkeypatch.setattr(run, "run", lambda *_: run.Over(started=False, pool="p", code=""))
     monkeypatch.setattr(status, "owners", lambda _: [])
     used = config.load(["--config", str(file)])[0]

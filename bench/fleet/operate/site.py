@@ -155,7 +155,7 @@ class ZonedSite:
             self.peer_id(host)
 
     def start_daemon(self, host: Host) -> None:
-        host.popen([PROGRAMS / GD2RAFT])
+        host.popen([PROGRAMS / GD2RAFT, ours.join_flag(host)])
 
     def kill_daemon(self, host: Host) -> None:
         processes = host.processes().items()

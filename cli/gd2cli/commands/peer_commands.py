@@ -31,11 +31,7 @@ def probe(session: Session, words: Parsed) -> None:
 
 def probed_text(peer: dict[str, Any]) -> str:
     text = f"peer probe: success: {peer['name']} ({peer['id']}) is in the pool"
-    return (
-        f"{text}\nIts key was trusted on first use: SHA256:{key}"
-        if (key := peer.get("fingerprint"))
-        else text
-    )
+    return f"{text}\nIts key is SHA256:{key}" if (key := peer.get("fingerprint")) else text
 
 
 def invite(session: Session, words: Parsed) -> None:
@@ -343,7 +339,8 @@ COMMANDS = {
     "probe": Spec(
         Grammar("HOST[:PORT] ...", names=("HOST",), rest="HOST"),
         "Add the daemon at HOST to the pool.\n\n"
-        "The daemon must have no volumes and must not be in another pool. Several hosts are "
+        "The daemon must have no volumes and must not be in another pool. Both machines need the "
+        "same /etc/gd2raft/join-secret. Without one, use `gd2 peer invite`. Several hosts are "
         "added in batches of 100, and within a batch either all of them join or none does.",
         probe,
         examples=("gd2 peer probe node2 node3",),
@@ -368,7 +365,7 @@ COMMANDS = {
         "that the machine connects from. With replace, the machine takes the place of the lost "
         "peer OLD, as in `gd2 peer replace`.",
         invite,
-        examples=("gd2 peer invite node4",),
+        examples=("gd2 peer invite node4", "gd2 peer invite node4 | ssh node4 gd2 peer join -"),
     ),
     "join": Spec(
         Grammar("TOKEN", names=("TOKEN",)),

@@ -7,22 +7,25 @@ dismisses detached peers. The probed side is in probed.py.
 import asyncio
 import contextlib
 import re
+import uuid
 from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
 import structlog
 
+from gd2raft.commands.join_advice import NEEDS_TOKEN, invite_line, needs_token
 from gd2raft.commands.peer_add import FoundPeer, check_addresses
 from gd2raft.config import CLIENT_PORT, PEER_PORT, join_address
 from gd2raft.core.addresses import canonical, host_of, identifies, ip_address, misspelt
 from gd2raft.core.plan import Conflict, Failed, Refused
 from gd2raft.core.security.invitations import id_of
 from gd2raft.peers.joining.service_detection import who_answers
+from gd2raft.peers.joining.trust import NOT_TRUSTED, is_trusted
 from gd2raft.peers.names import LookupFailed, Names
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RemoteError, RpcError
-from gd2raft.rpc.hello import H_CLOSED, H_NO_TLS, H_NOT_GD2R, H_TLS, JoinDial
+from gd2raft.rpc.hello import H_CLOSED, H_NO_TLS, H_NOT_GD2R, H_TLS, H_WRONG_KEY, JoinDial
 from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.steps.step import StepFailed, StepRefused
 from gd2raft.tasks import loop_time
@@ -84,10 +87,17 @@ class Prober:
             except LookupFailed as error:
                 problems.append(f"could not connect to host {text}: {error}")
             except (RpcError, OSError, TimeoutError) as error:
+                address = join_address(host, port)
+                if _is_wrong_key(error) and address not in self._tokens:
+                    raise needs_token(
+                        f"peer {text} cannot join: its join secret differs from this peer's, or "
+                        "only one of them has one",
+                        invite_line(address),
+                        code="needs-token",
+                    ) from None
                 hint = (
                     f"check that gd2raft is running there and that port {port} is open. Both "
-                    "daemons must use the same protocol version, and either the same secret in "
-                    "joinsecretfile or none"
+                    "daemons must use the same protocol version"
                 )
                 if port == CLIENT_PORT:
                     hint = f"that is the client port; leave out the port: gd2 peer probe {host}"
@@ -132,6 +142,10 @@ class Prober:
         connection = await self._dial(join_address(host, port), timeout_s)
         try:
             reply = await connection.call(methods.JOIN_ASK, methods.Empty(), timeout_s=timeout_s)
+            if not reply.refusal and not is_trusted(connection):  # Its consent is not enough.
+                reply = msgspec.structs.replace(
+                    reply, refusal=NOT_TRUSTED, refusal_kind=NEEDS_TOKEN
+                )
             return reply, connection
         except BaseException:
             connection.drop("asked")
@@ -166,6 +180,9 @@ class Prober:
 
         Raises Conflict or Failed.
         """
+        if clone.refusal_kind == NEEDS_TOKEN:
+            # It takes its new id when it joins with a token. The plan must refuse it as a stranger.
+            return msgspec.structs.replace(clone, id=str(uuid.uuid4()))
         revocation = methods.Revocation(clone.pool, clone.id)
         try:
             connection = await self._dial(clone.address)
@@ -197,6 +214,11 @@ class Prober:
                         "invitation was not sent",
                         hint="check whether another machine answers at this address, or use `gd2 "
                         "peer invite`, which is safe on any network",
+                    )
+                if not is_trusted(connection):
+                    raise StepRefused(
+                        f"peer {address} was not invited, because {NOT_TRUSTED}",
+                        hint=f"join it with a token: {invite_line(address)}",
                     )
                 await connection.call(methods.JOIN_INVITE, invitation, timeout_s=15.0)
             finally:
@@ -258,6 +280,10 @@ class Prober:
             f"peer {address} did not catch up within {timeout_s:.0f} s: {last}",
             hint="the peer keeps trying; run `gd2 health` to see which peers it cannot reach",
         )
+
+
+def _is_wrong_key(error: Exception) -> bool:
+    return isinstance(error, HelloRefused) and error.code == H_WRONG_KEY
 
 
 async def cause_of(error: Exception, host: str, port: int) -> str:

@@ -1,7 +1,7 @@
 """The probed side of joining and leaving a pool. The probing side is in probe.py.
 
 The probed daemon decides whether to join. If it has no volumes and is not in another pool, it joins
-the first peer that probes it. If it has a join secret, that peer must know the secret.
+a peer that it trusts (trust.py). Anyone may ask it, so its refusals name nothing that it stores.
 """
 
 import asyncio
@@ -12,14 +12,15 @@ import msgspec
 import structlog
 
 from gd2raft import __version__
+from gd2raft.commands.join_advice import NEEDS_TOKEN
 from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
 from gd2raft.core.storage import devices
-from gd2raft.core.wording import counted
 from gd2raft.peers import store_backend
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.joining.probe import NEW_KEY
+from gd2raft.peers.joining.trust import NOT_TRUSTED, is_trusted
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.old_pool import TWO_WAYS
 from gd2raft.peers.own_info import JoinRefusal, OwnInfo
@@ -156,7 +157,7 @@ class Probed:
         return ""
 
     def _refusal(self, connection: Connection, pool_id: str = "") -> JoinRefusal | None:
-        """Return the result of `why_not`, also refusing an old daemon or a missing token."""
+        """Return the result of `why_not`, also refusing an old daemon or a stranger."""
         if why := why_not(self._pool, pool_id):
             return why
         if connection.peer.feature_level < OLDEST_LEVEL:
@@ -166,13 +167,7 @@ class Probed:
                 f"{connection.peer.software}. Upgrade the pool first, or install the pool's "
                 f"release on the new server. On the pool's peers, {TWO_WAYS}",
             )
-        if not self._config.joinneedstoken or connection.token:
-            return None
-        return JoinRefusal(
-            "needs-token",
-            "it can only join with a token (joinneedstoken); run `gd2 peer invite` here, then "
-            "`gd2 peer join TOKEN` on that peer",
-        )
+        return None if is_trusted(connection) else JoinRefusal(NEEDS_TOKEN, NOT_TRUSTED)
 
     async def on_revoke(
         self, connection: Connection, revocation: methods.Revocation
@@ -209,19 +204,12 @@ def why_not(pool: PoolMembership, pool_id: str = "") -> JoinRefusal | None:
     identity, view = pool.identity, pool.view()
     if identity.pool_id == pool_id and identity.role == "invited":
         return None
-    if volumes := view.reader.list(model.VOLUMES):
-        names = ", ".join(key.removeprefix(model.VOLUMES) for key, _ in volumes[:3])
-        return JoinRefusal("has-volumes", f"it has {counted(len(volumes), 'volume')} ({names})")
-    if found := devices.all_devices(view):
-        return JoinRefusal(
-            "has-devices",
-            f"it has {counted(len(found), 'device')} ({', '.join(d.path for d in found[:3])}); "
-            "run `gd2 device remove` there first",
-        )
-    if (peers := len(pool.member.members())) > 1:
-        return JoinRefusal(
-            "in-pool", f"it is in another pool, which has {peers} peers ({identity.pool_id})"
-        )
+    if view.reader.list(model.VOLUMES, limit=1):
+        return JoinRefusal("has-volumes", "it has volumes")
+    if devices.all_devices(view):
+        return JoinRefusal("has-devices", "it has devices; run `gd2 device remove` there first")
+    if len(pool.member.members()) > 1:
+        return JoinRefusal("in-pool", f"it is in another pool ({identity.pool_id})")
     last_member = identity.role == "member" and view.peer(identity.peer_id) is not None
     if identity.role != "founder" and not last_member:
         return JoinRefusal(

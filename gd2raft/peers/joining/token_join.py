@@ -91,7 +91,7 @@ class TokenJoin:
     async def join(self, word: str) -> None:
         """Join the token's pool and wait until this peer is a member. Raises CommandError."""
         token = invitations.token_of(word)
-        if token.authority.hex() == self._pool.tls.authority:
+        if token.authority.hex() == self._pool.tls.authority and not self._is_clone(token):
             raise Conflict(
                 "this peer is already in the pool that issued the token",
                 hint="run `gd2 peer join` on the new machine",
@@ -114,6 +114,16 @@ class TokenJoin:
             await self._ask_members(token)
         finally:
             self._token = None
+
+    def _is_clone(self, token: Token) -> bool:
+        """Return whether this machine was cloned from the one that issued the token.
+
+        It has the keys of the same pool, but is alone in it and has never seen the invitation. It
+        takes a new id when the pool probes it.
+        """
+        is_alone = len(self._pool.member.members()) == 1
+        name = invitations.id_of(token.secret).hex()
+        return is_alone and invitations.find(self._pool.view(), name) is None
 
     def is_of_token(self, authority: str) -> bool:
         """Return whether this certificate authority belongs to the pool being joined."""

@@ -16,6 +16,7 @@ from typing import NamedTuple, Protocol
 
 import structlog
 
+from gd2raft.commands.join_advice import NEEDS_TOKEN, invite_line
 from gd2raft.core import model
 from gd2raft.membership import Membership
 from gd2raft.peers.joining.probe import parse_address
@@ -173,33 +174,38 @@ class HealthNotices:
         try:
             reply, key = await self._ask(*parse_address(address), ASK_S)
         except HelloRefused as error:
-            return in_place_of(peer, address, OTHER_SECRET) if error.code == H_WRONG_KEY else ""
+            if error.code != H_WRONG_KEY:
+                return ""
+            return in_place_of(peer, address, OTHER_SECRET, needs_token=True)
         except RpcError, OSError, TimeoutError:
             return ""
         if not self._ours(reply.pool_id):
-            return in_place_of(peer, address, foreign_service(reply))
+            needs_token = reply.refusal_kind == NEEDS_TOKEN
+            return in_place_of(peer, address, foreign_service(reply), needs_token=needs_token)
         if reply.peer_id == peer.id and key and peer.tls_key not in ("", key):
             return other_key(peer, key)
         return ""
 
 
-def in_place_of(peer: model.Peer, address: str, who: str) -> str:
+def in_place_of(peer: model.Peer, address: str, who: str, *, needs_token: bool) -> str:
+    command = f"gd2 peer replace {peer.name} {address}"
+    force = "add `force`"
+    if needs_token:
+        command = invite_line(address, peer.name)
+        force = "add `force` before the `|`"
     return (
         f"{address}, the address of peer {peer.name} ({peer.id}), answers as "
-        f"{who}{'' if who.endswith('?') else '.'} To let it replace that peer (add `force` if the "
-        f"bricks are lost too), run: gd2 peer replace {peer.name} {address}"
+        f"{who}{'' if who.endswith('?') else '.'} To let it replace that peer ({force} if the "
+        f"bricks are lost too), run: {command}"
     )
 
 
-OTHER_SECRET = (
-    "a daemon of another pool with a different join secret. Its disk may have been wiped. First "
-    "give it this pool's secret (joinsecretfile) and restart it"
-)
+OTHER_SECRET = "a daemon of another pool with a different join secret. Its disk may have been wiped"
 
 
 def foreign_service(reply: methods.AskReply) -> str:
     """Describe a daemon of another pool that answers in place of a member."""
     who = f"(peer {reply.peer_id}, pool {reply.pool_id})"
-    if reply.refusal:
+    if reply.refusal and reply.refusal_kind != NEEDS_TOKEN:
         return f"a daemon of another pool {who}, which cannot join: {reply.refusal}"
     return f"a fresh daemon of another pool {who}. Its disk may have been wiped"

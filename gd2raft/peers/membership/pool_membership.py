@@ -39,7 +39,7 @@ class PoolMembership:
 
     def __init__(self, config: Config) -> None:
         self._state = config.state
-        self._join_secret_file = config.joinsecretfile
+        self._join_secret_file = config.join_secret_path()
         self.identity: Identity
         self.secret = ""
         self.other_secrets: tuple[str, ...] = ()  # Also accepted during a secret rotation.

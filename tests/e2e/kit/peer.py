@@ -18,10 +18,11 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
+from bench.rig.ours import join_secret
 from gd2cli.transport import token
 
 from .forked import daemon_after
-from .machine import Machine, Running
+from .machine import Machine, Namespaced, Running
 from .waiting import DEADLINE_S, until
 
 BIN = Path(os.environ.get("GD2_BIN") or Path(sys.executable).parent)
@@ -115,6 +116,8 @@ class Peer:
             "hooksdir": str(self.hooks),
             "glusterdsocket": str(self.socket),
         }
+        if isinstance(self.machine, Namespaced):  # Daemons on one machine need no join secret.
+            usual["joinsecretfile"] = join_secret(self.directory)
         self.config.write_text(
             "".join(
                 f"{key} = {json.dumps(value)}\n" for key, value in {**usual, **settings}.items()

@@ -144,8 +144,8 @@ PEER_STRANGER = Code(
     "A daemon from another pool answers at the address of an offline peer. Usually this is the "
     "same machine with a wiped disk, which now forms a healthy pool of one. The finding names "
     "the command that gives it the lost peer's place and bricks ([replace a "
-    "peer](../operate/replace.md#a-peer)). If its join secret differs, it needs the pool's "
-    "secret first. This code is also reported if the peer itself answers with a key that the "
+    "peer](../operate/replace.md#a-peer)). "
+    "This code is also reported if the peer itself answers with a key that the "
     "pool does not know. The leader checks every 5 seconds and logs the problem once.",
     "Check that this is the right machine and find out what happened to the old one. Then "
     "follow the instructions in the finding (see /usr/share/doc/gd2raft/docs/operate/replace.md).",

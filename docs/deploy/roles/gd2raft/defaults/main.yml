@@ -15,7 +15,7 @@ gd2raft_name: "{{ inventory_hostname }}"
 # Keys of /etc/gd2raft/gd2raft.toml (docs/reference/configuration.md), for example {loglevel: DEBUG, zone: rack1}.
 gd2raft_settings: {}
 
-# A secret that all peers share. Without it, a fresh daemon joins the first pool that probes it.
+# The secret with which the peers join one another. Without it, the role generates one and keeps it only on the peers.
 gd2raft_join_secret: ""
 
 # How the daemon is run: systemd, or process for containers. With process, nothing restarts the daemon.

@@ -7,7 +7,7 @@ argument_specs:
       gd2raft_bundle: {type: path, required: true, description: The file that `./dev bundle` built}
       gd2raft_name: {type: str, required: true, description: The name or address at which peers and clients reach this peer}
       gd2raft_settings: {type: dict, default: {}, description: Settings for the daemon's configuration file}
-      gd2raft_join_secret: {type: str, default: "", description: The secret that a pool must know to probe this peer}
+      gd2raft_join_secret: {type: str, default: "", description: The secret with which the peers join one another; by default the role generates one}
       gd2raft_service_manager: {type: str, choices: [systemd, process], default: systemd, description: How the daemon is run}
       gd2raft_brick_disk: {type: path, description: An empty disk to format and mount for bricks}
       gd2raft_brick_folder: {type: path, description: The directory that contains the bricks}
