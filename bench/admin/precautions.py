@@ -74,7 +74,7 @@ def mode_during(event: Event, volume: model.Volume, state: State) -> Mode:
         return Mode.WRITING
     if event.is_one_of(*CHANGES_OF_ROLE):
         return Mode.PAUSED
-    is_careful = kind.redundant and volume.options.get("user.careful-migration") != "off"
+    is_careful = volume.options.get("user.careful-migration") != "off"
     if event.is_one_of(*MIGRATIONS, having="start") and not is_careful:
         return Mode.PAUSED
     # See "Repairs and administration" among the rarer faults. Only quota holds a rename up.

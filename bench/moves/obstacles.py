@@ -46,6 +46,7 @@ def root_squashing(scene: Scene) -> None:
 def nearly_full_set(scene: Scene) -> None:
     """Remove one of three sets while another has less free space than cluster.min-free-disk."""
     scene.has_small_disks = True
+    scene.accepts_hand_over = True
     scene.create(3)
     scene.programs.create([f"d{n % 8}/f{n}" for n in range(64)], FILE_BYTES)
     for brick in scene.sets[0]:

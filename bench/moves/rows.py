@@ -173,6 +173,7 @@ class Row(NamedTuple):
 
 LOSSES = tuple(harm for harm in HARMS if harm != CALLS)
 _STOCK, _CAREFUL = ("glusterd", "default"), ("careful",)
+_CRASHED = "replica2", "distribute"
 ROWS = {
     "fill": Row(fill, ("replica2", "disperse21", "sharded"), _STOCK, HARMS),
     "fill-fast": Row(partial(fill, bytes_per_s=math.inf), movers=_STOCK),
@@ -195,18 +196,18 @@ ROWS = {
     "saves-shrink": Row(partial(saves, shrinks=True), forbidden=LOSSES),
     "open-directory": Row(partial(saves, held=os.O_RDONLY)),
     "working-directory": Row(working_directory),
-    "touches": Row(touches, ("replica2", "arbiter", "disperse21", "sharded")),
+    "touches": Row(touches, ("replica2", "arbiter", "disperse21", "sharded", "distribute")),
     "renamed-directories": Row(obstacles.renamed_directories, forbidden=LOSSES),
     "root-squashing": Row(obstacles.root_squashing, forbidden=HARMS),
     "slow-file": Row(obstacles.slow_file, forbidden=HARMS),
     "full-set": Row(obstacles.nearly_full_set, movers=_STOCK, forbidden=HARMS),
     "frozen-brick": Row(obstacles.frozen_brick, ("replica3",)),
     **{
-        name: Row(partial(faults.at_each_step, fault=f), movers=_CAREFUL)
+        name: Row(partial(faults.at_each_step, fault=f), _CRASHED, _CAREFUL)
         for name, f in faults.FAULTS.items()
     },
     "power-overlap": Row(
-        faults.during_overlapping_moves, movers=_CAREFUL, forbidden=HARMS, flush_ms=15
+        faults.during_overlapping_moves, _CRASHED, _CAREFUL, forbidden=HARMS, flush_ms=15
     ),
     "full-target": Row(full_target, movers=_CAREFUL),
     "features": Row(features, movers=_CAREFUL, sites=2),

@@ -38,6 +38,8 @@ class Scene(contextlib.ExitStack):
         self._sets_made = 0
         self.roots: list[str] = []
         self.sets: list[list[str]] = []
+        self.accepts_hand_over = False
+        """Whether GlusterFS's process may finish a shrink although the volume is mounted."""
         self.has_small_disks = False
         self.disk_sizes: list[str] = []
         """The size of each set's disks, in place of SMALL_DISK."""
@@ -109,7 +111,11 @@ class Scene(contextlib.ExitStack):
         self.figures["seconds"] = round(time.monotonic() - began)
 
     def remove(self, action: str) -> None:
-        self.command("remove-brick", *self.sets[-1], action)
+        if action == "start" and self.accepts_hand_over and self.pool.daemon != GLUSTERD:
+            words = ("volume", "remove-brick", self.volume, *self.sets[-1], action, "accept-loss")
+            self.pool.gd2(*words)
+        else:
+            self.command("remove-brick", *self.sets[-1], action)
 
     def finish_removal(self) -> None:
         """Stop the programs after the first attempt, and start again while files are left."""

@@ -42,12 +42,16 @@ OPTIONS = (
 )
 
 NOT_COMPARED = {
-    "a replicate xlator above each brick of a distribute volume that has grown": (
+    "a replicate xlator above each brick of a distribute volume that has grown or moved files": (
         "Its clients take the locks on which the careful mover relies.",
         "volgen/gd2volgen/graph.py",
     ),
-    "lookup-optimize off after a job, and md-cache-timeout 0 during its first part": (
+    "lookup-optimize off after a job or a change of the name hash": (
         "Clients would miss files, and create a second file of one name.",
+        "gd2raft/core/volumes/name_search.py",
+    ),
+    "md-cache-timeout 0 during the first part of a job": (
+        "Clients would keep the old layouts, and lose saves.",
         "gd2raft/core/volumes/jobs.py",
     ),
     "readdir-optimize on while a volume gets its second set": (

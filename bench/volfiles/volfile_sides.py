@@ -14,6 +14,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import msgspec
+
 import gd2volgen
 from bench.rig.glusterd_rpc import GlusterdRefused
 from bench.rig.ours import Gd2raft, RestFailed
@@ -240,6 +242,8 @@ class Ours:
         description = self._description(volume)
         if description is None:
             return Volfiles()
+        # glusterd has no graph for the careful mover. tests/volgen/test_client_locks.py covers it.
+        description = msgspec.structs.replace(description, client_locks=False)
         secrets = {description.id: "ID", description.workdir: "WORKDIR"}
         return Volfiles(
             {

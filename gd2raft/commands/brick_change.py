@@ -84,7 +84,7 @@ def check_redundant(volume: model.Volume, what: str) -> None:
             hint="if the brick's disk has only moved, use `gd2 volume adopt-brick`; otherwise "
             f"add a new brick with `gd2 volume add-brick {volume.name} ...`, then run "
             "remove-brick start and commit for the old one; if the old disk is lost, run "
-            "remove-brick with force",
+            "remove-brick with force and accept-loss",
             code="not-redundant",
         )
 

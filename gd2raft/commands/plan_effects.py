@@ -193,7 +193,7 @@ def _of_bricks(
         return
     covered = _covered(before, given_up, remaining)
     if given_up:
-        yield BricksGivenUp(before, after, given_up, fates, covered)
+        yield BricksGivenUp(before, after, given_up, fates, covered, _dropped(before, after))
     transfers = free_space.transfers(before, after)
     if filled := tuple(each.targets[0][0] for each in transfers if not each.migrates):
         is_in_place = {brick.id for brick in filled} <= {brick.id for brick in before.bricks()}
@@ -227,6 +227,16 @@ def _covered(
         if len(bricks) > 1 and any(brick.id in remaining for brick in bricks):
             covered += [brick for brick in bricks if brick in given_up]
     return tuple(covered)
+
+
+def _dropped(before: model.Volume, after: model.Volume) -> Bricks:
+    """Return the bricks of the sets that leave. A brick's successor inherits its index."""
+    indices = {brick.index for brick in after.bricks()}
+    dropped: list[model.Brick] = []
+    for bricks in free_space.sets_of(before):
+        if indices.isdisjoint(brick.index for brick in bricks):
+            dropped += bricks
+    return tuple(dropped)
 
 
 def _reset_by(plan: Plan, volume: model.Volume) -> set[str]:

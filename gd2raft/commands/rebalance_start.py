@@ -23,7 +23,8 @@ class RebalanceStart(Request, frozen=True, kw_only=True):
 
     With "fix-layout", no files are moved. With "force", files are moved even to bricks that have
     less free space, and the careful mover also moves open files that are not locked. `accept_loss`
-    proceeds even if a check has found damaged files.
+    proceeds even if a check has found damaged files, and lets GlusterFS's process take over from the
+    careful mover while clients are connected.
     """
 
     volume: str
@@ -43,7 +44,14 @@ def plan_rebalance(view: View, request: RebalanceStart, ids: Ids) -> Plan:
     check_distributed(volume)
     shrink.check_nothing_pending(view, volume)
     volume, job, changes = new_job(
-        view, volume, ids, kind=jobs.Kind.REBALANCE, how=how, peers=volume.peer_ids(), bricks=[]
+        view,
+        volume,
+        ids,
+        kind=jobs.Kind.REBALANCE,
+        how=how,
+        peers=volume.peer_ids(),
+        bricks=[],
+        accepts_loss=request.accept_loss,
     )
     return Plan(
         locks=(f"volume/{volume.name}",),

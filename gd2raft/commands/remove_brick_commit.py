@@ -1,9 +1,9 @@
 """remove-brick commit: remove bricks from a volume, notifying clients before the bricks stop.
 
 After a start, the commit is refused until every file has been migrated. With force nothing is
-migrated, so files that exist only on these bricks disappear from the volume, although they stay in
-the brick directories. Reducing the replica count requires force, and a complete copy among the
-remaining bricks.
+migrated, so a set that holds files also needs the consent `loss` (daemon/admission/last_copies.py).
+Those files disappear from the volume, although they stay in the brick directories. Reducing the
+replica count requires force, and a complete copy among the remaining bricks.
 """
 
 from typing import Annotated
@@ -28,8 +28,8 @@ from gd2raft.core.wording import counted
 class RemoveBrickCommit(Request, frozen=True, kw_only=True):
     """`bricks` holds PEER:/path entries. `replica` is a reduced replica count and requires force.
 
-    `accept_loss` proceeds even if self-heal still has to copy data from the removed bricks, or if
-    the other copies are damaged.
+    With `force`, `accept_loss` proceeds even if the removed bricks hold the only copies of files, if
+    self-heal still has to copy data from them, or if the other copies are damaged.
     """
 
     volume: str
@@ -67,6 +67,8 @@ def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
         options=shrink.options_for(volume, left[0].type.value),
         capacity=max(0, volume.capacity - sizing.bytes_of(volume.subvols) + sizing.bytes_of(left)),
     )
+    if not careful_migration.has_single_bricks(smaller):
+        smaller = msgspec.structs.replace(smaller, client_locks=False)
     option_checks.check_reshaped(smaller)
     ends = job is not None and bool(shrink.pending(volume))
     return Plan(
@@ -142,8 +144,10 @@ def check_moved(view: View, job: jobs.Job | None) -> None:
             hint=f"{job.volume}-migration.log on those peers gives the reason for each file. Remove "
             "the cause, for example by stopping the program that uses the file. Then stop the "
             "remove-brick and start it again (force would lose the files). GlusterFS's process can "
-            "move more kinds of files, for example if one set is nearly full. To use it for the rest, "
-            f"run `gd2 volume set {job.volume} {careful_migration.OPTION} off` before you start again"
+            "move more kinds of files, for example if one set is nearly full, but it can lose changes "
+            "that clients make meanwhile. It takes the rest if no client is connected, or if you add "
+            f"accept-loss to the start. It takes all files if {careful_migration.OPTION} is off, and "
+            "none if that option is on"
             if job.careful
             else "the rebalance log on those peers lists the files. Check that the other bricks have "
             "free space beyond cluster.min-free-disk, and add "

@@ -22,7 +22,8 @@ from gd2raft.core.volumes import careful_migration, jobs
 class RemoveBrickStart(Request, frozen=True, kw_only=True):
     """`bricks` holds PEER:/path entries, in complete sets for a replicate or disperse volume.
 
-    `accept_loss` proceeds even if a check has found damaged files in the sets that it reads. `force`
+    `accept_loss` proceeds even if a check has found damaged files in the sets that it reads, and
+    lets GlusterFS's process take over from the careful mover while clients are connected. `force`
     proceeds even if their files do not fit on the other bricks.
     """
 
@@ -60,6 +61,7 @@ def plan_start(view: View, request: RemoveBrickStart, ids: Ids) -> Plan:
         how=jobs.How.FORCE,
         peers=peers,
         bricks=leaving,
+        accepts_loss=request.accept_loss,
     )
     online = tuple(
         BRICK_ONLINE.at(b.peer_id, BrickOnline(volume=volume.name, path=b.path)) for b in leaving

@@ -212,6 +212,13 @@ class ClaimDirectories(Arguments, frozen=True, kw_only=True):
     path: str
 
 
+class InheritRoot(Arguments, frozen=True, kw_only=True):
+    """Give a new brick's root the owner, the mode and the attributes of the volume's top directory."""
+
+    volume: str
+    path: str
+
+
 class MarkReplica(Arguments, frozen=True, kw_only=True):
     """Mark the good copy at `path` as the heal source for new, empty copies.
 
@@ -478,6 +485,12 @@ CLAIM_DIRECTORIES = StepKind(
     traceless=True,
     missed="the directories of brick {path} were not prepared for a second set; check their modes "
     "and owners after the rebalance",
+)
+INHERIT_ROOT = StepKind(
+    "root.inherit",
+    InheritRoot,
+    undoable=True,
+    left="directory {path} may still have the owner, the mode and the ACLs of volume {volume}",
 )
 MARK_REPLICA = StepKind(
     "replica.mark",

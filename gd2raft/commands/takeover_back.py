@@ -34,9 +34,10 @@ def plan_back(view: View, request: TakeoverBack, ids: Ids) -> Plan:
         )
     others = tuple(p for p in found.glusterds if p != peer.id)
     going = replace(found, back=True, glusterds=(*others, peer.id))
-    # glusterd cannot generate the graph of the safe defaults. Mounts change to its graph now, once,
-    # and while the rules can still protect their open files.
-    plain = [replace(v, safe_defaults=False) for v in view.volumes() if v.safe_defaults]
+    # glusterd cannot generate the graphs of the safe defaults and of the careful mover. Mounts change
+    # to its graph now, once, and while the rules can still protect their open files.
+    ours = (volume for volume in view.volumes() if volume.safe_defaults or volume.client_locks)
+    plain = [replace(volume, safe_defaults=False, client_locks=False) for volume in ours]
     return Plan(
         locks=("takeover", *(f"volume/{volume.name}" for volume in plain)),
         changes=(

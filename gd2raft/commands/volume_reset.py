@@ -9,7 +9,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import VolumeText
-from gd2raft.core.volumes import availability, options, own_options, stored_format
+from gd2raft.core.volumes import availability, name_search, options, own_options, stored_format
 
 
 class VolumeReset(Request, frozen=True, kw_only=True):
@@ -58,6 +58,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
                 f"reset them by name: {', '.join(sorted(protections))}"
             )
     updated = volume_tls.with_options(volume, without(volume, set(chosen)))
+    updated = name_search.noted(volume, updated)
     option_checks.check_usable(view, volume.options, updated.options)
     if updated.options.get(options.ADDRESS_FAMILY) != volume.options.get(options.ADDRESS_FAMILY):
         option_checks.check_family(updated.options, filter(None, map(view.peer, volume.peer_ids())))

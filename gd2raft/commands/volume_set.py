@@ -19,6 +19,7 @@ from gd2raft.core.volumes import (
     compressed_migration,
     jobs,
     multi_client,
+    name_search,
     read_mostly,
     tcp_timeouts,
 )
@@ -60,7 +61,7 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
         check_no_migration(view, volume)
     if changed.get(ADDRESS_FAMILY) != volume.options.get(ADDRESS_FAMILY):
         option_checks.check_family(changed, filter(None, map(view.peer, volume.peer_ids())))
-    updated = volume_tls.with_options(volume, changed)
+    updated = name_search.noted(volume, volume_tls.with_options(volume, changed))
     check_group(request.group, volume, updated)
     careful_migration.check_change(view, volume, updated)
     compressed_migration.check_change(view, volume, updated)

@@ -66,6 +66,7 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     `raised_from` is the level before the first upgrade that release 1.4.0 or later finished, or 0.
     `defaults` holds the defaults of pool options that were stored when the pool was created
     (core/pool/new_pool.py). Unlike options that were set, they remain after a reset.
+    `had_old_hash` means that a peer has had the old name hash of ARM (core/volumes/name_search.py).
     """
 
     id: str
@@ -77,6 +78,7 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     restored_at: int = 0
     raised_from: int = 0
     defaults: dict[str, str] = {}
+    had_old_hash: bool = False
 
 
 class Maintenance(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -297,6 +299,10 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     lifted: tuple[str, ...] = ()
     # The volume has grown from one set, and its new sets may lack directories (second_set.py).
     spreading_top: bool = False
+    # Clients lock what they change, although the volume has no redundancy (careful_migration.py).
+    client_locks: bool = False
+    # An option has changed the hashes of existing names (name_search.py).
+    rehashed: bool = False
     # The volume was created with the defaults of core/volumes/protections.py, or upgraded to them.
     safe_defaults: bool = False
 

@@ -64,6 +64,7 @@ class VolumeQueries:
                 brick_disks.USAGE,
                 brick_disks.OWN_USAGE,
                 brick_disks.TRACES,
+                brick_disks.ROOT,
             )
         }
         self.add(

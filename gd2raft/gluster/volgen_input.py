@@ -63,6 +63,7 @@ class Describer:
             quota_version=volume.quota_version,
             safe_defaults=volume.safe_defaults,
             origin=volume.origin,
+            client_locks=volume.client_locks,
             workdir=self._workdir,
             certificates=str(volume_tls.directory_of(Path(self._workdir), volume.tls))
             if volume.tls

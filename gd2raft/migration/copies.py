@@ -18,7 +18,8 @@ from gd2raft.sunrpc.brick_files import Status
 LINK_MODE = stat.S_IFREG | stat.S_ISVTX
 UNLINK_S = 8
 """A deletion can wait for a client that waits for us. Only the end of our locks resolves that."""
-_MARKS = marks.AFR_DIRTY, marks.EC_DIRTY, "trusted.bit-rot.bad-file"
+_BAD_FILE = "trusted.bit-rot.bad-file"
+_MARKS = marks.AFR_DIRTY, marks.EC_DIRTY, _BAD_FILE
 
 
 class Name(NamedTuple):
@@ -83,7 +84,10 @@ class Copies:
         """Return whether a brick has recorded that a copy is outdated, damaged or being changed.
 
         A mark against a brick that was removed from the set stays for ever, and means nothing.
+        So does the dirty mark that an interrupted write leaves on a brick without redundancy.
         """
+        if len(self.set.infos) == 1:
+            return any(status.number(_BAD_FILE) for status in statuses)
         keys = [*_MARKS, *(info.mark for info in self.set.infos)]
         return any(status.number(key) for status in statuses for key in keys)
 

@@ -29,6 +29,7 @@ MOUNT_S = 10.0
 CLIENT_PID = -4
 """The special client pid that GlusterFS exempts from root-squash."""
 BEING_MOVED = stat.S_ISVTX | stat.S_ISGID
+FORCED = "To drop such files from the volume, run the command with `gd2` and `force accept-loss`."
 
 
 async def search(context: StepContext, arguments: BrickEmptied, position: str) -> Pieces:
@@ -46,8 +47,7 @@ async def _judge(context: StepContext, arguments: BrickEmptied, piece: Piece) ->
         raise StepFailed(
             f"it is unknown whether brick {arguments.path} still holds files, because "
             + piece.unknown,
-            hint="stop the programs that rename directories, and try again. Using force would drop "
-            "such a file from the volume.",
+            hint="stop the programs that rename directories, and try again. " + FORCED,
         )
     found = piece.found
     if found is None and piece.debris:
@@ -55,11 +55,19 @@ async def _judge(context: StepContext, arguments: BrickEmptied, piece: Piece) ->
     if found is not None:
         raise StepRefused(
             f"brick {arguments.path} still holds files, for example {found}",
-            hint="if the volume is replicated or dispersed, a brick may have missed changes, so "
-            f"run `gd2 volume heal {arguments.volume}` and try again. If files remain, stop the "
-            "remove-brick and start it again to migrate them. Using force would drop them from "
-            "the volume, unless a mount already shows their data.",
+            hint=f"{_remedy(context, arguments)}. {FORCED}",
         )
+
+
+def _remedy(context: StepContext, arguments: BrickEmptied) -> str:
+    volume = context.view().volume(arguments.volume)
+    if volume is not None and not any(brick.decommissioned for brick in volume.bricks()):
+        return "use start instead of force to migrate them, and then commit"
+    return (
+        "if the volume is replicated or dispersed, a brick may have missed changes, so run "
+        f"`gd2 volume heal {arguments.volume}` and try again. If files remain, stop the "
+        "remove-brick and start it again to migrate them"
+    )
 
 
 async def _first_only_here(

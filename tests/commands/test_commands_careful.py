@@ -6,8 +6,11 @@ from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 
 from gd2raft.commands.step_kinds import BRICK_EMPTIED
+from gd2raft.core import model
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes import careful_migration, jobs
+from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
+from gd2raft.core.volumes import careful_migration, jobs, name_search
+from gd2raft.gluster.rebalance import results
 
 pytestmark = pytest.mark.fast
 
@@ -22,7 +25,7 @@ def pool() -> Pool:
 def test_clients_cache_no_lookups_only_while_a_job_is_being_prepared(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3))
     pool.do("remove-brick-start", volume="v", bricks=bricks(2))
-    assert jobs.preparer(pool.view(), job(pool)) == peer_id(2) and not job(pool).careful
+    assert jobs.preparer(pool.view(), job(pool)) == peer_id(2)
     online = [peer_id(number) for number in (1, 2, 3)]
     assert jobs.for_clients(pool.view(), now(pool), online).options[jobs.CACHE_TIMEOUT] == "0"
     assert jobs.CACHE_TIMEOUT not in jobs.for_clients(pool.view(), now(pool), online[1:]).options
@@ -30,11 +33,10 @@ def test_clients_cache_no_lookups_only_while_a_job_is_being_prepared(pool: Pool)
     assert jobs.CACHE_TIMEOUT not in jobs.for_clients(pool.view(), now(pool), online).options
 
 
-def test_our_mover_is_refused_without_redundancy_and_for_an_unclear_value(pool: Pool) -> None:
+def test_an_unclear_choice_of_the_mover_is_refused(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
-    for value, why in (("on", "without redundancy"), ("onn", "not a valid boolean")):
-        with pytest.raises(Refused, match=why):
-            pool.plan("volume-set", volume="v", options={CAREFUL: value})
+    with pytest.raises(Refused, match="not a valid boolean"):
+        pool.plan("volume-set", volume="v", options={CAREFUL: "onn"})
 
 
 def test_our_mover_never_meets_a_feature_that_it_cannot_handle(pool: Pool) -> None:
@@ -114,10 +116,76 @@ def test_our_mover_goes_first_only_where_it_may(pool: Pool, options, careful, ha
     assert not careful_migration.too_late(pool.view(), "v")
 
 
-def test_a_volume_without_redundancy_keeps_glusterfs(pool: Pool) -> None:
+def test_a_volume_without_redundancy_gets_its_locks_when_it_grows(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
+    pool.do("volume-set", volume="v", options={CAREFUL: "on"})
+    assert not now(pool).client_locks
+    pool.do("volume-expand", volume="v", bricks=bricks(3))
+    assert now(pool).client_locks
+    pool.do("remove-brick-commit", volume="v", bricks=bricks(3), force=True)
+    assert now(pool).client_locks
+    pool.do("remove-brick-commit", volume="v", bricks=bricks(2), force=True)
+    assert not now(pool).client_locks, "no file can move in a volume with one brick"
+
+
+@pytest.mark.parametrize(
+    ("options", "more"),
+    [({CAREFUL: "off"}, {}), ({"features.worm": "on"}, {}), ({CAREFUL: "on"}, {"replica": 2})],
+)
+def test_no_other_volume_pays_for_those_locks(pool: Pool, options, more) -> None:
+    started(pool, *bricks(1, 2))
+    pool.do("volume-set", volume="v", options=options)
+    pool.do("volume-expand", volume="v", bricks=bricks(3, 4), **more)
+    assert not now(pool).client_locks
+
+
+def test_a_volume_that_has_never_grown_gets_its_locks_for_its_first_move(pool: Pool) -> None:
+    started(pool, *bricks(1, 2))
+    pool.do("rebalance-start", volume="v", option="fix-layout")
+    ended(pool)
+    assert not now(pool).client_locks
+    pool.do("remove-brick-start", volume="v", bricks=bricks(2))
+    assert job(pool).careful and now(pool).client_locks
+
+
+def test_a_pool_with_an_old_daemon_keeps_its_graphs_and_glusterfs(pool: Pool) -> None:
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=OLDEST_LEVEL))
+    started(pool, *bricks(1, 2))
+    with pytest.raises(Refused, match="needs an upgraded pool"):
+        pool.plan("volume-set", volume="v", options={CAREFUL: "on"})
+    assert "root.inherit" not in kinds(pool.plan("volume-expand", volume="v", bricks=bricks(3)))
+    pool.do("volume-expand", volume="v", bricks=bricks(3))
     pool.do("rebalance-start", volume="v")
-    assert not job(pool).careful
+    assert not job(pool).careful and not now(pool).client_locks
+
+
+@pytest.mark.parametrize("accept_loss", [False, True])
+def test_a_hand_over_needs_the_consent_of_the_start(pool: Pool, accept_loss: bool) -> None:
+    started(pool, *bricks(1, 2))
+    pool.do("remove-brick-start", volume="v", bricks=bricks(2), accept_loss=accept_loss)
+    left = jobs.Progress(status=jobs.Status.COMPLETED, failures=1)
+    whose = pool.view(), job(pool).id, peer_id(2)
+    assert results.needs_consent(*whose, left) is not accept_loss
+    assert not results.needs_consent(*whose, replace(left, failures=0))
+    pool.commit(results.commit_of(*whose, left, "it is mounted"))
+    assert job(pool).careful and not job(pool).widened
+    assert jobs.results(pool.view(), job(pool))[peer_id(2)].note == "it is mounted"
+
+
+def lookup_optimize(pool: Pool) -> str:
+    return jobs.for_clients(pool.view(), now(pool)).options.get(name_search.LOOKUP_OPTIMIZE, "on")
+
+
+@pytest.mark.parametrize("pattern", name_search.HASH_PATTERNS)
+@pytest.mark.parametrize(("count", "served"), [(1, "on"), (2, "off")])
+def test_clients_search_all_sets_once_a_hash_pattern_has_changed(pool, pattern, count, served):
+    started(pool, *bricks(*range(1, count + 1)))
+    pool.do("volume-set", volume="v", options={pattern: "(.*)[.]tmp"})
+    assert lookup_optimize(pool) == served
+    pool.store(model.volume_key("v"), replace(now(pool), rehashed=False))
+    assert lookup_optimize(pool) == "on"
+    pool.do("volume-reset", volume="v", options=[pattern])
+    assert lookup_optimize(pool) == served
 
 
 @pytest.mark.parametrize("option", [{CAREFUL: "off"}, {"cluster.rebal-throttle": "lazy"}])
@@ -165,12 +233,14 @@ def test_only_the_inspection_decides_the_commit_of_a_shrink_that_was_handed_over
 def test_our_mover_can_be_chosen_before_a_volume_has_a_second_set(pool: Pool) -> None:
     started(pool, *bricks(1, 2), replica=2)
     pool.do("volume-set", volume="v", options={CAREFUL: "on"})
-    assert careful_migration.chosen_movers(now(pool)) is careful_migration.Movers.CAREFUL
+    assert (
+        careful_migration.chosen_movers(pool.view(), now(pool)) is careful_migration.Movers.CAREFUL
+    )
 
 
 @pytest.mark.parametrize(
     ("option", "value", "served"),
-    [(jobs.LOOKUP_OPTIMIZE, "on", "off"), (jobs.LOOKUP_UNHASHED, "auto", "on")],
+    [(name_search.LOOKUP_OPTIMIZE, "on", "off"), (name_search.LOOKUP_UNHASHED, "auto", "on")],
 )
 def test_after_a_job_clients_search_all_sets_whatever_the_options_say(
     pool: Pool, option: str, value: str, served: str

@@ -51,7 +51,7 @@ def test_a_new_brick_gets_the_number_after_the_highest_in_use_as_with_glusterd(p
 def test_clients_learn_of_new_bricks_only_when_the_bricks_run(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
     plan = pool.plan("volume-expand", volume="v", bricks=bricks(3))
-    assert kinds(plan) == ["brick.prepare", "!", "volume.follow", "."]
+    assert kinds(plan) == ["brick.prepare", "root.inherit", "!", "volume.follow", "."]
     key = model.volume_key("v")
     (first,) = [c.record for c in plan.changes if c.key == key]
     (last,) = [c.record for c in plan.last if c.key == key]

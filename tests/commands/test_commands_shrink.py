@@ -130,6 +130,7 @@ def test_a_commit_is_refused_until_the_files_have_moved(pool: Pool) -> None:
 @pytest.mark.parametrize("counts", [{"failures": 2}, {"skipped": 2}])
 def test_a_commit_is_refused_while_files_failed_to_move(pool: Pool, counts: dict[str, int]) -> None:
     started(pool, *bricks(1, 2, 3))
+    pool.do("volume-set", volume="v", options={"user.careful-migration": "off"})
     pool.do("remove-brick-start", volume="v", bricks=bricks(2))
     ended(pool, **counts)
     with pytest.raises(Refused, match="2 files failed to move or were skipped on node2"):
@@ -280,3 +281,18 @@ def test_parallel_readdir_is_not_changed_while_files_are_migrated(pool: Pool) ->
     ended(pool)
     pool.do("volume-set", volume="v", options=wanted)
     assert now(pool).options["performance.parallel-readdir"] == "on"
+
+
+def test_a_forced_removal_searches_each_brick_of_a_set_unless_the_loss_is_accepted(pool) -> None:
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+
+    def searches(leaving, **fields) -> int:
+        plan = pool.plan("remove-brick-commit", volume="v", bricks=leaving, force=True, **fields)
+        return sum(step.kind == "brick.emptied" for barrier in plan.before for step in barrier)
+
+    assert searches(bricks(3, 4)) == 2
+    assert searches(bricks(2, 4), replica=1) == 0
+    pool.online.remove(peer_id(4))
+    with pytest.raises(Refused, match="node4:/b/4 is offline, and may hold the only copies"):
+        searches(bricks(3, 4))
+    assert searches(bricks(3, 4), accept_loss=True) == 0

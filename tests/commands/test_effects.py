@@ -144,7 +144,7 @@ def plan_migration(view: View, _: Shuffle, ids: Ids) -> Plan:
     old = view.volume("v")
     assert old is not None
     how = {"kind": jobs.Kind.REBALANCE, "how": jobs.How.PLAIN, "peers": old.peer_ids()}
-    new, _job, changes = new_job(view, old, ids, bricks=[], **how)
+    new, _job, changes = new_job(view, old, ids, bricks=[], accepts_loss=False, **how)
     return Plan(changes=(put(view, model.volume_key("v"), new), *changes))
 
 

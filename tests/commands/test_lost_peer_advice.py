@@ -25,7 +25,7 @@ DISPERSED = {"disperse": 3, "disperse_redundancy": 1}
         ({"replica": 3}, (2, 3), "remove-brick v replica 2 node1:/b force"),
         ({"replica": 3}, (2, 3, 4), "replace-brick v node1:/b node4:/NEW/PATH commit"),
         (DISPERSED, (2, 3), "replace-brick v node1:/b node2:/NEW/PATH commit force"),
-        ({}, (2, 3), "remove-brick v node1:/b force"),
+        ({}, (2, 3), "remove-brick v node1:/b force accept-loss"),
     ],
 )
 def test_replacing_comes_before_giving_up(

@@ -36,9 +36,14 @@ def test_a_reset_keeps_the_companions_of_a_switch_only_while_it_is_on(switch, co
 
 
 @pytest.mark.parametrize("name", ["dht-xattr-name", "extra-hash-regex", "rsync-hash-regex"])
-def test_the_options_that_place_names_survive_a_reset_and_warn_when_they_change(name):
+def test_the_options_that_place_names_survive_a_reset(name):
     options = {f"cluster.{name}": "x"}
     assert stored_format.kept_by_reset(options) == set(options)
+
+
+def test_another_name_for_the_layouts_causes_a_warning():
+    name = "cluster.dht-xattr-name"
+    options = {name: "x"}
     two_sets = shaped(sets=2)
     changed = replace(two_sets, options=options)
     (warning,) = stored_format.unverifiable_changes(changed, two_sets)

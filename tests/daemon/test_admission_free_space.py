@@ -55,7 +55,9 @@ class Examiner(Initiator):
             steps = ((SET_ASIDE.at(peer_id(3), SetAside(volume="v", path="/b3", name="1")),),)
         if isinstance(request, RemoveBrickStart):
             fields = {"kind": jobs.Kind.REMOVE_BRICK, "how": jobs.How.FORCE, "peers": (peer_id(1),)}
-            _, job, changes = new_job(self.view(), before, self.pool.ids(), bricks=[], **fields)
+            _, job, changes = new_job(
+                self.view(), before, self.pool.ids(), bricks=[], accepts_loss=False, **fields
+            )
             after = replace(after, job=job.id)
         plan = Plan(
             before=steps, changes=(put(self.view(), model.volume_key("v"), after), *changes)

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from kit.peer import PeerResponse
 from kit.pool import NO_SPINNING, MakePool, Pool
-from kit.rebalance import FILES, JOB_S, data_files, job_of, over
+from kit.rebalance import FILES, GLUSTERFS_MOVES, JOB_S, data_files, job_of, over
 from kit.traffic import writing
 from kit.waiting import pause, until
 
@@ -157,7 +157,7 @@ def test_files_with_two_names_keep_their_modes_when_a_removal_is_repeated(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1).start()
-    pool.made("v", peers=[0, 0], options=NO_SPINNING)
+    pool.made("v", peers=[0, 0], options=NO_SPINNING | GLUSTERFS_MOVES)
     pool.online("v")
     remove = ("volume", "remove-brick", "v", pool[0].brick("v-1"))
     pool[0].gd2_done(*remove, "start", "--wait")
@@ -265,6 +265,7 @@ def test_a_file_that_every_migration_skips_moves_with_force_migration(unmounted:
     bricks = [peer.brick_directory(name) for name in ("staying", "leaving")]
     names = [f"{peer.address}:{brick}" for brick in bricks]
     peer.gd2("volume", "create", "v", *names, "force")
+    peer.gd2("volume", "set", "v", "user.careful-migration", "off")
     peer.gd2("volume", "start", "v")
     root = unmounted.mount("v").path
     for number in range(30):

@@ -4,6 +4,7 @@ import os
 
 import pytest
 from kit.pool import MakePool
+from kit.rebalance import GLUSTERFS_MOVES
 
 pytestmark = pytest.mark.real
 
@@ -19,7 +20,7 @@ half_moved.through_mount = fail_once
 def test_the_mode_is_restored_although_the_first_mount_fails(make_pool: MakePool) -> None:
     pool = make_pool(1)
     pool[0].altered(f"exec({FIRST_MOUNT_FAILS!r})", after_imports=True)
-    pool.start().made("v", peers=[0, 0])
+    pool.start().made("v", peers=[0, 0], options=GLUSTERFS_MOVES)
     peer, mount = pool[0], pool.mount("v")
     for number in range(20):
         (mount.path / f"f{number}").write_text("data")

@@ -227,7 +227,8 @@ def test_glusterfs_gets_only_the_files_that_the_status_counts(make_pool: MakePoo
     on_first_set = set(data_files(pool[0].brick_directory("b0")))
     left = sorted(data_files(pool[1].brick_directory("b4")))[0]
     (root / left).chmod(0o1000)  # Only GlusterFS's process moves such a file.
-    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": bricks[4:]})
+    request = {"bricks": bricks[4:], "accept-loss": True}
+    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", request)
     job = ended(pool, "remove-brick")
     notes = [part["note"] for part in job["parts"] if part["note"]]
     assert notes == [

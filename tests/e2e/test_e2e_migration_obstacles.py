@@ -214,7 +214,13 @@ def test_files_with_the_mode_of_a_link_file_survive_a_shrink(pool):
         (root / name).write_bytes(data)
         (root / name).chmod(0o1000)
         assert (pool[0].brick_directory("v") / name).exists()
-    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+    removal = "volume", "remove-brick", "v", *old
+    held = pool[0].gd2(*removal, "start", "--wait")
+    assert held.code and "the volume is mounted on" in held.prose and "accept-loss" in held.prose
+    assert not (pool[0].directory / "log/v-rebalance.log").exists()
+    assert "accept-loss" in pool[0].gd2(*removal, "commit").prose
+    pool[0].gd2_done(*removal, "stop")
+    pool[0].gd2_done(*removal, "start", "accept-loss")
     finish(pool, old)
     root = pool.mount("v").path
     assert {file.name: file.read_bytes() for file in root.iterdir()} == files | odd
@@ -294,6 +300,7 @@ def test_glusterfs_takes_a_rebalance_if_our_mover_cannot_run(make_pool: MakePool
     pool = make_pool(1)
     pool[0].altered(f"exec({MOVER_CANNOT_RUN!r})", after_imports=True)
     _, files = with_default_options(pool.start())
+    pool.mounts[-1].detach()  # Without clients, the hand-over needs no consent.
     assert pool[0].must("POST", "/v1/volumes/v/rebalance/start", {"option": "force"})["careful"]
     job = over(pool[0], "v")
     assert job["files"] and not job["careful"]
@@ -325,7 +332,8 @@ def test_glusterfs_takes_the_files_that_do_not_fit_on_their_own_set(make_pool: M
         (root / name).write_bytes(data)
     for peer in pool.peers:
         peer.machine.seen(peer.bricks / "full/filler").write_bytes(bytes(37 * MIB))
-    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": bricks[4:]})
+    request = {"bricks": bricks[4:], "accept-loss": True}
+    pool[0].must("POST", "/v1/volumes/v/remove-brick/start", request)
     job = until(
         lambda: (job := job_of(pool[0], "v", "remove-brick"))["status"] == "completed" and job,
         "the removal ends",

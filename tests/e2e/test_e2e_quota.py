@@ -322,7 +322,7 @@ def test_the_note_of_a_crawl_leaves_with_its_brick(make_pool: MakePool) -> None:
         return len(list(peer.machine.seen(peer.state / "quota").glob("*.json")))
 
     until(lambda: notes() == 2, "both bricks have a note")
-    peer.gd2_done("volume", "remove-brick", "v", peer.brick("v-1"), "force")
+    peer.gd2_done("volume", "remove-brick", "v", peer.brick("v-1"), "force", "accept-loss")
     until(lambda: notes() == 1, "the removed brick's note is gone")
 
 

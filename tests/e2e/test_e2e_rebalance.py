@@ -5,14 +5,22 @@ import signal
 import pytest
 from kit.network import firewall
 from kit.pool import NO_SPINNING, MakePool
-from kit.rebalance import FILES, JOB_S, REPLICATED_FILES, data_files, job_of, over, rebalance_pids
+from kit.rebalance import (
+    FILES,
+    GLUSTERFS_MOVES,
+    JOB_S,
+    REPLICATED_FILES,
+    data_files,
+    job_of,
+    over,
+    rebalance_pids,
+)
 from kit.traffic import DIRECTORIES, Writer, reading, staying_in
 from kit.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 AT_ONCE = "from gd2raft.gluster.rebalance import tracker; tracker.CLIENTS_LEARN_S = 0.0"
-GLUSTERFS_MOVES = {"user.careful-migration": "off"}
 UNPREPARED = """
 from types import SimpleNamespace
 from gd2raft.commands import job_start
@@ -108,7 +116,7 @@ def test_a_rebalance_outlives_its_process_and_its_daemon_and_so_does_its_result(
 ) -> None:
     pool = make_pool(1)
     pool[0].altered(AT_ONCE, after_imports=True)  # so it is met early in its work
-    pool.start().made("v", peers=[0, 0], options=NO_SPINNING)
+    pool.start().made("v", peers=[0, 0], options=NO_SPINNING | GLUSTERFS_MOVES)
     pool.online("v")
     filler = Writer(pool.mount("v").path)
     for number in range(3 * FILES):
@@ -177,7 +185,7 @@ def test_directories_are_found_when_the_process_connects_to_the_new_brick_first(
     for peer in pool.peers:
         peer.altered(UNPREPARED, after_imports=True)
     pool.start().form()
-    pool.made("v", peers=[0], options=NO_SPINNING)
+    pool.made("v", peers=[0], options=NO_SPINNING | GLUSTERFS_MOVES)
     (old,) = pool.online("v").values()
     pool[0].must(
         "POST", "/v1/volumes/v/options", {"options": {"diagnostics.client-log-level": "ERROR"}}
@@ -214,7 +222,7 @@ def test_a_rebalance_process_that_hangs_is_replaced(make_pool: MakePool) -> None
     pool = make_pool(1)
     impatient = "from gd2raft.gluster.rebalance import stall; stall.PATIENCE_S = 8.0"
     pool[0].altered(f"{AT_ONCE}; tracker.POLL_S = 1.0; {impatient}", after_imports=True)
-    pool.start().made("v", peers=[0, 0], options=NO_SPINNING)
+    pool.start().made("v", peers=[0, 0], options=NO_SPINNING | GLUSTERFS_MOVES)
     pool.online("v")
     filler = Writer(pool.mount("v").path)
     for number in range(3 * FILES):

@@ -134,6 +134,7 @@ def test_a_removal_is_refused_if_the_other_bricks_lack_room(single: Pool) -> Non
 def test_a_forced_removal_names_the_lack_of_space_and_ends_after_an_add_brick(single: Pool) -> None:
     first, second, third = map(disk, [single[0]] * 3, "abc", (100, 100, 300), strict=False)
     fill(single, f"{first} {second}", 130)
+    done(single, "set v user.careful-migration off")
     assert "cluster.min-free-disk" in refused(single, f"remove-brick v {second} start")
     forced = single[0].gd2("volume", "remove-brick", "v", second, "start", "force", "--wait")
     assert "does not fit" in " ".join(forced.err.split())

@@ -18,6 +18,7 @@ def test_the_stub_of_a_moved_file_is_ignored_but_a_users_file_is_not(make_pool: 
     pool[0].gd2_done("volume", "start", "v")
     pool.online("v")
     (pool.mount("v").path / "moved").write_text("contents")
+    pool[0].gd2_done("volume", "set", "v", "user.careful-migration", "off")
     removal = ("volume", "remove-brick", "v", bricks[1])
     pool[0].gd2_done(*removal, "start", "--wait")
 
@@ -48,6 +49,7 @@ def test_a_copy_frees_a_hard_linked_file_whose_destination_is_gone(make_pool: Ma
     for name, destination in zip(names, itertools.cycle((b"v-client-0\0", b"v-client-2\0"))):
         os.link(root / name, root / f".{name}.link")  # GlusterFS hashes both names alike.
         os.setxattr(leaving / name, "trusted.glusterfs.dht.linkto", destination)
+    pool[0].gd2_done("volume", "set", "v", "user.careful-migration", "off")
     removal = ("volume", "remove-brick", "v", bricks[1])
     pool[0].gd2(*removal, "start", "--wait")
     assert "failed to move" in pool[0].gd2("-y", *removal, "commit").prose

@@ -106,6 +106,7 @@ def test_a_repeated_migration_keeps_the_flags_of_the_first_as_the_mode(make_pool
     file = next(peer.brick_directory("v-1").glob("f*"))
     file.chmod(0o3640)  # An interrupted migration leaves these flags and this attribute.
     os.setxattr(file, "trusted.glusterfs.dht.linkto", b"v-client-0\0")
+    peer.gd2_done("volume", "set", "v", "user.careful-migration", "off")
     peer.gd2_done("volume", "remove-brick", "v", peer.brick("v-1"), "start", "--wait")
     assert (peer.brick_directory("v") / file.name).stat().st_mode & 0o7777 == 0o3640
 

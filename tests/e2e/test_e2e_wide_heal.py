@@ -79,7 +79,8 @@ def test_daemons_follow_their_sets_through_changes_of_two_volumes(make_pool: Mak
     until(lambda: connected(pool, "e") == [3] * 6, "each fragment has the daemons of its set")
 
     leaving = (f"{pool[peer]}:{brick}" for peer, brick in enumerate(first))
-    pool[0].gd2_done("volume", "remove-brick", "v", *leaving, "force")  # This renumbers the sets.
+    # This renumbers the sets.
+    pool[0].gd2_done("volume", "remove-brick", "v", *leaving, "force", "accept-loss")
     until(lambda: connected(pool, "v") == [2] * 6, "the daemons have their new graphs")
     miss_writes_and_heal(pool, "v", 5, behind, good)
 

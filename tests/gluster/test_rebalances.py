@@ -602,6 +602,8 @@ def test_no_process_starts_if_the_preparation_has_found_a_danger(
 ) -> None:
     monkeypatch.setattr(tracker, "CLIENTS_LEARN_S", 0)
     peer.has((model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=()),), preparing=True)
+    peer.volume = msgspec.structs.replace(peer.volume, options={"user.careful-migration": "off"})
+    peer.put(model.volume_key("v"), peer.volume)
 
     class Workers:
         async def run(self, *_: object) -> Report:

@@ -249,7 +249,13 @@ def test_a_shrink_names_the_first_files_that_it_has_left(job):
     assert len(job.walked) == 1 and not job.reporter.waits_for_heal
 
 
-def test_a_file_that_needs_healing_stays_and_the_mover_asks_for_self_heal(job):
+def test_an_interrupted_write_keeps_no_file_on_a_brick_without_redundancy(job):
+    job.add(replace(FILE, values={marks.AFR_DIRTY: MARKED}), b"file")
+    assert job.run()["files"] == 1
+
+
+def test_a_file_that_needs_healing_stays_and_the_mover_asks_for_self_heal(make_job):
+    job = make_job(width=2)
     job.add(replace(FILE, values={marks.AFR_DIRTY: MARKED}), b"file")
     assert job.run() == {"lookups": 1, "skipped": 1}
     assert job.reporter.waits_for_heal
@@ -309,7 +315,8 @@ def interrupt_a_move(job: Job) -> str:
     return gfid
 
 
-def test_an_interrupted_move_is_finished_as_soon_as_its_file_is_healed(job, monkeypatch):
+def test_an_interrupted_move_is_finished_as_soon_as_its_file_is_healed(make_job, monkeypatch):
+    job = make_job(width=2)
     values = job.volume.target.inodes(interrupt_a_move(job))[0].values
     values[marks.AFR_DIRTY] = MARKED
     monkeypatch.setattr(SilentReporter, "sleep", lambda *_: values.pop(marks.AFR_DIRTY, None))
@@ -317,7 +324,8 @@ def test_an_interrupted_move_is_finished_as_soon_as_its_file_is_healed(job, monk
     assert job.reporter.waits_for_heal and job.volume.real_files(job.name) == [FILE]
 
 
-def test_an_interrupted_move_that_cannot_be_finished_remains_a_failure(job, monkeypatch):
+def test_an_interrupted_move_that_cannot_be_finished_remains_a_failure(make_job, monkeypatch):
+    job = make_job(width=2)
     job.volume.target.change(interrupt_a_move(job), values={marks.AFR_DIRTY: MARKED})
     monkeypatch.setattr(mover, "SETTLE_S", -1)
     assert job.run() == {"failures": 1}
@@ -412,7 +420,7 @@ def test_a_hard_linked_file_leaves_a_remaining_set_only_if_none_of_its_names_bel
 def test_a_shrink_tells_the_files_in_use_from_its_other_failures(job):
     locked = job.add(FILE, b"locked")
     job.volume.bricks[0].posix_locks[locked] = 1
-    job.add(replace(FILE, values={marks.AFR_DIRTY: MARKED}), b"unhealed")
+    job.add(replace(FILE, values={"trusted.bit-rot.bad-file": MARKED}), b"damaged")
     assert job.run(leaving=0) == {"lookups": 2, "failures": 2, "files_in_use": 1}
 
 

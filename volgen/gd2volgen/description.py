@@ -130,6 +130,9 @@ class Description(_Record, frozen=True):
     certificates: Path | None = None
     """The directory with glusterfs.pem, .key and .ca for the peers' own processes. None selects
     GlusterFS's default location."""
+    client_locks: bool = False
+    """Whether clients of a volume without redundancy lock what they change, as those of a replica
+    set do. glusterd has no such graph."""
     options: Annotated[dict[OptionName, OptionValue], Meta(max_length=OPTIONS_MAX)] = {}
 
     @property

@@ -23,6 +23,8 @@ from gd2volgen.tables import Layer, graph_table, option_table, targets
 PARALLEL_READDIR = "performance.parallel-readdir"
 RDA_CACHE_LIMIT = "performance.rda-cache-limit"
 FIXED_OPTIONS = ("remote-host", "remote-subvolume")
+LOCKER = "single-brick/replicate"
+"""The tables' name for the replicate xlator above a brick without redundancy."""
 RENAMED_IN_QUOTAD = ".dht"
 _LIKE_AN_XLATOR = re.compile(r"quotad|.+-(client|ta|replicate|disperse|readdir-ahead)-\d+")
 
@@ -186,10 +188,31 @@ class _Maker:
             own = [self.client(brick) for brick in subvol.bricks]
             if subvol.thin_arbiter:
                 own.append(self._thin_arbiter_client(number, subvol))
+            if subvol.type == "distribute" and self._locks_single_bricks():
+                own, lockers = self._with_lockers(own)
+                clusters += lockers
             clients += own
             if subvol.type != "distribute":
                 clusters.append(self._cluster(number, subvol, [block.name for block in own]))
         return clients + clusters, [block.name for block in clusters or clients]
+
+    def _locks_single_bricks(self) -> bool:
+        return self.graph == "client" and self.description.client_locks
+
+    def _with_lockers(self, clients: list[Block]) -> tuple[list[Block], list[Block]]:
+        """Return the renamed clients, and a replicate xlator with one child for each of them.
+
+        That xlator takes the client's name, because link files store the names of subvolumes. It
+        gets no options of a replica set, since a quorum of two would make the brick unusable.
+        """
+        renamed = []
+        lockers = []
+        for client in clients:
+            volume, _, index = client.name.rpartition("-client-")
+            renamed.append(client._replace(name=f"{volume}-brick-client-{index}"))
+            block = self.block(LOCKER, client.name, [renamed[-1].name])
+            lockers.append(block._replace(type="cluster/replicate"))
+        return renamed, lockers
 
     def _cluster(self, number: int, subvol: Subvol, below: list[str]) -> Block:
         facts: set[str] = {subvol.type}

@@ -365,9 +365,12 @@ COMMANDS = {
         "Use start to migrate their files to the other bricks, status to follow the migration, "
         "and commit to remove the bricks once it has finished. Use stop to cancel the "
         "removal.\n\n"
-        "With force alone, the bricks are removed immediately, and files that exist only on them "
-        "disappear from the volume. Reducing the replica count requires force and migrates no "
-        "data.\n\n" + ACCEPT_LOSS,
+        "With force alone, the bricks are removed immediately. If files exist only on them, that "
+        "needs accept-loss, and those files disappear from the volume. Reducing the replica count "
+        "requires force and migrates no data.\n\n"
+        "With start, accept-loss also lets GlusterFS's process move what the careful mover leaves "
+        "while the volume is mounted. That process can undo changes to those files.\n\n"
+        + ACCEPT_LOSS,
         remove_brick,
         examples=(
             "gd2 volume remove-brick scratch node4:/bricks/scratch start --wait",
@@ -382,7 +385,11 @@ COMMANDS = {
                 Word("fix-layout", help="Let new files use the new bricks, but move no files."),
                 *flags(REBALANCE_ACTIONS),
                 Word("force", help="Also move open files, and move files to fuller bricks."),
-                Word("accept-loss", help="Move files although a check has found damaged ones."),
+                Word(
+                    "accept-loss",
+                    help="Move files although a check has found damaged ones, or although GlusterFS's "
+                    "process must take over while the volume is mounted.",
+                ),
                 WAIT,
             ),
         ),

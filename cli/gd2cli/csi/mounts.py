@@ -82,7 +82,8 @@ def _as_served(point: str, volume: str) -> model.Volume:
     xlators = os.listdir(graph)
     caches = multi_client.CACHES.items()
     options = {name: "off" for name, xlator in caches if f"{volume}-{xlator}" not in xlators}
-    client = next(name for name in xlators if re.search(r"-client-\d+$", name))
+    named = (name for name in xlators if re.search(r"-client-\d+$", name))
+    client = next(name for name in named if "remote-host" in os.listdir(graph / name / "options"))
     owners = {name: f"{volume}-{xlator}" for name, (xlator, _) in read_mostly.SETTINGS.items()}
     for name, xlator in {multi_client.STRICT_LOCKS: client, **owners}.items():
         key, settings = name.partition(".")[2], graph / xlator / "options"

@@ -29,7 +29,8 @@ class BricksGivenUp(msgspec.Struct, frozen=True):
     """A volume stops using the files on some bricks.
 
     `after` is None if the volume is deleted. `fates` is keyed by brick id. `covered` holds the bricks
-    whose sets continue with their other copies.
+    whose sets continue with their other copies, and `dropped` those whose whole sets leave a volume
+    that continues.
     """
 
     volume: model.Volume
@@ -37,6 +38,7 @@ class BricksGivenUp(msgspec.Struct, frozen=True):
     bricks: Bricks
     fates: Mapping[str, Fate]
     covered: Bricks = ()
+    dropped: Bricks = ()
 
 
 class DisksGivenUp(msgspec.Struct, frozen=True):

@@ -259,7 +259,8 @@ def replace_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> 
         return (
             "No other brick has a copy of this brick's files. Try to repair the file system (see "
             f"`dmesg`). Otherwise run `gd2 volume add-brick {volume.name} {new}` and `gd2 volume "
-            f"remove-brick {volume.name} {old} force`, and restore the files from a backup."
+            f"remove-brick {volume.name} {old} force accept-loss`, and restore the files from "
+            "a backup."
         )
     if brick.device and (device := devices.find(view, brick.device)):
         if device.state is devices.State.FAILED:

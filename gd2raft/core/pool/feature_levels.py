@@ -36,6 +36,10 @@ OLDEST_LEVEL = 11
 FEATURES: Mapping[str, int] = {
     # It would ignore the pool's list of clients, and let its bricks admit every machine.
     "client-lists": 12,
+    # It would serve the graph of a volume without redundancy without its replicate xlators.
+    "client-locks": 12,
+    # It can neither report the attributes of a brick's root nor give them to a new brick.
+    "root-attributes": 12,
     # It would ignore Volume.safe_defaults, and serve other volfiles than the rest of the pool.
     "safe-defaults": 12,
 }

@@ -12,7 +12,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.model import Record
-from gd2raft.core.volumes import second_set
+from gd2raft.core.volumes import name_search, second_set
 
 JOBS = "jobs/"
 RESULTS = "job-results/"
@@ -22,30 +22,21 @@ COMMIT_HASHES = 1 << 31
 DHT marks directories with the commit hash, so that it can recognize layouts of an earlier
 rebalance.
 """
-LOOKUP_OPTIMIZE = "cluster.lookup-optimize"
-LOOKUP_UNHASHED = "cluster.lookup-unhashed"
 CACHE_TIMEOUT = "performance.md-cache-timeout"
 
 
 def for_clients(
     view: model.View, volume: model.Volume, online: Collection[str] = ()
 ) -> model.Volume:
-    """Turn LOOKUP_OPTIMIZE off once the volume has had a job, even if it was set explicitly.
+    """Return the volume with the options that its clients need for its sets and its job.
 
-    With it, a client trusts the layout of any directory that has the volume's commit hash. The
-    client learns a job's new hash only when it looks up the root, which it may never do. Until
-    then it misses files, and creates or renames a second file under the same name. The value
-    `auto` of LOOKUP_UNHASHED has the same effect.
-
-    While a job changes the layouts, clients also cache no lookups, which would keep the old ones.
+    While a job changes the layouts, clients cache no lookups, which would keep the old ones.
     The job is paused unless all of the volume's peers are `online`, which can take days.
     """
-    volume = second_set.for_clients(volume)
+    volume = name_search.for_clients(view, second_set.for_clients(volume))
     if not volume.job:
         return volume
-    options = {**volume.options, LOOKUP_OPTIMIZE: "off"}
-    if LOOKUP_UNHASHED in options:
-        options[LOOKUP_UNHASHED] = "on"
+    options = dict(volume.options)
     job = of_volume(view, volume)
     if job and preparer(view, job) and all(each in online for each in volume.peer_ids()):
         options[CACHE_TIMEOUT] = "0"
@@ -96,7 +87,8 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     that command has changed a brick since the rebalance ended. No file moves while the job is
     `preparing`. A `careful` job uses our own mover instead of GlusterFS's process. If it
     `hands_over` and our mover cannot finish, it begins again with that process, and is then
-    `handed_over`. Such a job is `unprepared` if the preparation has failed for a directory.
+    `handed_over`. Such a job is `unprepared` if the preparation has failed for a directory. While
+    clients are connected, only a job that `accepts_loss` is handed over.
 
     That process moves every misplaced file, also between the sets that a shrink keeps. Before the
     hand-over, a shrink is therefore `widened`: our mover runs again, on all sets and their peers.
@@ -120,6 +112,7 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     handed_over: bool = False
     unprepared: bool = False
     widened: bool = False
+    accepts_loss: bool = False
 
 
 class Progress(Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -43,7 +43,8 @@ _ROWS = (
         type="bool",
         help="Choose who moves the files of a rebalance or a remove-brick: only gd2raft's own mover "
         "(on), or GlusterFS's process (off). If this is not set, gd2raft's mover goes first where "
-        "it can, and GlusterFS's process takes what is left of a remove-brick.",
+        "it can, and GlusterFS's process takes what is left of a remove-brick, if no client is "
+        "connected or the start has accept-loss.",
     ),
     Option(
         name=DETECT_OVERWRITES,

@@ -10,13 +10,15 @@ from typing import NamedTuple
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.volumes.name_search import HASH_PATTERNS
 from gd2raft.core.volumes.option_conflicts import ORDERED
 from gd2raft.core.volumes.option_effects import SHARD, UNSHARDED
 from gd2raft.core.volumes.option_values import truth
 
 MISFIT = "FORMAT_MISMATCH"
 """The health code for a brick that is served under settings that do not fit its files."""
-PLACEMENT = ("cluster.dht-xattr-name", "cluster.extra-hash-regex", "cluster.rsync-hash-regex")
+LAYOUT_NAME = "cluster.dht-xattr-name"
+PLACEMENT = (LAYOUT_NAME, *HASH_PATTERNS)
 """These options decide in which set clients look for a name. The bricks do not show them."""
 CLOUDSYNC = "features.cloudsync"
 _COMPANIONS = {
@@ -103,14 +105,13 @@ def unverifiable_changes(before: model.Volume, after: model.Volume) -> list[str]
     """Warn about changed options whose effect on the stored files the bricks do not show."""
     name, old, new = before.name, before.options, after.options
     found = []
-    if before.set_size < sum(1 for _ in before.bricks()):
-        found += [
-            f"{option} decides where clients look for a name, so existing files can seem to be "
-            f"missing; restore its former value ({old.get(option, 'not set')}), or run "
+    has_several_sets = before.set_size < sum(1 for _ in before.bricks())
+    if has_several_sets and old.get(LAYOUT_NAME) != new.get(LAYOUT_NAME):
+        found.append(
+            f"{LAYOUT_NAME} decides where clients look for a name, so existing files can seem to be "
+            f"missing; restore its former value ({old.get(LAYOUT_NAME, 'not set')}), or run "
             f"`gd2 volume rebalance {name} start force`"
-            for option in PLACEMENT
-            if old.get(option) != new.get(option)
-        ]
+        )
     if is_on(old, CLOUDSYNC) and not is_on(new, CLOUDSYNC):
         found.append(f"without {CLOUDSYNC}, files that were archived cannot be read")
     if is_on(old, SHARD) and not is_on(new, SHARD):

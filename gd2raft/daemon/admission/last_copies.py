@@ -3,6 +3,7 @@
 from msgspec.structs import replace
 
 from gd2raft.commands import brick_change
+from gd2raft.commands.step_kinds import BRICK_EMPTIED, BrickEmptied
 from gd2raft.core.findings import brick_name
 from gd2raft.core.guards import holdings
 from gd2raft.core.guards.effects import (
@@ -14,6 +15,7 @@ from gd2raft.core.guards.effects import (
     FilesMigrated,
 )
 from gd2raft.core.guards.harms import Concern, Harm
+from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import Barrier, Plan, Refused, Request, View
 from gd2raft.core.storage import evacuation
 from gd2raft.core.volumes import known_damage
@@ -36,6 +38,30 @@ def _check_other_copies(view: View, effect: BricksGivenUp, request: Request, pla
         is_placed = bool(successor.device) and successor.id != brick.id
         checks += brick_change.nothing_interrupted(view, volume, position, can_wait=is_placed)
     return _preceded(plan, checks)
+
+
+def _check_sets_empty(view: View, effect: BricksGivenUp, request: Request, plan: Plan) -> Plan:
+    """Search every brick of a set that leaves, because one replica can have files of its own."""
+    if accepts_loss(request) or not effect.dropped:
+        return plan
+    name = effect.volume.name
+    lost = lost_bricks(view.glance, effect.dropped)
+    for brick in effect.dropped:
+        if brick.peer_id not in view.online or brick.id in lost or brick.reset:
+            raise Refused(
+                f"brick {brick_name(view, brick)} is offline, and may hold the only copies of some "
+                f"files of volume {name}",
+                hint="bring it online and migrate its files with `remove-brick ... start`. To give "
+                "them up, run the command with `gd2` and add accept-loss",
+                code="files-left",
+            )
+    planned = [step for barrier in plan.before for step in barrier]
+    searches = (
+        BRICK_EMPTIED.at(brick.peer_id, BrickEmptied(volume=name, path=brick.path))
+        for brick in effect.dropped
+    )
+    missing = tuple(step for step in searches if step not in planned)
+    return _preceded(plan, (missing,)) if missing else plan
 
 
 def _preceded(plan: Plan, checks: tuple[Barrier, ...]) -> Plan:
@@ -134,6 +160,11 @@ RULES = (
         effect=BricksGivenUp,
         summary="The rest of each set has all files, and clients can use it while it is refilled.",
         amend=_check_other_copies,
+    ),
+    Rule(
+        effect=BricksGivenUp,
+        summary="A set that leaves its volume holds no files.",
+        amend=_check_sets_empty,
     ),
     Rule(
         effect=BricksGivenUp,

@@ -3,7 +3,7 @@
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes.jobs import LOOKUP_OPTIMIZE
+from gd2raft.core.volumes.name_search import HASH_PATTERNS, LOOKUP_OPTIMIZE, has_other_hashes
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check.after_crash import AfterCrash
@@ -11,8 +11,6 @@ from gd2raft.features.check.scan import usage_counts, workers
 from gd2raft.features.check.scan.requests import Setup
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
-
-HASH_OPTIONS = {"cluster.rsync-hash-regex", "cluster.extra-hash-regex"}
 
 
 class Question(msgspec.Struct, frozen=True):
@@ -55,14 +53,16 @@ class LocalBricks:
                 pid=status.pid,
                 granular=bool(truth(volume.options.get("cluster.granular-entry-heal", "off"))),
                 usage_version=usage_counts.version_of(volume),
-                usual_hashes=not volume.options.keys() & HASH_OPTIONS,
-                trusts_layouts=_trusts_layouts(volume),
+                usual_hashes=volume.options.keys().isdisjoint(HASH_PATTERNS),
+                trusts_layouts=_trusts_layouts(self._context.view(), volume),
             )
             self._workers.setdefault(key, workers.Worker(setup, self._spares))
         return WorkerReply(await self._workers[key].ask(question.request))
 
 
-def _trusts_layouts(volume: model.Volume) -> bool:
+def _trusts_layouts(view: model.View, volume: model.Volume) -> bool:
+    if has_other_hashes(view, volume):
+        return False
     sets = list(volume.bricks()) if volume.kind == "distribute" else volume.subvols
     return len(sets) > 1 and bool(truth(volume.options.get(LOOKUP_OPTIMIZE, "on")))
 

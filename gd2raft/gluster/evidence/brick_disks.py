@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 
 from gd2raft import mount_table
-from gd2raft.brick import format_traces, own_space, sample
+from gd2raft.brick import format_traces, own_space, root_attributes, sample
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import HELD, KEPT, PURGED, SET_ASIDE_DIRECTORY
 from gd2raft.core.volumes.free_space import Bounds, Usage
@@ -153,7 +153,12 @@ async def _names(wanted: BrickDiskQuery) -> durable_names.Disk:
     return await _read(wanted, lambda: durable_names.disk_of(wanted.path))
 
 
+async def _root(wanted: BrickDiskQuery) -> root_attributes.Root:
+    return await _read(wanted, lambda: root_attributes.read(wanted.path))
+
+
 NAMES = DiskQuery("brick-names", _names, BrickDiskQuery)
 USAGE = DiskQuery("brick-usage", _usage, BrickDiskQuery)
 OWN_USAGE = DiskQuery("brick-own-usage", _own_usage, BrickDiskQuery)
 TRACES = DiskQuery("brick-traces", _traces, BrickDiskQuery)
+ROOT = DiskQuery("brick-root", _root, BrickDiskQuery)

@@ -17,7 +17,8 @@ is safe. This overview follows one remove-brick through the code.
    (migration/mover.py).
 6. results.py stores each peer's result. If the careful mover has left files and the job may be
    handed over, the last peer instead starts the job again: first at step 5 for the misplaced files
-   of the remaining sets, and then at step 4 for GlusterFS's process.
+   of the remaining sets, and then at step 4 for GlusterFS's process. While clients are connected,
+   that needs consent.
 7. That process is a supervised service (process.py). It can list the wrong set (process_log.py),
    hang (stall.py), or leave wrong modes after an interruption (half_moved.py). process_runs.py
    restarts it, and the tracker repairs the files.

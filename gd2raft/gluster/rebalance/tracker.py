@@ -203,8 +203,11 @@ class Rebalances:
         if self.half_moved and (flagged := self._part.notes.of(job).flagged):
             await self.half_moved.restore(job, flagged)
             self._part.notes.keep(job, replace(self._part.notes.of(job), flagged=()))
-        view = self._membership.view()
-        if commit := results.commit_of(view, job.id, self._membership.peer_id, result):
+        peer_id = self._membership.peer_id
+        obstacle = ""
+        if results.needs_consent(self._membership.view(), job.id, peer_id, result):
+            obstacle = await results.hand_over_obstacle(self.workers.context, job.volume)
+        if commit := results.commit_of(self._membership.view(), job.id, peer_id, result, obstacle):
             await self._membership.store.commit(commit, timeout_s=REPORT_TIMEOUT_S)
 
     async def _stop(self, job: Job) -> None:

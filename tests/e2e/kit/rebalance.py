@@ -14,6 +14,7 @@ FILES = 100 if LONG else 40
 REPLICATED_FILES = 60 if LONG else 20
 """Moving or healing a replicated file costs bricks many times what a single copy does."""
 JOB_S = 120.0
+GLUSTERFS_MOVES = {"user.careful-migration": "off"}
 HALF_MADE = re.compile(
     r"gf_defrag_fix_layout\] .*lookup failed for:/\S+ \[No data available\]"
     r"|gf_defrag_migrate_single_file\] .*migrate-data failed for /live\S+ \[No such file or directory\]"
