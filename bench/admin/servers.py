@@ -260,6 +260,8 @@ def sites(directory: Path, python_path: str = "") -> Iterator[Sites]:
             installing = threads.submit(second.install, 0)
             list(threads.map(first.install, range(SERVERS)))
             installing.result()
+        first.admit()
+        second.admit()
         first.gd2("peer", "probe", *map(server_name, range(1, FIRST_PEERS)))
         first.gd2("cluster", "set", "accept", "power-cut")  # Some bricks are on btrfs.
         first.read_state()

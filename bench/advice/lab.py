@@ -49,6 +49,7 @@ class Lab(Pool):
         for at in range(self.size):
             machine.start_sshd(self.hosts[at])
             self.until_answers(at)
+        self.admit()
         for at in range(1, self.size):
             self.probe(at)
 

@@ -46,6 +46,12 @@ class Machines(Pool):
         """Run `gluster` with arguments that are quoted as for a shell."""
         return _output(self.gluster(*shlex.split(arguments), at=peer - 1, check=False))
 
+    def gd2(self, *words: str, at: int = 0, check: bool = True) -> Done:
+        host = self.hosts[at]
+        endpoint = f"http://{host.address}:{ours.CLIENT_PORT}"
+        access = ("--endpoints", endpoint, "--secret-file", str(host.directory / "gd2/state/auth"))
+        return super().gd2(*access, *words, at=at, check=check)
+
     def shell(self, peer: int, line: str) -> Output:
         return _output(self.run("sh", "-c", line, at=peer - 1, check=False))
 

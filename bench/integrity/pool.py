@@ -167,6 +167,7 @@ class Pool(RigPool):
             self.start_daemon(at)
         for at in range(len(self.hosts)):
             self.until_answers(at)
+        self.admit()
         for at in range(1, len(self.hosts)):
             self.probe(at)
 

@@ -294,6 +294,8 @@ class Gd2raft:
             peer.close()
 
     def _form_pool(self) -> None:
+        # glusterd admits every machine, and both sides must have the same volfiles.
+        self.peers[0].call("POST", "/v1/clients/allow", {"addresses": ["*"]})
         for peer in self.peers[1:]:
             self.peers[0].call("POST", "/v1/peers", {"addresses": [peer.host.address]})
         self.until_whole(self._size)

@@ -39,6 +39,8 @@ class Pool:
     """Whether the peers are probed by their addresses instead of their names."""
     program: Sequence[str | Path] = (PROGRAMS / GD2RAFT,)
     """The command that starts gd2raft."""
+    admitted: Sequence[str] = ("*",)
+    """The list of clients of a gd2raft pool. By default it admits what glusterd admits."""
 
     def __init__(self, daemon: str, hosts: Sequence[Host], client: Host, rig: Rig) -> None:
         self.daemon = daemon
@@ -62,8 +64,14 @@ class Pool:
         """Wait for the started daemons of the first `size` servers, and join them in one pool."""
         for at in range(size):
             self.until_answers(at)
+        self.admit()
         if size > 1:
             self.probe(*range(1, size))
+
+    def admit(self) -> None:
+        """Give the first server's pool its list of clients. Earlier releases lack the command."""
+        if self.daemon == GD2RAFT and self.admitted:
+            self.gd2("client", "allow", *self.admitted, at=0, check=False)
 
     def probe(self, *servers: int) -> None:
         """Add servers to the pool, and wait until all peers see each other."""

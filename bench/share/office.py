@@ -61,10 +61,8 @@ class Office:
 
     def share(self) -> None:
         """Set up the share. Only its last command may warn, and only of the short timeouts."""
-        peers = ",".join(server.address for server in self.servers)
-        self.run(
-            f"gd2 volume set data auth.allow {peers},{self.client.address},{self.spare.address}"
-        )
+        self.run(f"gd2 client allow {self.client.address} {self.spare.address}")
+        self.run(f"gd2 client allow {self.client.address} volume data")
         self.run("gd2 snapshot config activate-on-create enable")
         for line in THREE_COMMANDS:
             typed = line.replace(with_prefix(FLOATING), with_prefix(self.floating))

@@ -251,8 +251,11 @@ TREE = {
         },
     ),
     "client": Branch(
-        "Manage the certificates of client machines.",
+        "Admit and list client machines, and manage their certificates.",
         {
+            "allow": Leaf("client_commands:allow", "Let machines mount the volumes."),
+            "remove": Leaf("client_commands:remove", "Remove entries from a list of clients."),
+            "list": Leaf("client_commands:list", "Show the mounts and the refused machines."),
             "certificate": Leaf(
                 "tls_commands:certificate", "Create certificate files for a client machine."
             ),

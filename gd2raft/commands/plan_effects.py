@@ -32,9 +32,11 @@ from gd2raft.core.guards.effects import (
 )
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import Change, Plan, Step
+from gd2raft.core.security import client_lists
 from gd2raft.core.storage import devices, disk_copies, evacuation
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.volumes import brick_lists, free_space, jobs, options
+from gd2raft.core.volumes.client_addresses import ALLOW
 
 
 def effects_of(view: model.View, plan: Plan) -> list[Effect]:
@@ -48,7 +50,17 @@ def effects_of(view: model.View, plan: Plan) -> list[Effect]:
         elif key.startswith(model.PEERS) and change.record:
             found += _of_peer(view, change)
             found += _zone(view, final, change)
+        elif key == model.CLUSTER and change.record:
+            found += _of_pool_clients(view, change)
     return found
+
+
+def _of_pool_clients(view: model.View, change: Change) -> Iterator[OptionsChanged]:
+    """An entry that leaves the pool's list of clients leaves the auth.allow of its volumes."""
+    remaining = client_lists.of_cluster(msgspec.convert(change.record, model.Cluster))
+    if not set(client_lists.of_pool(view)) <= set(remaining):
+        for volume in filter(client_lists.follows_pool, view.volumes()):
+            yield OptionsChanged(volume, volume, frozenset({ALLOW}))
 
 
 def digest_of(view: model.View, plan: Plan) -> str:

@@ -19,7 +19,7 @@ _MODULES = (
     *("checks.pool", "reachability", "checks.machine", "checks.disk_places", "checks.bricks"),
     *("checks.crashes", "redundancy", "old_files"),
     *("checks.volumes", "checks.storage", "checks.operations", "clock_skew", "checks.security"),
-    "two_servers",
+    *("two_servers", "client_reports"),
 )
 """The modules of core/monitoring that define codes. Within a severity, this is their order."""
 _PLACEHOLDER = re.compile(r"\b(VOLUME|PEER|BRICK|DEVICE|SNAPSHOT)\b")
@@ -79,6 +79,8 @@ class Code(NamedTuple):
     followed: The explanation of a stored condition is kept up to date while it lasts.
     is_past: The finding reports events that the daemon has already dealt with, and its time is that
         of the latest one. It can be acknowledged at any severity, and does not stop the heartbeat.
+    is_inherited: The warning is about settings that an upgrade or a takeover has left as they were.
+        The pool stays healthy, so that the scripts which wait for that keep working.
     """
 
     name: str
@@ -95,6 +97,7 @@ class Code(NamedTuple):
     events: Events | None = None
     followed: bool = False
     is_past: bool = False
+    is_inherited: bool = False
 
 
 @functools.cache

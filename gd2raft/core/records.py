@@ -67,6 +67,8 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     `defaults` holds the defaults of pool options that were stored when the pool was created
     (core/pool/new_pool.py). Unlike options that were set, they remain after a reset.
     `had_old_hash` means that a peer has had the old name hash of ARM (core/volumes/name_search.py).
+    `clients` is the pool's list of clients. Unless the pool is `closed`, the list also has `*`
+    (core/security/client_lists.py).
     """
 
     id: str
@@ -79,6 +81,8 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     raised_from: int = 0
     defaults: dict[str, str] = {}
     had_old_hash: bool = False
+    clients: tuple[str, ...] = ()
+    closed: bool = False
 
 
 class Maintenance(Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -18,7 +18,7 @@ from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.plan import BadExtension
 from gd2raft.core.volumes import jobs
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster import client_statedump, volfile_delivery
+from gd2raft.gluster import client_report, client_statedump, volfile_delivery
 from gd2raft.gluster.brick_status import brick_facts
 from gd2raft.gluster.diagnostics.query import AnyQuery, DiskQuery, PeerQuery, Query, QueryFailed
 from gd2raft.gluster.evidence import brick_disks, brick_listing
@@ -69,6 +69,12 @@ class VolumeQueries:
         }
         self.add(
             PeerQuery(RELAY, self._relay, Question),
+            PeerQuery(
+                built_in.CLIENT_REPORT.name,
+                partial(client_report.answer, gluster),
+                built_in.CLIENT_REPORT.arguments,
+                relayed=True,
+            ),
             Query.of(
                 volfile_delivery.QUERY,
                 partial(volfile_delivery.answer, gluster, self._wait_revision),

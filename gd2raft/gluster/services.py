@@ -58,6 +58,8 @@ class Volfiles(msgspec.Struct, frozen=True, kw_only=True):
     """
     remote: bool = False
     """Whether clients on other machines may fetch these volfiles."""
+    volume_of: Callable[[FeatureContext, str], model.Volume | None] = lambda _context, _key: None
+    """Returns the volume whose clients may fetch a volfile. Without one, any listed client may."""
     watches: tuple[str, ...] = ()
     """The key prefixes, besides volumes and peers, after whose change clients are notified."""
 
@@ -116,9 +118,16 @@ class FeatureServices:
     def serves(self, key: str) -> bool:
         return key.startswith(self._prefixes)
 
+    def volume_of(self, key: str) -> model.Volume | None:
+        """Return the volume whose list of clients applies to a key that `serves` accepts."""
+        return self._volfiles_of(key).volume_of(self._context, key)
+
+    def _volfiles_of(self, key: str) -> Volfiles:
+        return next(each for each in self._volfiles if key.startswith(each.prefix))
+
     def volfile(self, key: str, *, is_local: bool) -> GetspecReply | None:
         """Return the volfile for a key that `serves` accepts, or None if this client gets none."""
-        volfiles = next(each for each in self._volfiles if key.startswith(each.prefix))
+        volfiles = self._volfiles_of(key)
         if not (is_local or volfiles.remote):
             return None
         text = volfiles.render(self._context, key, is_local)

@@ -1,4 +1,4 @@
-"""Answers the query with which a command waits until its change has reached the processes."""
+"""Sends and answers the query with which a command waits until its change has reached the processes."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.wording import listed
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.reconciler import Reconciler
@@ -14,6 +15,7 @@ from gd2raft.sunrpc.backend import CLIENT_GROUP
 
 CATCH_UP_S = 3.0
 BRICKS_S = 5.0
+QUERY_S = BRICKS_S + 1.0
 CLIENTS_S = 1.0
 """The wait for mounts and self-heal daemons. It is short, because any client may be suspended."""
 
@@ -56,3 +58,26 @@ async def answer(
         server.await_applied(f"shd/{volume.name}", CLIENTS_S),
     )
     return Delivered(late_bricks, late_clients)
+
+
+async def await_bricks(context: FeatureContext, name: str) -> list[str]:
+    """Wait until a volume's running bricks have the present state. Return a warning if some do not."""
+    view = context.view()
+    volume = view.volume(name)
+    if volume is None or volume.state is not model.VolumeState.STARTED:
+        return []
+    online = context.online()
+    peers = {context.peer_id, *(peer_id for peer_id in volume.peer_ids() if peer_id in online)}
+    wanted = DeliveryQuery(context.store.revision)
+    replies = await QUERY.send(context, volume, wanted, peers=sorted(peers), timeout_s=QUERY_S)
+    # A peer may be offline although the pool has not noticed yet.
+    silent = (p for p, why in replies.failures.items() if not why.disconnected)
+    slow = (peer_id for peer_id, delivered in replies.values.items() if delivered.late_bricks)
+    late = [view.host(peer_id) for peer_id in sorted({*silent, *slow})]
+    if not late:
+        return []
+    return [
+        f"the bricks of volume {volume.name} on {listed(late, 5)} have not confirmed the change; "
+        "they apply it as soon as they and their daemon respond, and `gd2 health` reports a hung "
+        "brick after two minutes"
+    ]

@@ -20,7 +20,7 @@ from gd2raft.certificates import volume_tls
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
-from gd2raft.core.security import peer_access, removed_acls, whole_mounts
+from gd2raft.core.security import client_lists, exposure, peer_access, removed_acls, whole_mounts
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes import heal_tuning, jobs
 from gd2raft.core.volumes.heal_sets import healed_on
@@ -34,6 +34,7 @@ from gd2raft.gluster import (
     subdirectory_mounts,
 )
 from gd2raft.gluster.brick_names import BrickNames
+from gd2raft.gluster.client_gate import ClientGate
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.rebalance.migrating_mounts import MigratingMounts
@@ -60,6 +61,8 @@ HIDDEN = "hidden"
 """The placeholder that is shown instead of credentials."""
 CERTIFICATES = re.compile(rf"{volume_tls.DIRECTORY}/([0-9a-f]+)/")
 """Matches the certificate directory in the volfile of a process that uses TLS."""
+REFUSED = GetspecReply("", op_errno=errno.ENOENT)
+"""A stranger cannot tell this from an unknown volume. A running mount keeps the graph that it has."""
 
 log = structlog.get_logger("gluster")
 
@@ -92,6 +95,7 @@ class VolfileServer:
         self._switching = SwitchingMounts(membership, refresh)
         self._migrating = MigratingMounts(membership, refresh)
         self.names = BrickNames(membership)
+        self.gate = ClientGate(membership)
         self.reloads: dict[str, int] = {}
         """A number for a comment in a brick's volfile, by path. A brick ignores an equal volfile."""
         self.before_port: Callable[[str], Awaitable[None]] | None = None
@@ -104,7 +108,7 @@ class VolfileServer:
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
         """Return the requested volfile, or None if there is none for this caller.
 
-        Remote machines only get client volfiles. The volfiles of bricks and services contain
+        Remote machines only get client volfiles, if client_gate.py permits it. The volfiles of bricks and services contain
         passwords and are served only to local processes.
         """
         reply = await self._volfile(request)
@@ -129,6 +133,8 @@ class VolfileServer:
     async def _volfile(self, request: GetspecRequest) -> GetspecReply | None:
         key = request.key.lstrip("/")
         if self._features.serves(key):
+            if not request.connection.is_local and self._withholds_feature(request, key):
+                return REFUSED
             reply = self._features.volfile(key, is_local=request.connection.is_local)
             if reply is not None and request.connection.is_local:
                 self._processes.volfile_served(key)
@@ -157,6 +163,11 @@ class VolfileServer:
         spec = self.client_volfile(volume, trusted=False)
         return GetspecReply(spec, {}, CLIENT_GROUP + volume.name)
 
+    def _withholds_feature(self, request: GetspecRequest, key: str) -> bool:
+        if (volume := self._features.volume_of(key)) is not None:
+            return not self.gate.serves(volume, request.connection)
+        return not client_lists.is_known(self._membership.view(), request.connection.peer_host)
+
     def _partial_reply(self, key: str) -> GetspecReply | None:
         name, _, top = key.removeprefix(partial_graphs.PREFIX).partition("/")
         volume = self._membership.view().volume(name)
@@ -167,14 +178,8 @@ class VolfileServer:
         volume = self._membership.view().volume(volume_of(key))
         if volume is None:
             return None
-        if is_for_peers_only(volume.name):
-            log.warning(
-                "refused a mount, because only peers may mount this volume; on a peer, mount it "
-                "as root from that peer's own address",
-                volume=volume.name,
-                client=request.connection.peer_host,
-            )
-            return None
+        if not self.gate.serves(volume, request.connection):
+            return REFUSED
         return self._client_reply(request, volume, self._describer())
 
     def _client_reply(
@@ -200,13 +205,20 @@ class VolfileServer:
         if request.connection.program not in ADMINISTRATION_TOOLS:
             seen = self._switching.for_mount(seen, request.connection.id)
         spec = gd2volgen.client_volfile(describer.describe(seen), trusted) + _emptied_bricks(volume)
-        if trusted and (volume.tls or is_for_peers_only(volume.name)):
+        if trusted and self._must_stay(volume, request.connection):
             # Only this daemon supplies the mount's credentials, so the mount must not fail over.
             return GetspecReply(spec, {}, subject)
         servers = self._servers(volume, request.connection)
         return GetspecReply(
             spec, {"cluster.brick-vol-servers": servers} if servers else {}, subject
         )
+
+    def _must_stay(self, volume: model.Volume, connection: ConnectionInfo) -> bool:
+        if volume.tls or is_for_peers_only(volume.name):
+            return True
+        # From a loopback address it reaches only the daemons of this machine, which know its user.
+        is_guarded = exposure.is_guarded(self._membership.view(), volume)
+        return is_guarded and not is_loopback(connection.peer_host)
 
     def description(self, volume: model.Volume) -> dict[str, Any]:
         """Return this peer's VOLUME.json for gd2volgen, with the credentials hidden."""
@@ -304,9 +316,10 @@ class VolfileServer:
     def _describer(self) -> Describer:
         return Describer(self._membership.view(), self._membership.peer_id, str(self._workdir))
 
-    async def await_port(self, brick: str) -> None:
+    async def await_port(self, brick: str, connection: ConnectionInfo) -> None:
         """Wait for a starting brick's port, since self-heal daemons start faster than bricks."""
         path = self.names.path_of(brick)
+        self.gate.asked_for_port(path, connection)
         if self._processes.status(path).state == "starting":
             await self._processes.settled([path], SIGN_IN_S)
         if self.before_port is not None:
@@ -321,9 +334,12 @@ class VolfileServer:
     def sign_out(self, connection: ConnectionInfo, brick: str) -> None:
         self._processes.signed_out(self.names.signs_out(brick, connection.id))
 
-    def volume_id(self, volume: str) -> str | None:
-        found = self._membership.view().volume(volume)
-        return None if found is None else found.id
+    def volume_id(self, volume: str, connection: ConnectionInfo) -> str | None:
+        view, address = self._membership.view(), connection.peer_host
+        if (found := view.volume(volume)) is None:
+            return None
+        is_client = connection.is_local or client_lists.admits(view, found, [address])
+        return found.id if is_client or client_lists.is_known(view, address) else None
 
     def event_notify(self, op: int, info: Mapping[str, str]) -> None:
         log.info(

@@ -11,7 +11,7 @@ from typing import Any
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import CommandError
-from gd2raft.core.security import rest_options
+from gd2raft.core.security import client_lists, rest_options
 from gd2raft.core.security.option_reach import SECRET_OPTIONS
 from gd2raft.core.security.secret_options import HIDDEN, shown_options
 from gd2raft.core.volumes import options, tcp_timeouts
@@ -165,7 +165,10 @@ async def all_options(call: GlusterCall, name: str) -> list[tuple[str, str]]:
         known = await of_pool(call)
         return [(option, known[option]) for option in option_order.OF_POOL if option in known]
     known, view = await of_volume(call, name), call.view()
-    given = {**view.global_options(), **shown_options(lookup.volume(view, name).options)}
+    given = {
+        **view.global_options(),
+        **shown_options(client_lists.applied(view, lookup.volume(view, name)).options),
+    }
     table, me = call.api.option_table.options, view.peer(call.api.peer_id)
     if me is not None and me.op_version_max >= GLUSTERFS_11:
         absent = option_order.GONE_IN_11

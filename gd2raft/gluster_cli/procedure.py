@@ -12,7 +12,7 @@ class Procedure(NamedTuple):
     run: Callable[[GlusterCall], Awaitable[Values]]
     """Turns the request's dictionary into REST requests, and returns the dictionary to print."""
     for_all: bool = False
-    """It is also served over TCP, where the caller is unknown."""
+    """It is also served over TCP, to this machine, the peers and the listed clients."""
     changes: bool = False
     """It changes something, so a repeated call must not run it twice."""
     echo: bool = True

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Mapping
 import structlog
 
 from gd2raft.core.plan import CommandError, OutcomeUnknown
+from gd2raft.core.security import client_lists
 from gd2raft.core.security.secret_options import hide_in_text
 from gd2raft.core.volumes.volume_paths import escaped
 from gd2raft.feature_context import FeatureContext
@@ -62,6 +63,9 @@ class GlusterCli:
     async def answer(self, caller: Caller, procedure: int, args: bytes) -> bytes | None:
         command = self._procedures.get(procedure)
         if not caller.connection.is_unix and (command is None or not command.for_all):
+            return None
+        address = caller.connection.peer_host
+        if not (caller.connection.is_local or client_lists.is_known(self._context.view(), address)):
             return None
         values = wire.decode(procedure, args)
         if procedure == EXECUTE:

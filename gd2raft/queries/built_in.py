@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal, NotRequired, TypedDict
 
 import msgspec
 
-from gd2raft.core.monitoring import throughput
+from gd2raft.core.monitoring import client_reports, throughput
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.queries.kind import QueryKind
 
@@ -241,6 +241,7 @@ class ProcessSharing(TypedDict):
 PROCESS_SHARING = QueryKind("process-sharing", Nothing, ProcessSharing)
 SERVICES = QueryKind("services", Nothing, Services)
 STATEDUMP = QueryKind("statedump", DumpWanted, Dumps)
+CLIENT_REPORT = QueryKind("client-report", client_reports.Wanted, client_reports.Report)
 CLIENT_STATEDUMP = QueryKind("client-statedump", DumpedClient, ClientsNotified)
 CLEAR_LOCKS = QueryKind("clear-locks", LocksWanted, LocksCleared)
 ROTATE_LOGS = QueryKind("rotate-logs", BricksWanted, dict[str, Rotation])

@@ -38,6 +38,7 @@ from gd2raft.rest.routes import TIMEOUT, Endpoint, Router, with_timeout
 from gd2raft.rest.ui import files, history, manual, sessions
 from gd2raft.rest.v1 import (
     accounts,
+    clients,
     devices,
     diagnostics,
     events,
@@ -132,6 +133,7 @@ class RestServer:
             *accounts.ROUTES,
             *tokens.ROUTES,
             *volume_tls.ROUTES,
+            *clients.ROUTES,
             *plain_http.ROUTES,
             *manual.ROUTES,
             *files.ROUTES,

@@ -48,7 +48,9 @@ def _remedy(volume: model.Volume) -> str:
             "if they are not mounted with no-root-squash and auth.allow admits them, run: "
             f"gd2 volume rekey {volume.name} force"
         )
-    return "add these addresses to auth.allow so that the mounts keep working, or unmount them"
+    return (
+        "a mount cannot change its password, so unmount them first, and mount them again afterwards"
+    )
 
 
 STEP = StepCode(BRICK_PASSWORD, do, nothing_to_undo)

@@ -96,6 +96,8 @@ class ClientInfo(msgspec.Struct, frozen=True):
     """The hash of the volfile that it last received, or empty if it has none."""
     of_root: bool = False
     """Whether it belongs to root on this machine. Only such a client receives passwords."""
+    op_version: int = 0
+    """The highest op-version that it supports, or 0 if it has not sent one."""
 
 
 class Backend(Protocol):
@@ -104,7 +106,7 @@ class Backend(Protocol):
     async def await_bricks(self, key: str, connection: ConnectionInfo) -> None:
         """Wait before serving a connection's first volfile. `backend_s` does not apply."""
 
-    async def await_port(self, brick: str) -> None:
+    async def await_port(self, brick: str, connection: ConnectionInfo) -> None:
         """Wait before `port_of_brick`, because a client that gets no port retries only after 3 s."""
 
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
@@ -121,7 +123,7 @@ class Backend(Protocol):
 
     def sign_out(self, connection: ConnectionInfo, brick: str) -> None: ...
 
-    def volume_id(self, volume: str) -> str | None: ...
+    def volume_id(self, volume: str, connection: ConnectionInfo) -> str | None: ...
 
     def event_notify(self, op: int, info: Mapping[str, str]) -> None: ...
 

@@ -192,15 +192,15 @@ class Procedures:
         self.backend.event_notify(args.op, args.info)
         return m.common_result()
 
-    async def volume_info(self, _connection: Connection, volume: str) -> bytes:
-        volume_id = self.backend.volume_id(volume) if volume else None
+    async def volume_info(self, connection: Connection, volume: str) -> bytes:
+        volume_id = self.backend.volume_id(volume, connection.info) if volume else None
         if volume_id is None:
             return m.volume_info_refused(errno.ENOENT, f"volume {printable(volume)} does not exist")
         return m.volume_info_result(volume_id)
 
     async def port_by_brick(self, connection: Connection, brick: str) -> bytes:
         self.recent.note_asked(connection.info.peer_host, brick, time.time())
-        await self.backend.await_port(brick)
+        await self.backend.await_port(brick, connection.info)
         return m.port_result(self.backend.port_of_brick(brick, connection.info.local_address))
 
     async def sign_in(self, connection: Connection, args: m.SigninArgs) -> bytes:

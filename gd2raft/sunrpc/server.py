@@ -405,6 +405,7 @@ def _clients(connection: Connection) -> list[ClientInfo]:
 
 def _client(connection: Connection, watch: Watch | None) -> ClientInfo:
     info = connection.info
+    op_version = watch.request.xdata.get("max-op-version", "") if watch else ""
     return ClientInfo(
         info.id,
         watch.request.key if watch else "",
@@ -415,4 +416,5 @@ def _client(connection: Connection, watch: Watch | None) -> ClientInfo:
         connection.connected_at,
         watch.given if watch else "",
         connection.of_root,
+        int(op_version) if op_version.isdecimal() and len(op_version) < 10 else 0,
     )

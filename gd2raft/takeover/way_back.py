@@ -14,6 +14,7 @@ from gd2raft.core import model
 from gd2raft.core.glusterd import glusterd_versions, takeover, workdir
 from gd2raft.core.glusterd.glusterd_versions import Version, Versions, VolumeVersion, newest
 from gd2raft.core.pool.server_quorum import TYPE as QUORUM_TYPE
+from gd2raft.core.security import client_lists
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.features.georep import takeover as georep
 from gd2raft.features.quota import conf_file as quota_conf
@@ -214,7 +215,7 @@ def _volume(
     discarded: tuple[str, ...],
 ) -> Files:
     sessions = georep.wanted_entries(view, volume.name)
-    now = essence(view.as_advertised(volume), sessions)
+    now = essence(view.as_advertised(client_lists.applied(view, volume)), sessions)
     number = _number(last.info, now)
     if old is not None and number == last.info.number and _stored_essence(old) == now:
         return _renumbered(old, last)

@@ -266,8 +266,8 @@ def test_a_volume_that_clients_can_mount_is_reported_with_the_remedy(
     pool: Pool, allowed: str
 ) -> None:
     done(pool, "volume-set", volume="data", options={"auth.allow": allowed})
-    assert "`gd2 volume set data auth.allow 10.0.0.1`" in findings(pool)[0]
-    done(pool, "volume-set", volume="data", options={"auth.allow": "10.0.0.1"})
+    assert "`gd2 volume set data auth.allow 0.0.0.0`" in findings(pool)[0]
+    done(pool, "volume-set", volume="data", options={"auth.allow": "0.0.0.0"})
     done(pool, "volume-reset", volume="data", all=True)
     assert findings(pool) == []
 

@@ -142,6 +142,7 @@ def test_three_containers_serve_a_volume_through_a_crash_and_a_replacement(podma
             f"volume create v replica 3 {' '.join(f'{p.address}:/bricks/v' for p in peers)} accept-power-cut"
         )
         gd2("volume start v")
+        gd2(f"client allow {client.address}")
         client.run(["mkdir", "/run/v"])
         client.run(["mount", "-t", "glusterfs", f"{peers[0].address}:/v", "/run/v"])
         file = client.path("/run/v/file")

@@ -53,7 +53,7 @@ def pool(lab: Cluster) -> Iterator[Pool]:
     """Form the pool, and connect the cluster to it with the manual's commands."""
     pool = defaults(Pool([Namespaced(lab.node.rig, host) for host in lab.node.rig.hosts[1:]]))
     try:
-        for name, text in prepare_volume(pool.start().form()).items():
+        for name, text in prepare_volume(pool.start().admit(lab.node.host.address).form()).items():
             lab.put(name, text)
         peers = ",".join(peer.address for peer in pool.peers)
         for line in re.findall(r"^[#$] ((?:echo|systemctl|kubectl) .*)", MANUAL.read_text(), re.M):

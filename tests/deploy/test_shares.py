@@ -266,7 +266,7 @@ class TestUse:
         self, site: Office
     ) -> None:
         allowed = site.run("gd2 volume info data | sed -n 's/.*auth.allow:* *//p'")
-        site.run("gd2 -y volume reset data auth.allow")
+        site.run("gd2 -y volume set data auth.allow '*'")
         mount = "mount --mkdir -t glusterfs peer1:/data /mnt/data; ls /mnt/data/office && umount /mnt/data"
         site.client.run(mount)
         assert codes(site) == {"SHARE_VOLUME_OPEN"}

@@ -65,7 +65,7 @@ def test_a_client_is_admitted_only_from_the_allowed_addresses(
 def test_a_client_is_admitted_once_the_bricks_initial_allow_list_is_reset(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(1, "namespaces", spare=1).start()
+    pool = make_pool(1, "namespaces", spare=1).start().admit("*")
     client = pool.spare[0]
     pool.made("v", started=False)
     pool[0].gd2_done("volume", "set", "v", "auth.reject", client.address)
@@ -78,7 +78,7 @@ def test_a_client_is_admitted_once_the_bricks_initial_allow_list_is_reset(
 def test_options_that_would_end_a_mount_are_refused_until_that_is_accepted(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(1, "namespaces", spare=1).start()
+    pool = make_pool(1, "namespaces", spare=1).start().admit("*")
     peer, client = pool[0], pool.spare[0]
     pool.made("v")
     pool.online("v")
@@ -117,7 +117,7 @@ def test_options_that_would_end_a_mount_are_refused_until_that_is_accepted(
 def test_a_mount_is_protected_on_a_peer_and_while_its_bricks_do_not_check_it(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(2, "namespaces", spare=1).start().form()
+    pool = make_pool(2, "namespaces", spare=1).start().admit("*").form()
     first, second = pool.peers
     client = pool.spare[0]
 

@@ -265,7 +265,7 @@ def test_heals_and_what_clients_notice_are_reported(
 def test_a_client_cut_off_from_running_bricks_is_reported_but_a_graph_switch_is_not(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(1, "namespaces", spare=1).start()
+    pool = make_pool(1, "namespaces", spare=1).start().admit()
     peer, client = pool[0], pool.spare[0]
     pool.made("v", peers=(0, 0, 0), disperse=3)
     pool.online("v")

@@ -136,7 +136,7 @@ def test_a_lone_machine_that_boots_with_a_read_only_state_disk_serves_its_volume
 @pytest.mark.timeout(300)
 def test_a_pool_recovers_from_read_only_state_disks(make_pool: MakePool) -> None:
     """The parts share one pool, and each leaves the disks writable."""
-    pool = make_pool(3, "namespaces", spare=1).start().form()
+    pool = make_pool(3, "namespaces", spare=1).start().admit().form()
     a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(pool)
     pool.mounts[0].detach()
     pool.restore()

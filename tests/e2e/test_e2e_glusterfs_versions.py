@@ -116,7 +116,7 @@ def test_a_pool_is_upgraded_from_glusterfs_10_to_11_under_an_old_client(
     else:
         debian_12(client)
     too_old = f"client {client.address} has GlusterFS {9 if nine else 10}"
-    pool.start().form()
+    pool.start().admit().form()
     assert op_versions(new) == (100000, 100000)
     pool.made("v", replica=2)
     pids = pool.online("v")

@@ -36,7 +36,7 @@ def is_served(sock: socket.socket) -> bool:
 
 def test_one_machine_cannot_take_all_connections_or_erase_the_events(make_pool: MakePool) -> None:
     pool = defaults(make_pool(1, "namespaces", spare=2))
-    pool.start().form()
+    pool.start().admit().form()
     peer, (greedy, other) = pool[0], pool.spare
     assert isinstance(greedy, Namespaced)
     pool.made("v")

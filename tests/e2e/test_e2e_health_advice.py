@@ -35,6 +35,7 @@ FOLLOWED += " BRICKS_OUTDATED"  # See test_e2e_old_export.py.
 FOLLOWED += " BITROT_UNSIGNED"  # See test_e2e_bitrot.py.
 FOLLOWED += " PROCESS_CRASHED"  # See test_e2e_crashed_processes.py.
 FOLLOWED += " OLD_DEFAULTS"  # See test_e2e_safe_defaults.py.
+FOLLOWED += " CLIENT_REFUSED POOL_OPEN"  # See test_e2e_clients.py.
 ONLY_INSPECTS = re.compile(
     r"\b(status|info|list|show|get|schedule|diagnose)\b|^ssh (?!.*systemctl)|^gd2 cluster upgrade$"
 )

@@ -51,7 +51,7 @@ def changes(file: Path, before: str) -> str:
 def test_a_detached_peer_is_locked_out_while_clients_write(make_pool: MakePool) -> None:
     pool = make_pool(3, "namespaces")
     with client_machine(pool) as client:
-        peer, leaver = pool.start().form().peers
+        peer, leaver = pool.start().admit("*").form().peers
         pool.made("plain", bricks=[*map(peer.brick, "ab")], replica=2)
         peer.must("POST", "/v1/volumes/plain/options", {"options": {"auth.allow": client.address}})
         pool.made("tls", peers=(0,), started=False)
@@ -190,7 +190,7 @@ def self_heal_gets_the_new_password(peer: Peer, allowed: str) -> None:
 def test_a_daemon_that_was_down_disconnects_the_detached_peer_when_it_returns(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(4, "namespaces").start().form()
+    pool = make_pool(4, "namespaces").start().admit("*").form()
     asked, _, away, leaver = pool.peers
     pool.made("v", peers=(2,), started=False)
     asked.must("POST", "/v1/volumes/v/tls", {"tls": "on"})
@@ -209,7 +209,7 @@ def test_a_daemon_that_was_down_disconnects_the_detached_peer_when_it_returns(
 def test_a_revoked_client_loses_its_open_mount_and_others_keep_theirs(make_pool: MakePool) -> None:
     pool = make_pool(3, "namespaces")
     with client_machine(pool) as staying, client_machine(pool) as revoked:
-        (peer,) = pool.start().form().peers
+        (peer,) = pool.start().admit(staying.address, revoked.address).form().peers
         pool.made("v", peers=(0,), started=False)
         peer.must("POST", "/v1/volumes/v/tls", {"tls": "on"})
         peer.must("POST", "/v1/volumes/v/start")

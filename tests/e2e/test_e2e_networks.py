@@ -49,7 +49,7 @@ def test_clients_have_another_network_than_servers_and_reach_every_brick(
         knows(peer.machine, *(f"10.8.0.{n} node{n}" for n in (1, 2, 3)))
         run_well(peer.machine, ["hostname", f"node{number}"])
     knows(client, *(f"{peer.address} node{n}" for n, peer in enumerate(pool.peers, 1)))
-    pool.start()
+    pool.start().admit("0.0.0.0/0", "::/0")
     first = pool[0]
 
     # every name and address of a lone machine is that machine
@@ -118,6 +118,7 @@ def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
     until(lambda: gd2("volume", "heal", "v"), "self-heal finds the brick of its peer", every=1)
     with pytest.raises(AssertionError, match="no client would reach the bricks"):
         gd2("volume", "reset", "v", "transport.address-family")
+    pool.admit("fd00::/64")
     with mounted(pool.spare[0], "node2:/v", "xlator-option=*.address-family=inet6") as path:
         reaches_all(path, "f", [peer.brick_directory("v") for peer in pool.peers])
 
@@ -132,7 +133,7 @@ def test_with_both_address_families_a_volume_uses_the_family_of_its_names(
     for number, machine in enumerate([*(peer.machine for peer in pool.peers), client], 1):
         ip(machine, f"address add fd00::{number}/16 dev eth0 nodad")
         knows(machine, *names)
-    pool.start()
+    pool.start().admit("0.0.0.0/0", "::/0")
     assert probe(first, "both2") == ""
     assert first.get("/v1/peers/FD00:0::1")["client-addresses"] == [f"{first.address}:24007"]
 
@@ -196,7 +197,7 @@ def test_a_client_that_lacks_a_brick_of_a_distribute_volume_is_reported(
     pool = defaults(make_pool(2, "namespaces", spare=1))
     first, client = pool[0], pool.spare[0]
     knows(client, f"{first.address} peer1")
-    pool.start()
+    pool.start().admit("0.0.0.0/0", "::/0")
     probe(first, "peer2")
     bricks = [brick(peer, f"peer{n}", "v") for n, peer in enumerate(pool.peers, 1)]
     first.gd2_done("volume", "create", "v", *bricks, "force")
@@ -244,7 +245,7 @@ def test_a_machine_is_found_by_an_alias_and_renamed_under_a_client(make_pool: Ma
     pool = defaults(make_pool(2, "namespaces", spare=1))
     (first, second), client = pool.peers, pool.spare[0]
     second.altered("from gd2raft.peers import names; names.LOOK_EVERY_S = 0.5", after_imports=True)
-    pool.start()
+    pool.start().admit("0.0.0.0/0", "::/0")
     probe(first, second.address)
     replicated(pool, "v", ("peer1", "peer2"))
     with mounted(client, "peer1:/v") as path:
@@ -296,7 +297,7 @@ def test_clones_that_cannot_resolve_each_other_join_and_continue_without_the_fir
     first.kill()
     for peer in others:
         shutil.copytree(first.state, peer.state)
-    pool.start()
+    pool.start().admit("0.0.0.0/0", "::/0")
     assert {peer.id for peer in pool.peers} == {first.id}, "they are clones"
     first.gd2_done("peer", "probe", "node2")
     assert "from node2: the name node3" in first.gd2_done("peer", "probe", "node3").err

@@ -69,7 +69,11 @@ def forward_ports(router: Machine, pool: Pool) -> None:
 def test_a_client_behind_port_forwarding_gets_names_and_health_reports_what_it_lacks(
     make_pool: MakePool,
 ) -> None:
-    pool = defaults(make_pool(2, "namespaces", spare=2), baseport=50000, maxport=50009).start()
+    pool = (
+        defaults(make_pool(2, "namespaces", spare=2), baseport=50000, maxport=50009)
+        .start()
+        .admit("0.0.0.0/0")
+    )
     first, (router, client) = pool[0], pool.spare
     forward_ports(router, pool)
     ip(client, "address flush dev eth0", "address add 192.0.2.9/24 dev eth0")
@@ -96,7 +100,7 @@ def test_a_client_behind_port_forwarding_gets_names_and_health_reports_what_it_l
 
 def test_bricks_named_by_address_get_names_for_a_client_behind_nat(make_pool: MakePool) -> None:
     pool = defaults(make_pool(2, "namespaces", spare=2), baseport=50000, maxport=50009)
-    first, (router, client) = pool.start().form()[0], pool.spare
+    first, (router, client) = pool.start().admit("0.0.0.0/0").form()[0], pool.spare
     forward_ports(router, pool)
     ip(client, "address flush dev eth0", "address add 192.0.2.9/24 dev eth0")
     knows(client, "192.0.2.1 peer1", "192.0.2.2 peer2")
@@ -117,7 +121,7 @@ def test_slow_wrong_or_unavailable_dns_does_not_split_the_pool(make_pool: MakePo
     right = {name: peer.address for name, peer in zip(NODES, pool.peers, strict=True)}
     copies = [peer.brick_directory("v") for peer in pool.peers]
     with dns(client, [client, *(peer.machine for peer in pool.peers)]) as answers:
-        pool.start()
+        pool.start().admit("0.0.0.0/0")
         assert "/etc/hosts" in first.call("POST", "/v1/peers", {"addresses": ["node2"]}).message
         answers(right, delay_s=5.2)  # as when the first of two name servers is down
         assert "the DNS lookup of node2 timed out" in probe(first, "node2")

@@ -35,7 +35,7 @@ def writes(pool: Pool, machine: Machine, volume: str, source: str | Path) -> boo
 
 def test_only_peers_can_mount_shared_storage(make_pool: MakePool) -> None:
     pool = defaults(make_pool(2, "namespaces", spare=1))
-    pool.start().form()
+    pool.start().admit("*").form()
     server, peer, client = pool[0], pool[1], pool.spare[0]
     for name in (SHARED, "ordinary"):
         pool.made(name, peers=[0])

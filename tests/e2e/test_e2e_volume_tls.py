@@ -22,7 +22,7 @@ def test_a_volume_changes_to_tls_and_back_while_a_client_writes(make_pool: MakeP
     kind = os.environ.get("GD2_TLS_KIND", "replica")
     pool = make_pool(4, "namespaces")
     with client_machine(pool) as client:
-        pool.start().form()
+        pool.start().admit(client.address).form()
         pool[0].gd2_done("volume", "create", "v", kind, 3, *(p.brick("v") for p in pool), "force")
         pool[0].must("POST", "/v1/volumes/v/options", {"options": NO_SPINNING})
         pool[0].must("POST", "/v1/volumes/v/start")
@@ -50,7 +50,7 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
 ) -> None:
     pool = make_pool(2, "namespaces")
     with client_machine(pool) as client:
-        peer = pool.start()[0]
+        peer = pool.start().admit("*")[0]
         pool.made("v")
         refused = peer.gd2("volume", "tls", "v", "on")
         assert refused.code == 1 and "stop it first" in refused.err
@@ -112,7 +112,7 @@ def test_bricks_and_clients_work_with_secure_access_and_custom_certificates(
 ) -> None:
     pool = make_pool(2, "namespaces")
     with client_machine(pool) as client, tmpfs(pool[0].machine, LOOKED_FOR, "size=1m"):
-        peer = pool.start()[0]
+        peer = pool.start().admit(client.address)[0]
         for machine in (peer.machine, client):
             run_well(machine, ["touch", SECURE_ACCESS])
         until(

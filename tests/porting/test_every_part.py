@@ -76,6 +76,7 @@ def a_client_on_another_machine_mounts_by_label(pool: Pool) -> None:
     assert b"protocol/client" in by_label and b"password" not in by_label
     assert struct.unpack_from(">ii", local_only) == (-1, errno.ENOENT)
 
+    pool.admit(second.address)
     mount = Mount(second, "by-label/archive", second.directory / "by-label")
     pool.mounts.append(mount)
     mount.target.mkdir()

@@ -95,7 +95,7 @@ class Rig:
 
     # called by sunrpc
 
-    async def await_port(self, brick: str) -> None:
+    async def await_port(self, brick: str, connection: ConnectionInfo) -> None:
         pass
 
     async def await_bricks(self, key: str, connection: ConnectionInfo) -> None:
@@ -118,7 +118,7 @@ class Rig:
     def sign_out(self, connection: ConnectionInfo, brick: str) -> None:
         self.manager.signed_out(brick)
 
-    def volume_id(self, volume: str) -> str | None:
+    def volume_id(self, volume: str, connection: ConnectionInfo) -> str | None:
         return None
 
     def event_notify(self, op: int, info: Mapping[str, str]) -> None: ...

@@ -40,7 +40,7 @@ class Gluster:
 
     def __init__(self, rest: Rest) -> None:
         keys = (f"key{n}" for n in itertools.count())
-        context: Any = SimpleNamespace(has_glusterd_socket=False)
+        context: Any = SimpleNamespace(has_glusterd_socket=False, view=rest.api.view)
         self.rest = rest
         self.cli: GlusterCli = rest.do(
             lambda: GlusterCli(

@@ -5,13 +5,13 @@ from rest_kit import OTHER, PEER, Rest
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, catalog
 from gd2raft.core.monitoring.conditions import MACHINE, POOL, Condition, Conditions, key_of
-from gd2raft.core.security.rest_options import PLAIN_HTTP
+from gd2raft.core.pool import new_pool
 from gd2raft.rest.backend import BrickFacts, PeerReports
 
 
 def health(rest: Rest) -> dict:
-    closed = model.GlobalOptions(options={PLAIN_HTTP: "local"})
-    rest.do(lambda: rest.api.put(model.GLOBAL_OPTIONS, closed))
+    closed = new_pool.records(rest.api.view().cluster().id, model.OP_VERSION)[model.CLUSTER]
+    rest.do(lambda: rest.api.put(model.CLUSTER, closed))
     answer = rest.get("/v1/health")
     assert answer.status == 200, answer.body
     # Every pool of two has this notice.

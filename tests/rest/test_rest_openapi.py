@@ -51,6 +51,10 @@ BODIES: dict[str, Any] = {
     "placement": {"name": "v3", "bricks": ["node1:/p", "node2:/p"], "replica": 2, "force": True},
     "cluster-reset": {"all": True},
     "volume-reset": {"all": True},
+    "client-allow": {"addresses": ["10.0.0.0/24"]},
+    "client-remove": {"addresses": ["10.0.0.0/24"]},
+    "volume-client-allow": {"addresses": ["10.0.0.7"]},
+    "volume-client-remove": {"addresses": ["10.0.0.7"]},
     "cluster-set": {"options": {"cluster.server-quorum-ratio": "51%"}},
 }
 JOBS = ("rebalance-start", "rebalance-stop", "rebalance-status", "remove-brick-start", "remove-brick-stop", "remove-brick-commit",

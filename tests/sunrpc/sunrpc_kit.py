@@ -37,7 +37,7 @@ class Backend:
         if self.broken:
             raise RuntimeError("backend is broken on purpose")
 
-    async def await_port(self, brick: str) -> None:
+    async def await_port(self, brick: str, connection: ConnectionInfo) -> None:
         pass
 
     async def await_bricks(self, key: str, connection: ConnectionInfo) -> None:
@@ -73,7 +73,7 @@ class Backend:
         self.calls.append(("sign_out", brick))
         self.ports.pop(brick, None)
 
-    def volume_id(self, volume: str) -> str | None:
+    def volume_id(self, volume: str, connection: ConnectionInfo) -> str | None:
         self._check()
         return {"v1": "0f2f6ac2-7d3c-4f0e-9b57-8f9d4d6f6c11"}.get(volume)
 

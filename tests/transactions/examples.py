@@ -239,6 +239,10 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
             {"all": True}, (("cluster-set", {"options": {"cluster.server-quorum-ratio": "51%"}}),)
         ),
     ),
+    "client-allow": (Example({"addresses": ["10.0.0.0/24"]}),),
+    "client-remove": (Example({"addresses": ["*"]}, (CREATED, STARTED)),),
+    "volume-client-allow": (Example({"volume": "v1", "addresses": ["10.0.0.7"]}, (CREATED,)),),
+    "volume-client-remove": (Example({"volume": "v1", "addresses": ["*"]}, (CREATED, STARTED)),),
     "cluster-set": (Example({"options": {"cluster.server-quorum-ratio": "51%"}}),),
     "device-add": (Example({"peer": "node2", "device": "/disk", "provisioner": "loop"}),),
     "device-adopt": (

@@ -150,7 +150,6 @@ HISTORY = {
     r"features/check/former/": "It describes a server that may return with its former brick.",
     r"features/refill/progress/\S+ bricks": "A measurement applies only while its brick exists.",
     r"features/share/config/nodes/\S+ address": "Its peer corrects it from its interfaces.",
-    "SHARE_VOLUME_OPEN": "Its advice repeats that address until then.",
     r"features/kept/usage/\S+ bricks": "Its peer updates it, after the warning about last copies.",
     r"features/georep/secondaries/\S+ invitation": "It repeats a token, which expires.",
 }

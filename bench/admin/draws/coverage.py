@@ -10,6 +10,7 @@ DRAWS: list[Draw] = [draw for subject in SUBJECTS for draw in subject.DRAWS]
 UNCHANGING = {
     "": "status events spec diff support-bundle login",
     "alert": "list test",
+    "client": "list",
     "cluster": "status openapi export verify",
     "context": "list use remove",
     "device": "list info",
@@ -47,6 +48,9 @@ EXCLUDED = {
     ),
     "It needs a pool that glusterd has managed, which `bench takeover` builds.": (
         *("takeover run", "takeover finish", "takeover undo"),
+    ),
+    "The run depends on its client being admitted from beginning to end.": (
+        *("client allow", "client remove"),
     ),
     "It is a service for Kubernetes that never returns.": ("csi serve",),
 }

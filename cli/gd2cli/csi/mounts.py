@@ -72,7 +72,7 @@ def _mount(peers: Sequence[Endpoint], volume: str, point: str, options: Sequence
     joined = ",".join((f"log-file={log}", f"server-port={first.port}", *options))
     done = run(["mount", "-t", "glusterfs", "-o", joined, f"{servers}:/{volume}", point], MOUNT_S)
     if done.returncode or not at(point):  # `mount` can exit with 0 without mounting.
-        message = f"cannot mount volume {volume}; check that it is started: {done.stdout}"
+        message = f"cannot mount volume {volume}; check that it is started, and that `gd2 client list` admits this node: {done.stdout}"
         raise GRPCError(Status.UNAVAILABLE, message)
 
 

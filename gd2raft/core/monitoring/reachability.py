@@ -21,7 +21,7 @@ from gd2raft.core.findings import (
     Severity,
     brick_name,
 )
-from gd2raft.core.security import former_peers
+from gd2raft.core.security import client_lists, former_peers
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.core.wording import listed
 
@@ -58,8 +58,8 @@ CLIENT_CUT_OFF = Code(
     "not checked.",
     "If the brick has just been started or replaced, look again in half a minute. Otherwise "
     "make the brick's host name resolve on the client. Open or forward port 24007 and the "
-    "brick's port. Check that auth.allow and TLS admit the client. The client reconnects "
-    "automatically, unless auth.allow has terminated its mount.",
+    "brick's port. Check with `gd2 client list` that the client is admitted. The client reconnects "
+    "automatically, unless a brick has refused it, which ends its mount.",
     "gd2 volume status {volume} clients",
     on_request=True,
     expected=Expected.WITHOUT_BRICKS,
@@ -138,9 +138,9 @@ TLS_REFUSALS = {
         "mount again.",
     ),
     "not-allowed": (
-        "auth.ssl-allow lacks the name in the client's certificate, or auth.allow lacks the "
-        "client's address",
-        "Add the client to that option with `gd2 volume set`, then mount again.",
+        "auth.ssl-allow lacks the name in the client's certificate, or the list of clients lacks "
+        "its address",
+        "Add the name with `gd2 volume set`, or the address with `gd2 client allow`. Then mount again.",
     ),
 }
 """The reasons why a brick's TLS rejects a client, each with an explanation and advice."""
@@ -346,7 +346,7 @@ def of_clients(
             "(`a client is too old`)."
         )
         yield Finding(MOUNT_FAILED.name, what, About.VOLUME, volume.name, volume=volume.name, do=do)
-    elif failed := gave_up - former - most:
+    elif failed := {h for h in gave_up - former - most if client_lists.admits(view, volume, [h])}:
         hosts = {view.brick_host(brick) for brick in volume.bricks()}
         what = (
             f"volume {volume.name}: client {_listed(failed)} fetched the volfile and left without "
@@ -361,7 +361,7 @@ def of_clients(
         )
         do = (
             "Unmount the volume on that machine. If the machine is meant to be a client, check "
-            "that auth.allow and TLS admit it and that it can reach the bricks, then remount."
+            "with `gd2 client list` that it is admitted, then remount."
         )
         yield Finding(MOUNT_FAILED.name, what, About.VOLUME, volume.name, volume=volume.name, do=do)
 

@@ -16,5 +16,6 @@ def records(pool_id: str, op_version: int) -> dict[str, model.Record]:
         op_version=op_version,
         feature_level=feature_levels.FEATURE_LEVEL,
         defaults=dict(rest_options.CLOSED),
+        closed=True,
     )
     return {model.CLUSTER: cluster}

@@ -10,7 +10,7 @@ import math
 
 from gd2raft.core import model, plan
 from gd2raft.core.addresses import identifies
-from gd2raft.core.security import exposure, secret_rotation
+from gd2raft.core.security import client_lists, exposure, secret_rotation
 from gd2raft.core.security.peer_access import ip_addresses
 from gd2raft.core.volumes import client_addresses
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
@@ -51,7 +51,7 @@ def shut_out(view: model.View, volume: model.Volume) -> set[str]:
 
     They belong to former peers that know the old password and would not be admitted without it.
     """
-    allow = volume.options.get(client_addresses.ALLOW, "*")
+    allow = client_lists.applied(view, volume).options.get(client_addresses.ALLOW, "*")
     item = view.reader.get(model.volume_key(volume.name))
     peers_only = is_for_peers_only(volume.name)
     if (allow == "*" and not peers_only) or item is None or not exposure.is_clear(volume):

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.addresses import hosts_of, ip_address, is_loopback
-from gd2raft.core.security import volume_tls
+from gd2raft.core.security import client_lists, volume_tls
 from gd2raft.core.volumes import client_addresses, own_bricks
 from gd2raft.core.volumes.client_addresses import ALLOW, LOOPBACK, SSL_ALLOW
 from gd2raft.core.volumes.option_values import truth
@@ -31,10 +31,14 @@ def ip_addresses(peer: model.Peer) -> list[str]:
 
 def for_brick(view: model.View, volume: model.Volume, brick: model.Brick) -> model.Volume:
     """Return the volume with auth.allow extended as this brick's volfile needs it."""
+    volume = client_lists.applied(view, volume)
     allow = volume.options.get(ALLOW, "*")
     if allow == "*" or volume_tls.spoken(volume, brick) != "on":
         return volume
-    if not volume.tls or SSL_ALLOW in volume.options:  # auth.ssl-allow admits by name alone.
+    if SSL_ALLOW in volume.options:  # It admits by name alone.
+        return volume
+    # In an open pool, an administrator who provides the certificates lists the peers too.
+    if not volume.tls and not client_lists.is_closed(view):
         return volume
     lacking = dict.fromkeys(s for s in _sources(view, volume) if not _admits(allow, s))
     allow = client_addresses.with_addresses(allow, lacking)

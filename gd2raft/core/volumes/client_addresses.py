@@ -200,8 +200,9 @@ def _means(entry: str, host: str) -> bool:
     try:
         return ip_address(host) in ip_network(entry, strict=False)
     except ValueError:
-        patterns = _read(entry).patterns if _IPV4_RANGE.fullmatch(entry) else [entry.lower()]
-        return any(fnmatchcase(host, pattern) for pattern in patterns)
+        if ends := _IPV4_RANGE.fullmatch(entry):
+            return host in (f"{ends[1]}{n}" for n in range(int(ends[2]), int(ends[3]) + 1))
+        return fnmatchcase(host, entry.lower())
 
 
 def _written(value: str) -> tuple[str, tuple[str, ...]]:

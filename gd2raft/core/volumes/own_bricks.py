@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical, host_of, hosts_of, identifies, ip_address, short
+from gd2raft.core.security import client_lists
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, rejected, with_loopback
 from gd2raft.core.wording import listed
 
@@ -16,8 +17,9 @@ from gd2raft.core.wording import listed
 def allowing(view: model.View, volume: model.Volume, peer_id: str = "") -> Mapping[str, str]:
     """Return auth.allow with loopback added as needed for one peer's bricks, or for all bricks.
 
-    The result is empty if the option is not set.
+    The pool's list stands in if the option is not set. The result is empty if that list is `*`.
     """
+    volume = client_lists.applied(view, volume)
     if ALLOW not in volume.options:
         return {}
     options = dict(volume.options)

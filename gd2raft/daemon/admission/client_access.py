@@ -18,6 +18,7 @@ from gd2raft.core.addresses import canonical, hosts_of, is_loopback
 from gd2raft.core.guards.effects import OptionsChanged
 from gd2raft.core.guards.harms import Concern, Harm, Kind
 from gd2raft.core.monitoring.reachability import VolumeClients
+from gd2raft.core.security import client_lists
 from gd2raft.core.volumes.client_addresses import (
     ALLOW,
     LOOPBACK,
@@ -58,10 +59,10 @@ class ClientAccess:
         return Rule(effect=OptionsChanged, summary=summary, check=self._check)
 
     async def _check(
-        self, context: FeatureContext, effect: OptionsChanged, _: Caller
+        self, context: FeatureContext, effect: OptionsChanged, caller: Caller
     ) -> list[Concern]:
-        after = effect.after
-        before = effect.volume
+        after = client_lists.applied(caller.later, effect.after)
+        before = effect.volume and client_lists.applied(context.view(), effect.volume)
         is_running = effect.running is not None
         changes_access = not ACCESS_OPTIONS.isdisjoint(effect.names)
         reloads = is_running and any(map(goes_into_volfiles, effect.names))
@@ -164,7 +165,8 @@ def _admits_more(volume: model.Volume, *, than: model.Volume) -> bool:
     """Return whether `volume` may admit a client that `than` does not, judged by list entries."""
 
     def entries(of: model.Volume, option: str, default: str) -> set[str]:
-        return set(re.findall(r"[^|,()]+", of.options.get(option, default)))
+        found = set(re.findall(r"[^|,()]+", of.options.get(option, default)))
+        return {"*"} if "*" in found else found - {client_lists.NOBODY}
 
     for option in (ALLOW, SSL_ALLOW):
         others = entries(than, option, "*")
@@ -208,8 +210,7 @@ def _is_refused(
 
 def _certificate_names(volume: model.Volume) -> set[str] | None:
     """Return the names in auth.ssl-allow if that list applies, in place of auth.allow."""
-    uses_tls = truth((volume.options | volume.running_tls).get("server.ssl", "off"))
-    if not uses_tls or SSL_ALLOW not in volume.options:
+    if not client_lists.uses_tls(volume) or SSL_ALLOW not in volume.options:
         return None
     return set(volume.options[SSL_ALLOW].split(","))
 

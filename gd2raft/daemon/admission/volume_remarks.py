@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.guards.effects import BricksChanged, FilesMigrated, OptionsChanged
-from gd2raft.core.security import removed_acls, volume_tls
+from gd2raft.core.security import client_lists, removed_acls, volume_tls
 from gd2raft.core.unknown import at_least
 from gd2raft.core.volumes import availability, careful_migration, read_mostly, tcp_timeouts
 from gd2raft.core.volumes.option_effects import awaiting_restart, moving_bricks, without_effect
@@ -36,7 +36,7 @@ async def _on_delays(context: FeatureContext, effect: OptionsChanged, caller: Ca
         *awaiting_restart(option_table(), names),
         *(text for text in late if text not in known or careful_migration.OPTION in names),
         *careful_migration.ignored_lookup_options(caller.later, after.name, given),
-        removed_acls.still_in_effect(after),
+        removed_acls.still_in_effect(client_lists.applied(caller.later, after)),
         "" if is_for_peers_only(after.name) else tcp_timeouts.awaiting_remount(names),
         volume_tls.pending(after),
     ]

@@ -3,10 +3,9 @@
 from collections.abc import Iterator
 
 from gd2raft.core import model
-from gd2raft.core.security import exposure
+from gd2raft.core.security import client_lists, exposure
 from gd2raft.core.volumes import client_addresses, previous_versions, tcp_timeouts
 from gd2raft.features.share import records
-from gd2raft.features.share.commands.step_kinds import serving_peers
 
 
 def open_volume(view: model.View, name: str) -> str:
@@ -18,7 +17,9 @@ def open_volume(view: model.View, name: str) -> str:
     if setup is None or volume is None or not exposure.is_clear(volume):
         return ""
     for ip in (each.partition("/")[0] for each in setup.addresses):
-        is_allowed = client_addresses.allowed_anywhere(volume.options, ip)
+        is_allowed = client_addresses.allowed_anywhere(
+            client_lists.applied(view, volume).options, ip
+        )
         if is_allowed and not client_addresses.rejected(volume.options, [ip]):
             return (
                 f"any machine in the clients' network can mount volume {name} directly, and read "
@@ -27,13 +28,10 @@ def open_volume(view: model.View, name: str) -> str:
     return ""
 
 
-def how_to_close(view: model.View, name: str) -> str:
-    own = {
-        records.node(view, peer_id).address or view.host(peer_id) for peer_id in serving_peers(view)
-    }
+def how_to_close(name: str) -> str:
     return (
-        f"Admit only the peers with `gd2 volume set {name} auth.allow {','.join(sorted(own))}`. Add "
-        "every other machine that mounts the volume to that list, or its mount is closed."
+        f"Admit only the peers with `gd2 volume set {name} auth.allow {client_lists.NOBODY}`. If "
+        "other machines mount the volume, list their addresses in that command instead."
     )
 
 
@@ -72,7 +70,7 @@ def _of_share(
 
 def _of_volume(view: model.View, volume: model.Volume) -> Iterator[str]:
     if what := open_volume(view, volume.name):
-        yield f"{what}. {how_to_close(view, volume.name)}"
+        yield f"{what}. {how_to_close(volume.name)}"
     if any(len({brick.peer_id for brick in each.bricks}) < 3 for each in volume.subvols):
         yield (
             f"volume {volume.name} has a set of bricks on fewer than three peers, so the share "

@@ -48,7 +48,7 @@ VOLUME_OPEN = Code(
     Severity.WARNING,
     "Any machine in the clients' network can mount a shared volume with GlusterFS's own client. "
     "Its root can then read and change every file, without the password of a share user.",
-    "List only the peers and the machines that must mount the volume in its option `auth.allow`, "
+    "List only the machines that must mount the volume in its option `auth.allow`, "
     "or run `gd2 volume tls VOLUME on`.",
     "gd2 volume status {volume} clients",
 )
@@ -153,7 +153,7 @@ def _unavailable(view: model.View) -> Iterator[Finding]:
 def _open(view: model.View) -> Iterator[Finding]:
     for name in sorted(records.shared_volumes(view)):
         if what := advice.open_volume(view, name):
-            do, run = advice.how_to_close(view, name), f"gd2 volume status {name} clients"
+            do, run = advice.how_to_close(name), f"gd2 volume status {name} clients"
             yield Finding(VOLUME_OPEN.name, what, About.VOLUME, name, volume=name, do=do, run=run)
 
 

@@ -26,6 +26,7 @@ from gd2raft.rest.pages import paged_in_groups
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import PAGED, Routes
 from gd2raft.rest.schemas import Shape
+from gd2raft.rest.v1 import clients
 from gd2raft.rest.v1.jobs import all_jobs
 
 HEALING_ASKED_MAX, COUNT_S = 20, 2.0
@@ -143,11 +144,12 @@ class HealthRoutes:
             self._settled_at = min(self._settled_at, time.monotonic() + health_checks.NOTICED_S)
         booting = status["quorum"] and time.monotonic() < self._settled_at
         looking = look(call, status, self._quorum_lost_at(), booting=booting)
-        seen, unreachable, links = await asyncio.gather(
-            looking, call.api.unreachable(), call.api.survey_links()
+        seen, unreachable, links, of_clients = await asyncio.gather(
+            looking, call.api.unreachable(), call.api.survey_links(), clients.findings(call)
         )
         seen = replace(seen, links=links)
-        return await beside_loop(self._report, call, call.frozen_view(), status, seen, unreachable)
+        asked = [*unreachable, *of_clients]
+        return await beside_loop(self._report, call, call.frozen_view(), status, seen, asked)
 
     def _report(
         self,
@@ -233,6 +235,8 @@ def counts(finding: Finding, muted: Set[str]) -> bool:
     """Return whether a finding makes the pool unhealthy."""
     if catalog()[finding.code].always_counts:
         return True
+    if catalog()[finding.code].is_inherited:
+        return False
     return finding.code not in muted and finding.severity is not findings.Severity.INFO
 
 

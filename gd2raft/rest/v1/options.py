@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import NotFound
-from gd2raft.core.security import rest_options
+from gd2raft.core.security import client_lists, rest_options
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes import heal_tuning, jobs, open_files, protections, refills
 from gd2raft.core.volumes.options import Option, OptionRefused, OptionTable, default_of, find
@@ -21,7 +21,9 @@ def without_secrets(volume: model.Volume) -> model.Volume:
 
 def _in_effect(view: model.View, volume: model.Volume, online: Collection[str]) -> dict[str, str]:
     """Return the volume's options together with the defaults that we change for it now."""
-    served = jobs.for_clients(view, heal_tuning.for_brick(volume), online)
+    served = jobs.for_clients(
+        view, heal_tuning.for_brick(client_lists.applied(view, volume)), online
+    )
     found = open_files.for_clients(view, served).options
     refilled = (volume.subvols[number] for number, _, _ in refills.running(view, volume))
     for peer_id in {brick.peer_id for subvol in refilled for brick in subvol.bricks}:

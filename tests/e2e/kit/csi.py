@@ -37,7 +37,7 @@ class Driver:
         self.pool = pool
         self.machine: Machine = pool.spare[0]
         self.machine.forks = False
-        self.secrets = prepare_volume(pool)
+        self.secrets = prepare_volume(pool.admit())
         self.socket = Path("/run/kubelet/plugins/csi.gd2raft/csi.sock")
         self.log = self.machine.directory / "driver.log"
         peers = ",".join(peer.address for peer in pool.peers)

@@ -108,6 +108,12 @@ class Pool:
             peer.ready()
         return self
 
+    def admit(self, *addresses: str) -> Pool:
+        """Let these machines mount the first peer's volumes. The default is the spare machines."""
+        listed = addresses or [machine.address for machine in self.spare]
+        self[0].must("POST", "/v1/clients/allow", {"addresses": list(listed)})
+        return self
+
     def form(self, size: int = 0) -> Pool:
         """Probe all peers from the first, and wait until the voters vote and all see each other."""
         members = self.peers[: size or len(self.peers)]

@@ -131,6 +131,7 @@ OLD_DEFAULTS = Code(
     "Run `gd2 volume upgrade all` when the volumes are idle. It shows what changes and what that "
     "costs before it asks you. To keep the old defaults instead, mute this finding.",
     "gd2 volume upgrade all --dry-run",
+    is_inherited=True,
 )
 NAMED_MAX = 10
 

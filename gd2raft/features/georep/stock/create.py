@@ -198,5 +198,6 @@ async def _inspect(place: MountPlace, volume: str) -> tuple[int, bool]:
     except (MountFailed, OSError) as error:
         raise Refused(
             f"Unable to mount and fetch the details of volume {volume} from {place.host}: {error}",
-            hint=f"start that volume. If only its ssh port is reachable from here, {OVERRIDE}",
+            hint="start that volume, and admit this peer there with `gd2 client allow`. "
+            f"If only its ssh port is reachable from here, {OVERRIDE}",
         ) from error

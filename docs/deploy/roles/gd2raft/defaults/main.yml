@@ -6,7 +6,7 @@ gd2raft_bundle: "{{ lookup('ansible.builtin.fileglob', playbook_dir ~ '/../../di
 
 # The system packages to install, and the maximum age of apt's package lists in seconds.
 gd2raft_packages: "{{ ['glusterfs-server', 'xfsprogs'] + gd2raft_family.client + gd2raft_family.bundle }}"
-gd2raft_client_packages: "{{ gd2raft_family.client + ['e2fsprogs'] }}"
+gd2raft_client_packages: "{{ gd2raft_family.client + gd2raft_family.routes + ['e2fsprogs'] }}"
 gd2raft_packages_age: 86400
 
 # How the other peers, and clients, reach this peer: a name that all of them can look up, or an address.
@@ -32,6 +32,9 @@ gd2raft_group: gd2raft_peers
 # Two copies need a choice, such as `kind: replica 2 cluster.quorum-type auto` or `kind: replica 2 accept-split-brain`.
 # kind holds the arguments of `gd2 volume create` between the name and the bricks. The default bricks are gd2raft_brick_folder/NAME on each peer.
 gd2raft_volumes: []
+
+# Addresses and networks that may mount the volumes, such as [192.0.2.0/24]. The hosts on which the role mounts volumes are admitted anyway.
+gd2raft_allowed_clients: []
 
 # The volumes to mount on a client and add to /etc/fstab: [{volume: data, path: /mnt/data, options: ro, services: [docker]}].
 # services lists the units that require the mount. They are started as soon as the mount succeeds after a boot.

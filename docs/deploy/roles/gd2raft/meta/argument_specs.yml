@@ -20,6 +20,7 @@ argument_specs:
   volumes:
     short_description: Create, configure and start volumes
     options:
+      gd2raft_allowed_clients: {type: list, elements: str, default: [], description: The addresses and networks that may mount the volumes}
       gd2raft_volumes:
         type: list
         elements: dict

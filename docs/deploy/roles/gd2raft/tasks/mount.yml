@@ -36,8 +36,8 @@
     path: /etc/fstab
     regexp: ^\S+\s+{{ gd2raft_mount.path | regex_escape }}\s
     line: >-
-      {{ gd2raft_names | first }}:/{{ gd2raft_mount.volume }} {{ gd2raft_mount.path }} glusterfs
-      {{ ['defaults,_netdev', gd2raft_needed, gd2raft_backups, gd2raft_mount.options | default('')] | select | join(',') }} 0 0
+      {{ 'localhost' if gd2raft_is_peer else gd2raft_names | first }}:/{{ gd2raft_mount.volume }} {{ gd2raft_mount.path }} glusterfs
+      {{ ['defaults,_netdev', gd2raft_needed, '' if gd2raft_is_peer else gd2raft_backups, gd2raft_mount.options | default('')] | select | join(',') }} 0 0
   when: gd2raft_answers | length > 0 or not ansible_check_mode # In check mode, the volume may not exist yet.
   vars:
     gd2raft_answers: "{{ gd2raft_lines.results | selectattr('rc', 'defined') | selectattr('rc', '==', 0) | list }}"

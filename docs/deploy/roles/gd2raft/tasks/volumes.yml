@@ -27,6 +27,13 @@
       {%- endfor -%}
       {{ unset }}
 
+- name: Admit the listed machines
+  ansible.builtin.include_tasks: allow.yml
+  vars:
+    gd2raft_admitted: "{{ gd2raft_allowed_clients }}"
+  run_once: true
+  when: gd2raft_allowed_clients | length > 0
+
 - name: Wait until the pool is healthy
   ansible.builtin.command: "{{ gd2raft_gd2 }} health --check"
   delegate_to: "{{ gd2raft_asked }}"

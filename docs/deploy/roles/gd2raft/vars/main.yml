@@ -52,6 +52,8 @@ gd2raft_names: >-
   {%- for host in groups[gd2raft_group] -%}{%- set _ = names.append(hostvars[host].gd2raft_name | default(host)) -%}{%- endfor -%}
   {{ names }}
 
+gd2raft_is_peer: "{{ inventory_hostname in groups[gd2raft_group] }}"
+
 # The paths that need no quoting in fstab, in a unit or in a shell.
 gd2raft_plain_path: ^/[\w/.+,:=@~-]*\Z
 
@@ -113,6 +115,6 @@ gd2raft_upgrade_obstacles: >-
 
 # The packages whose names depend on the system. Ansible validates the role's variables before packages.yml has detected the system.
 gd2raft_families:
-  Debian: {client: [glusterfs-client], bundle: [logrotate]}
-  RedHat: {client: [glusterfs-fuse], bundle: [findutils, gzip, tar, logrotate]}
+  Debian: {client: [glusterfs-client], routes: [iproute2], bundle: [logrotate]}
+  RedHat: {client: [glusterfs-fuse], routes: [iproute], bundle: [findutils, gzip, tar, logrotate]}
 gd2raft_family: "{{ gd2raft_families[ansible_facts.os_family | default('Debian')] | default(gd2raft_families.Debian) }}"

@@ -1,0 +1,14 @@
+"""Lists what the editing of client lists adds to the daemon."""
+
+from gd2raft.extension.feature import Feature
+from gd2raft.features.clients import admission, commands, pool_file
+from gd2raft.rest.command_routes import ReplyKind
+from gd2raft.rest.v1 import clients
+
+FEATURE = Feature(
+    name="clients",
+    commands=commands.COMMANDS,
+    admission=admission.ENTRIES,
+    replies={commands.REPLY: ReplyKind(clients.ClientList, clients.edited)},
+    pool_file=(pool_file.SECTION,),
+)
