@@ -122,7 +122,7 @@ def test_a_volume_of_glusterd_changes_only_when_it_is_upgraded_and_can_return():
             return "old-lower-md-cache" in os.listdir(mount / ".meta/graphs/active")
 
         def health():
-            return site.gd2("health", check=False).stdout
+            return site.gd2("--json", "health", check=False).stdout
 
         site.take_over()
         until(lambda: "OLD_DEFAULTS" in health(), "health names the volume")
