@@ -22,15 +22,12 @@ DELETED = " (deleted)"
 
 Descriptors = dict[str, frozenset[str]]
 """The numbers of a brick's descriptors, by the GFID of their file."""
+Flags = dict[str, dict[str, int]]
+"""The same, with the flags with which each descriptor was opened."""
 
 
-def of_brick(
-    pid: int, brick: str, files_max: int | None = None, read_write: bool = False
-) -> Descriptors:
-    """Return the descriptors that a client's new graph can affect, of at most `files_max` files.
-
-    `read_write` selects those that a program has opened for both reading and writing.
-    """
+def of_brick(pid: int, brick: str, files_max: int | None = None) -> Descriptors:
+    """Return the descriptors that a client's new graph can affect, of at most `files_max` files."""
     root, found = os.path.realpath(brick), dict[str, set[str]]()
     for number, target in procfs.open_files(pid).items():
         if len(found) == files_max:
@@ -38,18 +35,26 @@ def of_brick(
         with contextlib.suppress(OSError, ValueError):  # It was closed, or is the brick's own.
             if not target.startswith(f"{root}/") or not _is_named_file(pid, number):
                 continue
-            if read_write and (not _is_read_write(pid, number) or _is_being_moved(pid, number)):
-                continue
             gfid = os.getxattr(link(pid, number), "trusted.gfid")
             found.setdefault(str(uuid.UUID(bytes=gfid)), set()).add(number)
     return {gfid: frozenset(numbers) for gfid, numbers in found.items()}
 
 
-def _is_read_write(pid: int, number: str) -> bool:
-    flags = (
-        Path(f"/proc/{pid}/fdinfo/{number}").read_text().partition("flags:")[2].partition("\n")[0]
-    )
-    return int(flags, 8) & os.O_ACCMODE == os.O_RDWR
+def with_flags(pid: int, brick: str) -> Flags:
+    """Return the same descriptors with their flags, except those of files that are being moved."""
+    found: Flags = {}
+    for gfid, numbers in of_brick(pid, brick).items():
+        for number in numbers:
+            with contextlib.suppress(OSError, ValueError):  # It was closed.
+                if not _is_being_moved(pid, number):
+                    flags = _flags(pid, number)
+                    found.setdefault(gfid, {})[number] = flags
+    return found
+
+
+def _flags(pid: int, number: str) -> int:
+    info = Path(f"/proc/{pid}/fdinfo/{number}").read_text()
+    return int(info.partition("flags:")[2].partition("\n")[0], 8)
 
 
 def _is_being_moved(pid: int, number: str) -> bool:

@@ -41,7 +41,8 @@ from gd2raft.migration.local_copy import LocalCopy
 from gd2raft.migration.move_locks import MoveLocks, with_late_marks
 from gd2raft.migration.target_space import SpaceWatch
 from gd2raft.migration.volfiles import OWN
-from gd2raft.sunrpc.brick_files import ACL, DESCRIPTORS, POSIX_LOCKS, Status
+from gd2raft.sunrpc.brick_files import ACL, DESCRIPTORS, Status
+from gd2raft.sunrpc.brick_locks import POSIX_LOCKS
 
 LATE_LINK_S = 1.0
 

@@ -41,3 +41,10 @@ class Lock(msgspec.Struct, frozen=True):
     domain: str
     gfid: str
     name: bytes = b""
+
+
+class ProgramLocks(msgspec.Struct, frozen=True):
+    """The locks of programs on one file. `starts` has the first byte of each that is held."""
+
+    starts: tuple[int, ...]
+    is_awaited: bool

@@ -10,8 +10,10 @@ from typing import NamedTuple
 from gd2raft.sunrpc.brick_locks import (
     LOOKUP,
     NO_DICT,
+    POSIX_LOCKS,
     BrickLocks,
     Rejected,
+    decode_values,
     encode_values,
     lookup_of,
 )
@@ -26,11 +28,9 @@ MIGRATION_PID = -3
 ANONYMOUS = struct.pack(">q", -2)
 """With this descriptor, the brick opens the file for one call."""
 LISTING_BYTES = 32 << 10
-DESCRIPTORS, POSIX_LOCKS = "glusterfs.open-fd-count", "glusterfs.posixlk-count"
+DESCRIPTORS = "glusterfs.open-fd-count"
 ACL, TIMES = "system.posix_acl_access", "trusted.glusterfs.mdata"
 _ASKED = encode_values(dict.fromkeys((DESCRIPTORS, POSIX_LOCKS, ACL, TIMES, "list-xattr"), 1))
-_VALUE_BYTES = {2: 8, 3: 8, 4: 8, 7: 16, 8: 148, 9: 36}
-"""By type, the size of the values in a dictionary that have no length of their own."""
 _STATUS = struct.Struct(">16s24xQQ24xqq16xII8xIII4xI")
 
 
@@ -102,7 +102,7 @@ class BrickFiles(BrickLocks):
         request = _about(gfid).raw(ANONYMOUS).u64(0).u32(size).u32(0)
         _, rest = await self._send(READ, request, NO_DICT)
         rest.take(_STATUS.size + 4)  # In this reply, the status and the size come first.
-        return "deflate" in _decode_values(rest)
+        return "deflate" in decode_values(rest)
 
     async def seek(self, gfid: str, offset: int, what: int) -> int | None:
         """Return where the next data or hole begins, or None if there is none before the end."""
@@ -129,7 +129,7 @@ class BrickFiles(BrickLocks):
         self, procedure: int, request: Writer, asked: bytes = NO_DICT
     ) -> tuple[int, dict[str, bytes], Reader]:
         number, rest = await self._send(procedure, request, asked)
-        return number, _decode_values(rest), rest
+        return number, decode_values(rest), rest
 
     async def _send(self, procedure: int, request: Writer, asked: bytes) -> tuple[int, Reader]:
         ((result, number, rest),) = await self._call([(procedure, request.raw(asked))])
@@ -140,13 +140,3 @@ class BrickFiles(BrickLocks):
 
 def _about(gfid: str) -> Writer:
     return Writer().raw(uuid.UUID(gfid).bytes)
-
-
-def _decode_values(reader: Reader) -> dict[str, bytes]:
-    reader.take(8)
-    values = {}
-    for _ in range(reader.u32()):
-        key = os.fsdecode(reader.opaque(REQUEST_BYTES_MAX).rstrip(b"\0"))
-        size = _VALUE_BYTES.get(reader.u32())
-        values[key] = reader.take(size) if size else reader.opaque(REQUEST_BYTES_MAX)
-    return values

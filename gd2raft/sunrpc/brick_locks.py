@@ -19,17 +19,22 @@ from collections.abc import Mapping, Sequence
 from typing import Self
 
 from gd2raft.sunrpc import oncrpc
-from gd2raft.sunrpc.brick_access import ALL_NAMES, Lock, Login
+from gd2raft.sunrpc.brick_access import ALL_NAMES, Lock, Login, ProgramLocks
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
 from gd2raft.sunrpc.records import REQUEST_BYTES_MAX, RecordAssembler, RecordError, frame
 from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
 
 HANDSHAKE, SETVOLUME = (14398633, 2), 1
 FOPS, LOOKUP, INODELK, ENTRYLK, XATTROP = (1298437, 400), 27, 29, 31, 33
+GETACTIVELK = 51
+POSIX_LOCKS = "glusterfs.posixlk-count"
+"""In a lookup, the number of the locks that programs hold or wait for."""
 SETLK, SETLKW, WRITE_LOCK, UNLOCK = 1, 2, 1, 2
 WAIT, RELEASE, TRY = range(3)
 """The commands for a lock on a name."""
 NUMBER_VALUE, BYTES_VALUE = 2, 6
+_VALUE_BYTES = {2: 8, 3: 8, 4: 8, 7: 16, 8: 148, 9: 36}
+"""By type, the size of the values in a dictionary that have no length of their own."""
 CONTENTION, NOTICES_MAX = (10, 11), 256
 """The calls with which a brick reports a client that waits for one of our locks."""
 OWNER = b"gd2raft\0"
@@ -99,6 +104,30 @@ class BrickLocks:
     async def look_up(self, gfid: str, name: bytes = b"") -> None:
         """Make the brick read a file, or a name in the directory `gfid`, and update its caches."""
         await self._operate((LOOKUP, lookup_of(gfid, name)))
+
+    async def program_locks(self, gfids: Sequence[str]) -> dict[str, ProgramLocks]:
+        """Describe the `fcntl` and `flock` locks of those files that have any."""
+        before = await self._lock_counts(gfids)
+        locked = list(before)
+        calls = [(GETACTIVELK, Writer().raw(uuid.UUID(g).bytes).raw(NO_DICT)) for g in locked]
+        replies = await self._call(calls)
+        # A lock that is released in between must not look like one that is awaited.
+        after = await self._lock_counts(locked)
+        found = {}
+        for gfid, (held, _, rest) in zip(locked, replies, strict=True):
+            if held >= 0:
+                is_awaited = min(before[gfid], after.get(gfid, 0)) > held
+                found[gfid] = ProgramLocks(_lock_starts(rest), is_awaited)
+        return found
+
+    async def _lock_counts(self, gfids: Sequence[str]) -> dict[str, int]:
+        asked = encode_values({POSIX_LOCKS: 1})
+        replies = await self._call([(LOOKUP, lookup_of(gfid, b"").raw(asked)) for gfid in gfids])
+        counts = {}
+        for gfid, (result, _, rest) in zip(gfids, replies, strict=True):
+            if result >= 0 and (count := int.from_bytes(decode_values(rest).get(POSIX_LOCKS, b""))):
+                counts[gfid] = count
+        return counts
 
     async def add_to_counters(
         self, gfid: str, deltas: Mapping[str, Sequence[int]], *, wide: bool
@@ -192,6 +221,29 @@ def encode_values(values: Mapping[str, bytes | int]) -> bytes:
         else:
             writer.u32(BYTES_VALUE).opaque(value)
     return bytes(writer)
+
+
+def decode_values(reader: Reader) -> dict[str, bytes]:
+    reader.take(8)
+    values = {}
+    for _ in range(reader.u32()):
+        key = os.fsdecode(reader.opaque(REQUEST_BYTES_MAX).rstrip(b"\0"))
+        size = _VALUE_BYTES.get(reader.u32())
+        values[key] = reader.take(size) if size else reader.opaque(REQUEST_BYTES_MAX)
+    return values
+
+
+def _lock_starts(reader: Reader) -> tuple[int, ...]:
+    """Read the first byte of each lock from the reply to GETACTIVELK."""
+    decode_values(reader)
+    starts = []
+    while reader.u32():
+        (start,) = struct.unpack(">8xQ12x", reader.take(28))
+        starts.append(start)
+        reader.opaque(REQUEST_BYTES_MAX)  # The owner.
+        reader.opaque(REQUEST_BYTES_MAX)  # The client.
+        reader.u32()  # The flags.
+    return tuple(starts)
 
 
 def _locking(lock: Lock, command: int) -> Call:

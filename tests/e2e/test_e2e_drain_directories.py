@@ -11,7 +11,7 @@ import pytest
 from kit.backups import power_off
 from kit.devices import all_there, write
 from kit.disks import shell
-from kit.network import firewall
+from kit.network import firewall, health_says, mounted
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool
 from kit.waiting import until
@@ -135,3 +135,34 @@ def test_the_preview_does_not_move_a_dead_brick_that_has_the_only_current_copy(
     until(lambda: "only current copy" in behind.gd2(*drain).prose, "the brick stays", every=1)
     preview = behind.gd2(*drain).prose
     assert "moves no brick" in preview and f"because {bricks[1]} was still waiting" in preview
+
+
+@pytest.mark.long
+def test_the_next_move_waits_for_a_client_that_has_not_reached_the_last_one(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(5, "namespaces", spare=1).start().form()
+    first, (client,) = pool[0], pool.spare
+    for peer in pool.peers:
+        shell(peer, f"mkdir {DISK}")
+        mount_disk(peer)
+    bricks = [f"{peer.address}:{DISK}/v" for peer in pool.peers]
+    first.gd2_done("volume", "create", "v", "replica", 3, *bricks[:3])
+    first.gd2_done("volume", "set", "v", "auth.allow", client.address)
+    first.gd2_done("volume", "start", "v")
+    no_route = f"ip saddr {client.address} reject"
+    with mounted(client, f"{first.address}:/v") as path:
+        with firewall(pool[3].machine, no_route), firewall(pool[4].machine, no_route):
+            first.gd2_done("peer", "drain", pool[1].address, "to", pool[3].address, "--wait")
+            refused = first.gd2("volume", "replace-brick", "v", bricks[2], bricks[4], "commit")
+            assert f"client {client.address} is not connected" in refused.prose
+            assert "accept-mounts" in refused.prose
+            first.gd2_done("peer", "drain", pool[2].address, "to", pool[4].address)
+            health_says(first, "DRAIN_BLOCKED", f"client {client.address}")
+            (path / "f").write_text("still writable")
+
+        def has_moved() -> bool:
+            return bricks[4] in first.gd2_done("volume", "info", "v").out
+
+        until(has_moved, "the drain has continued", 120, every=2)
+        assert (path / "f").read_text() == "still writable"

@@ -77,14 +77,14 @@ class Guest:
 
 
 @contextlib.contextmanager
-def running_guest(pool: Pool) -> Iterator[Guest]:
+def running_guest(pool: Pool, shape: str = "replica 3 group virt") -> Iterator[Guest]:
     """Give each peer the disks b1 and b2, and run a guest on a volume of the first three."""
     with contextlib.ExitStack() as stack:
         for peer in pool.peers:
             for name, size in (("b1", "size=200m"), ("b2", "size=400m")):
                 stack.enter_context(tmpfs(peer.machine, peer.bricks / name, size))
         bricks = [peer.brick("b1/vms") for peer in pool.peers[:3]]
-        pool[0].gd2_done("volume", "create", "vms", "replica", 3, "group", "virt", *bricks)
+        pool[0].gd2_done("volume", "create", "vms", *shape.split(), *bricks)
         pool[0].gd2_done("volume", "start", "vms")
         guest = Guest(pool.mount("vms"))
         stack.callback(guest.stop)
@@ -104,13 +104,59 @@ def names_guest(text: str) -> bool:
     return all(words in " ".join(text.split()) for words in ("(/disk.img)", "used by qemu-io"))
 
 
-def test_a_preview_of_a_new_graph_names_an_image_that_is_open_with_o_direct(
-    make_pool: MakePool,
+@pytest.mark.parametrize(
+    "shape",
+    [
+        "replica 3 group virt",
+        "replica 3 group distributed-virt",
+        "replica 3 arbiter 1",
+        "disperse 3",
+    ],
+)
+@pytest.mark.long
+def test_a_guest_needs_consent_only_when_the_last_brick_that_knows_its_lock_leaves(
+    make_pool: MakePool, shape: str
 ) -> None:
     pool = make_pool(3).start().form()
-    with running_guest(pool):
-        refused = pool[0].gd2("--dry-run", "volume", "set", "vms", "performance.io-cache", "on")
-        assert refused.code and names_guest(refused.err)
+    new = [peer.brick("b2/new") for peer in pool.peers]
+    moves = [
+        ("volume", "replace-brick", "vms", peer.brick("b1/vms"), new[at - 1], "commit", "force")
+        for at, peer in enumerate(pool.peers)
+    ]
+    with running_guest(pool, shape) as guest:
+        for move in moves[:2]:
+            pool[0].gd2_done(*move)
+            guest.await_writes()
+            pool[0].gd2_done("volume", "heal", "vms", "--wait")
+        refused = pool[0].gd2(*moves[2])
+        assert names_guest(refused.err) and "accept-open-files" in refused.err, refused.err
+        pool[0].gd2_done("volume", "set", "vms", "features.uss", "on")
+        guest.await_writes()
+        guest.stop()
+        assert guest.errors == [] and guest.is_stored_in(pool.mount("vms"))
+
+
+@pytest.mark.parametrize(
+    "shape",
+    [
+        "replica 3 group virt",
+        pytest.param("disperse 3", marks=pytest.mark.long),
+        pytest.param("group distributed-virt", marks=pytest.mark.long),
+    ],
+)
+def test_a_volume_grows_and_is_rebalanced_under_a_guest_without_consent(
+    make_pool: MakePool, shape: str
+) -> None:
+    pool = make_pool(3).start().form()
+    with running_guest(pool, shape) as guest:
+        pool[0].gd2_done("volume", "add-brick", "vms", *(p.brick("b2/vms") for p in pool.peers))
+        guest.await_writes()
+        pool[0].gd2_done("volume", "rebalance", "vms", "start", "--wait")
+        for value in ("on", "off", "on"):
+            pool[0].gd2_done("volume", "set", "vms", "features.uss", value)
+            guest.await_writes()
+        guest.stop()
+        assert guest.errors == [] and guest.is_stored_in(pool.mount("vms"))
 
 
 @pytest.mark.long
@@ -161,7 +207,8 @@ def test_a_pool_moves_to_new_servers_as_written_and_names_the_guest_to_stop(
     with running_guest(pool) as guest:
         for words in commands(pool, "Move a pool to new servers"):
             remounts = "detach" in words and guest.mount.peer is pool[0]
-            if stops := words[-1] == "commit" or remounts:
+            is_last_move = words[-1] == "commit" and pool[2].brick("b1/vms") in words
+            if stops := is_last_move or remounts:
                 guest.stop()
             if remounts:
                 guest.mount.detach()

@@ -1,9 +1,11 @@
 """Commands that give mounts a new graph name the open files before, and health names them after."""
 
 import contextlib
+import fcntl
 import json
 import os
 import sqlite3
+import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -121,6 +123,26 @@ def test_logs_readers_and_saves_need_no_consent_but_short_database_commands_do(
         stop.set()
         committing.result()
     assert refused.code == 5 and "/db" in refused.prose
+
+
+def test_a_held_lock_needs_no_consent_but_an_awaited_one_does(make_pool: MakePool) -> None:
+    pool, mount = mounted(make_pool)
+    pool[0].gd2_done("volume", "set", "v", "group", "read-mostly")
+    pool[0].gd2_done("volume", "set", "v", "network.remote-dio", "on")
+    (path := mount.path / "job.lock").touch()
+    with path.open("rb") as holder:
+        fcntl.flock(holder, fcntl.LOCK_EX)
+        pool[1].gd2_done("--dry-run", "volume", "set", "v", "features.uss", "on")
+        with subprocess.Popen(["flock", path, "true"]) as waiter:
+            refused = pool[1].gd2("volume", "set", "v", "features.uss", "on")
+            fcntl.flock(holder, fcntl.LOCK_UN)
+        assert refused.code == 5 and "/job.lock" in refused.prose and waiter.returncode == 0
+    # This database holds a lock too, and remote-dio must not make it pass for an image.
+    with contextlib.closing(sqlite3.connect(mount.path / "db", isolation_level=None)) as database:
+        database.execute("pragma locking_mode = exclusive")
+        database.execute("create table t (x)")
+        assert "/db" in pool[1].gd2("volume", "set", "v", "features.uss", "on").err
+        assert "features.uss" not in pool[1].get("/v1/volumes/v")["options"]
 
 
 @pytest.mark.parametrize("shape", [{"replica": 3}, {"disperse": 3}], ids=str)

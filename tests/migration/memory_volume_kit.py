@@ -32,12 +32,12 @@ from gd2raft.sunrpc.brick_access import Lock, Login
 from gd2raft.sunrpc.brick_files import (
     ACL,
     DESCRIPTORS,
-    POSIX_LOCKS,
     SEEK_HOLE,
     Entry,
     Space,
     Status,
 )
+from gd2raft.sunrpc.brick_locks import POSIX_LOCKS
 from gd2raft.sunrpc.xdr import Writer
 
 CHUNK_BYTES = 4

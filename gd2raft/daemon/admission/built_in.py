@@ -21,6 +21,7 @@ from gd2raft.daemon.admission import (
 )
 from gd2raft.daemon.admission.client_access import ClientAccess
 from gd2raft.daemon.admission.connectivity import Connectivity
+from gd2raft.daemon.admission.cut_off_clients import CutOffClients
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
@@ -69,6 +70,7 @@ def rules(
         *registered,
         *zone_overlaps.RULES,
         *volume_remarks.RULES,
+        *CutOffClients(network).rules(),
         *graph_switch.NeededDaemons(peers).rules(),
         graph_switch.OPEN_FILES,
     ]

@@ -14,7 +14,7 @@ from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
-from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates, next_bricks
+from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates
 from gd2raft.core.plan import CommandError, Refused
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.daemon.admission.volume_options import has_option
@@ -44,7 +44,7 @@ class Connectivity:
         ]
 
     async def _check_tls_change(self, context: FeatureContext, request: VolumeTls) -> None:
-        """Refuse a TLS change that a mount or self-heal could not follow."""
+        """Refuse a TLS change that self-heal could not follow."""
         view = context.view()
         if request.force or (volume := view.volume(request.volume)) is None:
             return
@@ -53,15 +53,6 @@ class Connectivity:
             raise Refused(
                 f"TLS cannot be used on this peer: {outdated}",
                 hint="fix that, then repeat the command",
-                code="not-possible",
-            )
-        if any(brick.tls for brick in volume.bricks()) or not next_bricks(volume, request.tls):
-            return
-        if lost := await self._network.clients_without_daemon(volume):
-            raise Refused(
-                f"{lost[0].what}; that client would lose access to the volume",
-                hint="remount the volume on that client, or continue without it: gd2 volume tls "
-                f"{volume.name} {request.tls} force",
                 code="not-possible",
             )
 

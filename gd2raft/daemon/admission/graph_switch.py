@@ -144,11 +144,12 @@ def _leaving(volume: model.Volume, after: model.Volume) -> set[str]:
 
 
 async def _survey(
-    context: FeatureContext, volume: model.Volume, caller: Caller, *, lasting: bool
+    context: FeatureContext, effect: NewGraph, caller: Caller, *, lasting: bool
 ) -> Survey:
+    leaving = _leaving(effect.volume, effect.after)
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout_at(caller.began + SURVEYS_S):
-            return await survey(context, volume, lasting=lasting)
+            return await survey(context, effect.volume, lasting=lasting, leaving=leaving)
     return NOT_SURVEYED
 
 
@@ -176,18 +177,24 @@ async def _check_open_files(
     Under the narrow rule, offline bricks permit the command, because it may be their replacement.
     """
     volume = effect.volume
-    found = await _survey(context, volume, caller, lasting=False)
-    if not (which := open_files.files_at_risk(volume, found)):
-        return []
+    found = await _survey(context, effect, caller, lasting=False)
+    which = open_files.files_at_risk(volume, found)
     if open_files.is_protected(volume):
-        return [_harm(volume, which, ())]
-    if at_least(found).files:
-        found = await _survey(context, volume, caller, lasting=True)
+        return [_harm(volume, which, ())] if which else []
+    if at_least(found).mounts:
+        found = await _survey(context, effect, caller, lasting=True)
         if (endangered := at_least(found)).files:
             return [_harm(volume, endangered.describe(), endangered.files)]
     if isinstance(found, Late):
         return [_harm(volume, open_files.files_at_risk(volume, found), ["unknown"])]
-    return [f"{_describe(volume, which)}; restart the programs that use them"]
+    if not which:
+        return []
+    remark = (
+        f"the mounts of volume {volume.name} get a new graph while files may be open: {which}. No "
+        "database was seen among them, but a program that rereads such a file can get old data "
+        "until you restart the programs that use it"
+    )
+    return [remark]
 
 
 async def _check_newly_opened(
@@ -201,14 +208,14 @@ async def _check_newly_opened(
     ):
         return []
     lasting = not open_files.is_protected(volume)
-    seen = at_least(await _survey(context, volume, caller, lasting=lasting))
+    seen = at_least(await _survey(context, effect, caller, lasting=lasting))
     return [_harm(volume, seen.describe(), seen.files)] if seen.files else []
 
 
 OPEN_FILES = Rule(
     effect=NewGraph,
-    summary="A file that stays open for reading and writing is the harm `open-files`. The leader "
-    "looks again after a walk and just before the commit.",
+    summary="A file that stays open for reading and writing, or whose lock is awaited, is the "
+    "harm `open-files`. The leader looks again after a walk and just before the commit.",
     check=_check_open_files,
 )
 _NEWLY_OPENED = Rule(effect=NewGraph, summary=OPEN_FILES.summary, check=_check_newly_opened)

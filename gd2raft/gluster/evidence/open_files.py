@@ -2,9 +2,8 @@
 
 import asyncio
 import contextlib
-import errno
 import itertools
-from collections.abc import Iterable
+from collections.abc import Container, Iterable, Mapping
 from typing import NamedTuple, Protocol
 
 import msgspec
@@ -26,28 +25,18 @@ from gd2raft.core.volumes.open_files import (
 from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.core.wording import listed
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster import brick_connection, descriptors
+from gd2raft.gluster import descriptors
 from gd2raft.gluster.descriptors import Descriptors
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.gluster.evidence import lasting_files
+from gd2raft.gluster.evidence.lasting_files import Lasting
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.kind import Sender
-from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brickop import StatusOf
-from gd2raft.tasks import loop_time
 
 BRICK_S, SURVEY_S = 2.0, 5.0
 ALL_FILES_S = 30.0
 """The deadline for a look at all open files of a brick. No command waits for that."""
-LASTING_S, SECOND_LOOK_S = 3.0, 2.0
-"""The second look lasts from SECOND_LOOK_S until LASTING_S after the first one.
-
-A client of a dispersed volume keeps a file open for a second after the program has closed it.
-"""
-LASTING_POLL_S = 0.05
-CONTENDED_MAX = 64
-LOCKS_S = 1.0
-HEAL_DOMAIN = ":self-heal"
-"""Self-heal locks a file in this domain of its set, and opens it for reading and writing too."""
 WITHOUT_KERNEL = ("gfapi", "gd2raft")
 """Clients with these name prefixes have no page cache. A mount can have any other name."""
 
@@ -72,8 +61,7 @@ class BrickUse(NamedTuple):
 class OpenFilesQuery(msgspec.Struct, frozen=True):
     """`among` limits the answer to these GFIDs, and leaves out their paths.
 
-    `lasting` selects the files that a program has open for reading and writing at two looks, by
-    any descriptors. That covers databases and disk images, but not logs or files that are saved.
+    `lasting` selects the files that the narrow rule finds (lasting_files.py).
     """
 
     among: list[str] | None = None
@@ -81,11 +69,17 @@ class OpenFilesQuery(msgspec.Struct, frozen=True):
 
 
 class Found(msgspec.Struct, frozen=True):
-    """`bricks` holds the paths of the bricks that were examined, and `late` those that run but were not."""
+    """`bricks` holds the paths of the bricks that were examined, and `late` those that run but were not.
+
+    `images` holds, by the path of a brick, the GFIDs of the disk images whose locks it knows.
+    `awaited` holds the GFIDs of the files with a lock for which a program waits.
+    """
 
     open: OpenFiles
     bricks: list[str]
     late: list[str] = []
+    images: dict[str, list[str]] = {}
+    awaited: list[str] = []
 
 
 class Late(Incomplete[OpenFiles]):
@@ -108,16 +102,17 @@ async def survey(
     among: list[str] | None = None,
     *,
     lasting: bool = False,
+    leaving: Container[str] = (),
 ) -> Survey:
-    """Query all peers of the volume."""
+    """Query all peers of the volume. The bricks with the ids `leaving` will forget their locks."""
     timeout_s = SURVEY_S + ALL_FILES_S if among else SURVEY_S
     if lasting:
-        timeout_s += LASTING_S + BRICK_S
+        timeout_s += lasting_files.DEADLINE_S
     answers = await QUERY.send(context, volume, OpenFilesQuery(among, lasting), timeout_s=timeout_s)
     replies = answers.values
     seen = {(peer, path) for peer, found in replies.items() for path in found.bricks}
     silent = [brick for brick in volume.bricks() if (brick.peer_id, brick.path) not in seen]
-    files = merged((found.open for found in replies.values()), len(among or ()) or FILES_MAX)
+    files = merged(_without_images(volume, replies, leaving), len(among or ()) or FILES_MAX)
     if usable(volume, {brick.id for brick in silent}):
         return files
     names = listed([brick_name(context.view(), brick) for brick in silent], NAMED_MAX)
@@ -132,19 +127,29 @@ async def survey(
     return Late(files, why) if is_late else Incomplete(files, why)
 
 
+def _without_images(
+    volume: model.Volume, replies: Mapping[str, Found], leaving: Container[str]
+) -> list[OpenFiles]:
+    """Leave out the disk images whose lock a brick that stays can hand over to the new graph."""
+    safe: set[str] = set()
+    for brick in volume.bricks():
+        if brick.id not in leaving and (found := replies.get(brick.peer_id)):
+            safe.update(found.images.get(brick.path, ()))
+    safe.difference_update(*(found.awaited for found in replies.values()))
+    parts = []
+    for found in replies.values():
+        is_cut_short = len(found.open.files) >= FILES_MAX  # The files beyond may be databases.
+        parts.append(found.open if is_cut_short else found.open.without(safe))
+    return parts
+
+
 async def look(
-    context: FeatureContext,
-    volume: model.Volume,
-    files_max: int | None = None,
-    *,
-    read_write: bool = False,
+    context: FeatureContext, volume: model.Volume, files_max: int | None = None
 ) -> list[BrickUse] | Incomplete[list[BrickUse]]:
     """Examine the volume's bricks on this peer, including those that were just removed from it."""
     paths = context.view().brick_index(context.peer_id).by_volume.get(volume.name, ())
     online = {path for path in paths if context.processes.status(path).online}
-    looks = await asyncio.gather(
-        *(_look_at(context, volume, path, files_max, read_write) for path in paths)
-    )
+    looks = await asyncio.gather(*(_look_at(context, volume, path, files_max) for path in paths))
     uses = [use for use in looks if use is not None]
     for path in online - {use.path for use in uses}:
         if context.processes.status(path).online:
@@ -153,11 +158,7 @@ async def look(
 
 
 async def _look_at(
-    context: FeatureContext,
-    volume: model.Volume,
-    path: str,
-    files_max: int | None,
-    read_write: bool,
+    context: FeatureContext, volume: model.Volume, path: str, files_max: int | None
 ) -> BrickUse | None:
     """Read the descriptors first, so that a disconnect which has closed one is always seen."""
     pid, claim = (
@@ -169,7 +170,7 @@ async def _look_at(
     timeout_s = ALL_FILES_S if files_max is None else BRICK_S
     try:
         found = await DISKS.run(
-            path, descriptors.of_brick, pid, path, files_max, read_write, timeout_s=timeout_s
+            path, descriptors.of_brick, pid, path, files_max, timeout_s=timeout_s
         )
         reply = await context.operate(
             path,
@@ -185,55 +186,6 @@ async def _look_at(
     }
     mounts = frozenset(end for end, name in names.items() if _is_mount(context, name))
     return None if reply.op_ret else BrickUse(path, pid, found, mounts)
-
-
-async def _lasting(context: FeatureContext, volume: model.Volume, use: BrickUse) -> BrickUse:
-    """Keep the files that are seen again, unless self-heal is at work on them.
-
-    The second look is repeated, because a loop of short database commands closes its file often.
-    """
-    if not use.descriptors or not use.connections:
-        return use
-    began = loop_time()
-    if volume.kind == "disperse":
-        # An eager lock keeps its first descriptor for as long as a program keeps saving that file.
-        await _locked_by_others(context, volume, use, "")
-    healing = await _locked_by_others(context, volume, use, HEAL_DOMAIN)
-    await asyncio.sleep(began + SECOND_LOOK_S - loop_time())
-    seen: set[str] = set()
-    try:
-        while True:
-            now = await DISKS.run(
-                use.path, descriptors.of_brick, use.pid, use.path, None, True, timeout_s=BRICK_S
-            )
-            seen |= now.keys() & use.descriptors.keys()
-            if seen == use.descriptors.keys() or loop_time() >= began + LASTING_S:
-                break
-            await asyncio.sleep(LASTING_POLL_S)
-    except TimeoutError:
-        seen = set(use.descriptors)
-    healing |= await _locked_by_others(context, volume, use.only(seen), HEAL_DOMAIN)
-    return use.only(seen - healing)
-
-
-async def _locked_by_others(
-    context: FeatureContext, volume: model.Volume, use: BrickUse, suffix: str
-) -> set[str]:
-    """Try the locks of the open files in a domain of the brick's set, and return the GFIDs that fail."""
-    brick = next((each for each in context.bricks(volume) if each.path == use.path), None)
-    if brick is None or volume.kind == "distribute" or not use.descriptors:
-        return set()
-    domain = f"{volume.name}-{volume.kind}-{volume.subvols.index(volume.subvol_of(brick))}{suffix}"
-    locks = [Lock(domain, gfid) for gfid in itertools.islice(use.descriptors, CONTENDED_MAX)]
-    with contextlib.suppress(OSError):  # The files then count as open.
-        async with (
-            asyncio.timeout(LOCKS_S),
-            brick_connection.connected(context, volume, brick, LOCKS_S) as connection,
-        ):
-            errors = dict(zip(locks, await connection.try_locks(locks), strict=True))
-            await connection.unlock(*(lock for lock, error in errors.items() if not error))
-            return {lock.gfid for lock, error in errors.items() if error == errno.EAGAIN}
-    return set()
 
 
 def _is_mount(context: FeatureContext, name: str) -> bool:
@@ -276,11 +228,17 @@ def _addresses(uses: Iterable[BrickUse]) -> tuple[str, ...]:
 
 async def _answer(context: FeatureContext, volume: model.Volume, wanted: OpenFilesQuery) -> Found:
     """A brick that is left out of the answer makes the sender's survey incomplete."""
+    images: dict[str, list[str]] = {}
+    awaited: list[str] = []
     if wanted.among is None:
-        uses = at_least(await look(context, volume, FILES_MAX, read_write=wanted.lasting))
-        complete = [use for use in uses if not use.connections or len(use.descriptors) < FILES_MAX]
+        uses = at_least(await look(context, volume, 0 if wanted.lasting else FILES_MAX))
         if wanted.lasting:
-            uses = list(await asyncio.gather(*(_lasting(context, volume, u) for u in uses)))
+            looks = await asyncio.gather(*(_lasting(context, volume, use) for use in uses))
+            seen = [(use, each) for use, each in zip(uses, looks, strict=True) if each is not None]
+            uses = [use._replace(descriptors=each.files) for use, each in seen]
+            images = {use.path: sorted(each.images) for use, each in seen}
+            awaited = sorted({gfid for _, each in seen for gfid in each.awaited})
+        complete = [use for use in uses if not use.connections or len(use.descriptors) < FILES_MAX]
         if not (found := await named(context, volume, uses)).files:  # The first may all be shards.
             uses = complete
     else:
@@ -290,7 +248,17 @@ async def _answer(context: FeatureContext, volume: model.Volume, wanted: OpenFil
         found = OpenFiles(files=files, mounts=_addresses(uses))
     examined = [use.path for use in uses]
     running = (b.path for b in context.bricks(volume) if context.processes.status(b.path).online)
-    return Found(found, examined, [path for path in running if path not in examined])
+    late = [path for path in running if path not in examined]
+    return Found(found, examined, late, images, awaited)
+
+
+async def _lasting(context: FeatureContext, volume: model.Volume, use: BrickUse) -> Lasting | None:
+    if not use.connections:
+        return Lasting({})
+    try:
+        return await lasting_files.examine(context, volume, use.path, use.pid)
+    except OSError:
+        return None
 
 
 QUERY = Query("open-files", _answer, OpenFilesQuery, members_only=True)
