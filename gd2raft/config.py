@@ -17,7 +17,7 @@ import msgspec
 
 from gd2raft import __version__
 from gd2raft.core.addresses import PEER_PORT as PEER_PORT
-from gd2raft.core.addresses import is_any
+from gd2raft.core.addresses import ZONE_CHARS_MAX, is_any
 from gd2raft.core.addresses import join_address as join_address
 from gd2raft.core.text_file import NotText, decoded, without_mark
 from gd2raft.timeouts import MULTIPLIER_MAX
@@ -25,7 +25,6 @@ from gd2raft.timeouts import MULTIPLIER_MAX
 CLIENT_PORT = 24007
 LEVELS = ("DEBUG", "INFO", "WARNING", "ERROR")
 LEVELS_OF_GLUSTERD2 = {"TRACE": "DEBUG", "WARN": "WARNING", "FATAL": "ERROR", "PANIC": "ERROR"}
-ZONE_CHARS_MAX = 255
 SERVICE_CONFIG = "/etc/gd2raft/gd2raft.toml"
 JOIN_SECRET = "/etc/gd2raft/join-secret"
 """The configuration file that the systemd service uses."""

@@ -70,6 +70,7 @@ def checked(view: View, request: OptionGroupCreate) -> dict[str, str]:
     """Return the group's options by full name. Values are validated when the group is applied."""
     found: dict[str, str] = {}
     for option in request.options:
+        _check_size(option)
         if options.is_user_option(option.name):
             found[option.name] = option.onvalue
             continue
@@ -83,6 +84,17 @@ def checked(view: View, request: OptionGroupCreate) -> dict[str, str]:
             )
         found[known.name] = unmasked(known.name, option.onvalue, {})
     return found
+
+
+def _check_size(option: GroupOption) -> None:
+    is_long = len(option.onvalue.encode()) > options.VALUE_BYTES_MAX
+    if is_long or len(option.name) > options.NAME_CHARS_MAX:
+        raise Refused(
+            f"option {option.name[:80]!r} is too long to be set on a volume",
+            hint=f"use at most {options.NAME_CHARS_MAX} characters for the name, and "
+            f"{options.VALUE_BYTES_MAX} bytes for the value",
+            code="bad-option",
+        )
 
 
 COMMAND = Command(

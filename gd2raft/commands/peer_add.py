@@ -18,7 +18,7 @@ from gd2raft.commands.peer_names import is_new, listed_too, named_too
 from gd2raft.commands.step_kinds import INVITE_PEER, WELCOME_PEER, InvitePeer
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import model, plan
-from gd2raft.core.addresses import canonical_address, present_addresses
+from gd2raft.core.addresses import ZONE_CHARS_MAX, canonical_address, present_addresses
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import invitations
 from gd2raft.core.transactions.requests import ADDED, FOUND
@@ -48,6 +48,12 @@ class PeerAdd(Request, frozen=True, kw_only=True):
 
 
 def check_zone(zone: str) -> None:
+    if len(zone) > ZONE_CHARS_MAX:
+        raise Refused(
+            f"the zone has {len(zone):,} characters, and the limit is {ZONE_CHARS_MAX}",
+            hint="use a name such as rack-1",
+            code="bad-zone",
+        )
     if not zone.isprintable():
         raise Refused(
             f"zone {zone[:100]!r} contains a line break or another unprintable character",

@@ -20,6 +20,7 @@ LOCALHOST = frozenset(
 )
 
 IPAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
+ZONE_CHARS_MAX = 255
 
 
 @functools.lru_cache(maxsize=16384)

@@ -10,6 +10,7 @@ from typing import Any
 
 from msgspec import inspect
 
+from gd2raft.core.list_limits import ITEMS_MAX, SECTION_ITEMS_MAX, limit_of, too_many
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool_file import Invalid, Location
 from gd2raft.core.storage.sizes import SIZE_MAX, UNITS, bytes_of
@@ -35,11 +36,22 @@ def parse(value: Any, kind: inspect.Type, at: Location = ()) -> Any:
         )
     if isinstance(chosen, inspect.StructType):
         return _entry(value, chosen, at)
+    if isinstance(chosen, inspect.DictType | inspect.CollectionType):
+        _check_length(len(value), chosen, at)
     if isinstance(chosen, inspect.DictType):
         return {key: parse(each, chosen.value_type, (*at, key)) for key, each in value.items()}
     if isinstance(chosen, inspect.CollectionType):
         return [parse(each, chosen.item_type, (*at, index)) for index, each in enumerate(value)]
     return _scalar(str(value).lower() if isinstance(value, bool) else str(value), chosen, at)
+
+
+def _check_length(
+    count: int, kind: inspect.DictType | inspect.CollectionType, at: Location
+) -> None:
+    limit = limit_of(kind, SECTION_ITEMS_MAX if len(at) == 1 else ITEMS_MAX)
+    if count > limit:
+        hint = "spread the entries over several files, and apply each"
+        raise Invalid(f"this is too long: {too_many(count, limit)}", at=at, hint=hint)
 
 
 def alternatives(kind: inspect.Type) -> list[inspect.Type]:

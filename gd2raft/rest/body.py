@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 from msgspec import inspect
 
+from gd2raft.core.list_limits import limit_of, too_many
 from gd2raft.core.plan import Refused
 
 INTEGER_DIGITS_MAX = 15
@@ -63,9 +64,11 @@ def decode_object(body: bytes) -> dict[str, Any]:
 def decode_as[T](type_: type[T], body: bytes) -> T:
     """Decode a body that is not a struct, such as a list. Raises BadBody."""
     try:
-        return msgspec.json.decode(body, type=type_)
+        value = msgspec.json.decode(body, type=type_)
     except (msgspec.MsgspecError, UnicodeError) as error:
         raise BadBody(f"unable to use the request: {error}") from error
+    _checked(msgspec.to_builtins(value), _type_info(type_), "$")
+    return value
 
 
 def to_request[Q](type_: type[Q], given: Mapping[str, Any]) -> Q:
@@ -74,7 +77,7 @@ def to_request[Q](type_: type[Q], given: Mapping[str, Any]) -> Q:
     An optional field that is null counts as absent, because Go encodes empty lists and maps so.
     """
     try:
-        return msgspec.convert(_without_nulls(given, _type_info(type_)), type_)
+        return msgspec.convert(_checked(given, _type_info(type_), "$"), type_)
     except msgspec.ValidationError as error:
         message, _, path = str(error).partition(" - at ")
         field = path.strip("`")
@@ -92,25 +95,40 @@ def to_request[Q](type_: type[Q], given: Mapping[str, Any]) -> Q:
 _type_info: Callable[[Any], inspect.Type] = functools.cache(inspect.type_info)
 
 
-def _without_nulls(value: Any, kind: inspect.Type) -> Any:
-    """Remove null fields at every depth. A null in a list or map stays, and is refused later."""
+def _checked(value: Any, kind: inspect.Type, path: str) -> Any:
+    """Refuse long lists and maps, and remove null fields, at every depth.
+
+    A null in a list or map stays, and is refused later.
+    """
     if isinstance(kind, inspect.Metadata):
-        return _without_nulls(value, kind.type)
+        return _checked(value, kind.type, path)
     if isinstance(kind, inspect.UnionType):
-        options = [each for each in kind.types if not isinstance(each, inspect.NoneType)]
-        return _without_nulls(value, options[0]) if len(options) == 1 else value
+        for option in kind.types:
+            value = _checked(value, option, path)
+        return value
     if isinstance(kind, inspect.CollectionType) and isinstance(value, list):
-        return [_without_nulls(item, kind.item_type) for item in value]
+        _check_length(len(value), limit_of(kind), path)
+        return [_checked(item, kind.item_type, f"{path}[{n}]") for n, item in enumerate(value)]
     if isinstance(kind, inspect.DictType) and isinstance(value, dict):
-        return {name: _without_nulls(item, kind.value_type) for name, item in value.items()}
+        _check_length(len(value), limit_of(kind), path)
+        return {key: _checked(item, kind.value_type, f"{path}[...]") for key, item in value.items()}
     if isinstance(kind, inspect.StructType) and isinstance(value, Mapping):
         fields = {field.encode_name: field for field in kind.fields}
         return {
-            name: _without_nulls(item, fields[name].type) if name in fields else item
+            name: _checked(item, fields[name].type, f"{path}.{name}") if name in fields else item
             for name, item in value.items()
             if item is not None or (name in fields and fields[name].required)
         }
     return value
+
+
+def _check_length(count: int, limit: int, path: str) -> None:
+    if count > limit:
+        raise BadBody(
+            f"unable to use the request: `{path}` is too long: {too_many(count, limit)}",
+            hint="send fewer entries in each request",
+            fields={"field": path},
+        )
 
 
 def _pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:

@@ -7,6 +7,7 @@ from typing import Any, cast
 
 import msgspec
 
+from gd2raft.core.list_limits import ITEMS_MAX
 from gd2raft.core.transactions.effects import Preview
 from gd2raft.rest.body import INTEGER_DIGITS_MAX
 from gd2raft.rest.dry_run import DRY_RUN
@@ -109,7 +110,7 @@ def _used(paths: Json, components: Json) -> Json:
 
 
 def _of_requests(paths: Json, components: Json) -> Json:
-    """Return the components that request bodies refer to, with the integer limits added."""
+    """Return the components that request bodies refer to, with the limits added."""
     bodies = [each["requestBody"] for each in _operations(paths) if "requestBody" in each]
     return {name: _with_limits(components[name]) for name in _reached(bodies, components)}
 
@@ -170,7 +171,9 @@ def _operation(endpoint: Endpoint, schema_of: Json, components: Json) -> Json:
             "content": {"application/json": {"schema": body}},
         }
     elif endpoint.plain_body is not None:
-        content = {"application/json": {"schema": schema_of[repr(endpoint.plain_body)]}}
+        content = {
+            "application/json": {"schema": _with_limits(schema_of[repr(endpoint.plain_body)])}
+        }
         operation["requestBody"] = {"required": True, "content": content}
     if endpoint.public:
         operation["security"] = []
@@ -358,12 +361,16 @@ def _request_schema(endpoint: Endpoint, schema_of: Json, components: Json) -> Js
 
 
 def _with_limits(schema: Any) -> Any:
-    """Add the limits that body.decode_object enforces to every integer in the schema."""
+    """Add the limits that body.py enforces to every integer, list and map in the schema."""
     if isinstance(schema, list):
         return [_with_limits(each) for each in schema]
     if not isinstance(schema, dict):
         return schema
-    limits = (
-        {"minimum": -INTEGER_MAX, "maximum": INTEGER_MAX} if schema.get("type") == "integer" else {}
-    )
+    limits: Json = {}
+    if schema.get("type") == "integer":
+        limits = {"minimum": -INTEGER_MAX, "maximum": INTEGER_MAX}
+    elif schema.get("type") == "array":
+        limits = {"maxItems": ITEMS_MAX}
+    elif schema.get("type") == "object" and "properties" not in schema:
+        limits = {"maxProperties": ITEMS_MAX}
     return {**limits, **{name: _with_limits(value) for name, value in schema.items()}}

@@ -156,6 +156,16 @@ def test_a_webhook_keeps_its_secret_unless_the_file_gives_another(planner: Plann
         ("N3]", "N1]", ":1: peers[2]: "),
         ("[N1, N2, N3]", "N1", ":1: peers: expected a list or a mapping"),
         ("[N1, N2, N3]", "&a [*a]", ":1: peers[0][0]: the file expands to too many values"),
+        pytest.param(
+            "[N1, N2, N3]",
+            "[&a {"
+            + ", ".join(f"k{n}: 1" for n in range(500))
+            + "}, {<<: ["
+            + "*a, " * 500
+            + "]}]",
+            ":1: peers[1]: the file expands to too many values",
+            id="merges",
+        ),
         ("64MB", "!env GD2_NOT_SET", ":6: volumes.data.options.performance.cache-size: the envir"),
         ("volumes:", "---\nvolumes:", ":3: a second YAML document"),
     ],

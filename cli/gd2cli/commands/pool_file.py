@@ -136,14 +136,17 @@ class PoolFile:
         self, node: yaml.Node, at: Location, depth: int = 0
     ) -> dict[str, tuple[yaml.Node, yaml.Node]]:
         """Return the key and value nodes of a mapping, including those that `<<` merges into it."""
-        self._values += 1
-        if not isinstance(node, yaml.MappingNode) or depth > DEPTH_MAX or self._values > VALUES_MAX:
+        if not isinstance(node, yaml.MappingNode) or depth > DEPTH_MAX:
             raise self._invalid(
                 at,
                 "the YAML merge key << must be followed by a mapping, such as *defaults",
                 SYNTAX_HINT,
             )
-        merged: dict[str, tuple[yaml.Node, yaml.Node]] = {}
+        self._values += 1 + (len(node.value) if depth else 0)  # Each merge reads all keys again.
+        if self._values > VALUES_MAX:
+            hint = "check for a merge key << that repeats a large mapping"
+            raise self._invalid(at[:3], "the file expands to too many values", hint)
+        sources: list[dict[str, tuple[yaml.Node, yaml.Node]]] = []
         own: dict[str, tuple[yaml.Node, yaml.Node]] = {}
         for key, value in node.value:
             if not isinstance(key, yaml.ScalarNode):
@@ -152,12 +155,15 @@ class PoolFile:
                 )
             if key.tag == MERGE:
                 for source in value.value if isinstance(value, yaml.SequenceNode) else [value]:
-                    merged = self._pairs(source, at, depth + 1) | merged
+                    sources.append(self._pairs(source, at, depth + 1))
             elif own.setdefault(key.value, (key, value))[0] is not key:
                 self._lines[(*at, key.value)] = key.start_mark.line + 1
                 message = f"the key is also given in line {own[key.value][0].start_mark.line + 1}"
                 raise self._invalid((*at, key.value), message, "remove one of the two")
-        return merged | own
+        merged: dict[str, tuple[yaml.Node, yaml.Node]] = {}
+        for pairs in (*reversed(sources), own):  # The first source has precedence.
+            merged.update(pairs)
+        return merged
 
     def _included(self, node: yaml.Node, at: Location) -> str:
         """Return the value of `!env NAME` or `!file PATH`. A path is relative to the pool file."""

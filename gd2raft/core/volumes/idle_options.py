@@ -4,7 +4,6 @@ glusterd checks a range by building the graph, so it accepts any number for an x
 the graph. Playbooks rely on that, for example to set a window of 0B with write-behind off.
 """
 
-import contextlib
 from collections.abc import Iterator, Mapping
 
 import msgspec
@@ -12,7 +11,7 @@ import msgspec
 from gd2raft.core.records import VolumeType
 from gd2raft.core.volumes import options
 from gd2raft.core.volumes.option_values import ValueRefused, check_value
-from gd2raft.core.volumes.options import Option, OptionRefused, OptionTable
+from gd2raft.core.volumes.options import Option, OptionTable
 
 SWITCHES = {
     "features/shard": ("features.shard",),
@@ -42,12 +41,12 @@ def after_change(
     """Return a volume's options after a change that is not validated yet. None resets an option."""
     after = dict(stored)
     for name, value in wanted.items():
-        with contextlib.suppress(OptionRefused):
-            full_name = options.find(table, name).name
-            if value is None:
-                after.pop(full_name, None)
-            else:
-                after[full_name] = value
+        if (full_name := options.full_name(table, name)) is None:
+            continue
+        if value is None:
+            after.pop(full_name, None)
+        else:
+            after[full_name] = value
     return after
 
 

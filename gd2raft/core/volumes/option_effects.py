@@ -8,7 +8,12 @@ import fnmatch
 from collections.abc import Iterable, Iterator, Mapping
 
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.options import Option, OptionRefused, OptionTable, default_of, find
+from gd2raft.core.volumes.options import (
+    Option,
+    OptionTable,
+    default_of,
+    full_name,
+)
 
 NO_EFFECT: Mapping[str, tuple[str, ...]] = {
     "gd2raft starts no NFS server; export the volume with NFS-Ganesha (Debian: "
@@ -93,10 +98,8 @@ def moving_bricks(table: OptionTable, given: Iterable[str]) -> list[str]:
 
 def _known(table: OptionTable, names: Iterable[str]) -> Iterator[Option]:
     for name in names:
-        try:
-            yield find(table, name)
-        except OptionRefused:
-            continue  # This is a user.* option.
+        if (known := full_name(table, name)) is not None:  # Not so for a user.* option.
+            yield table.options[known]
 
 
 def _is_default(option: Option, value: str) -> bool:

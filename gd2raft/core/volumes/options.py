@@ -84,17 +84,27 @@ def with_defaults_of_11(table: OptionTable) -> OptionTable:
     return OptionTable({**table.options, **changed}, table.groups)
 
 
+def full_name(table: OptionTable, name: str) -> str | None:
+    """Return the name of the option that `find` would return, without the cost of suggestions."""
+    candidates = _candidates(table, name)
+    return candidates[0] if len(candidates) == 1 else None
+
+
+def _candidates(table: OptionTable, name: str) -> list[str]:
+    if name in table.options:
+        return [name]
+    if "." in name:
+        return []
+    return [full for full in table.options if full.split(".", 1)[-1] == name]
+
+
 def find(table: OptionTable, name: str) -> Option:
     """Return the option called `name`.
 
     A name without a dot also matches the part of a full name after its first dot, if that is
     unambiguous. Otherwise raise OptionRefused with the candidates or with suggestions.
     """
-    if name in table.options:
-        return table.options[name]
-    candidates = [
-        full for full in table.options if "." not in name and full.split(".", 1)[-1] == name
-    ]
+    candidates = _candidates(table, name)
     if len(candidates) == 1:
         return table.options[candidates[0]]
     if candidates:

@@ -3,7 +3,10 @@
 from collections.abc import Iterator
 from typing import Annotated, Literal
 
+from msgspec import Meta
+
 from gd2raft.core import model
+from gd2raft.core.list_limits import SECTION_ITEMS_MAX
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Entry, Invalid, VolumeSection, described, located
 from gd2raft.features.quota import records as quotas
@@ -26,7 +29,7 @@ class LimitEntry(Entry, frozen=True, kw_only=True):
     )
 
 
-Quota = bool | dict[str, str | LimitEntry]
+Quota = bool | Annotated[dict[str, str | LimitEntry], Meta(max_length=SECTION_ITEMS_MAX)]
 
 
 def actions(view: View, volume: model.Volume, wanted: Quota) -> Iterator[Action]:
