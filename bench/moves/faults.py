@@ -102,10 +102,14 @@ def during_overlapping_moves(scene: Scene) -> None:
         until_left(share)
         list(cut_power(scene, Caught(peer, 0, ""), side))
     until_left(0.25)
+    kill_all_workers(scene)
+    scene.finish_removal()
+
+
+def kill_all_workers(scene: Scene) -> None:
     for host in scene.pool.hosts:
         workers = [pid for pid, argv in host.processes().items() if "gd2raft.migration" in argv]
         machine.kill(host, workers)
-    scene.finish_removal()
 
 
 def kill_worker(scene: Scene, caught: Caught) -> Iterator[None]:

@@ -37,6 +37,7 @@ class Programs:
         self._roots, self._files = roots, Files()
         self._threads, self._running = ThreadPoolExecutor(64), list[Future[None]]()
         self._stop, self._open = threading.Event(), dict[str, int]()
+        self._paused: set[str] = set()
         self._double_locks: list[str] = []
         self._appended: dict[str, bytes] = {}
         self._size, self._hole, self._changes = 0, 0, itertools.count()
@@ -115,11 +116,16 @@ class Programs:
             for number in itertools.count(SAVED_FILES):
                 if self._stop.wait(pause_s):
                     return
-                save(number)
+                if directory not in self._paused:
+                    save(number)
 
         for number in range(SAVED_FILES):
             save(number)
         self._start(keep_saving)
+
+    def pause_saving(self, *directories: str) -> None:
+        """Let only the programs in other directories save. These keep their directories."""
+        self._paused = set(directories)
 
     def _save(self, place: str, directory: str, name: str, data: bytes) -> None:
         draft, change = f"draft{next(self._changes)}", self._files.change

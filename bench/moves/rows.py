@@ -7,6 +7,7 @@ import re
 import shutil
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import NamedTuple
 
@@ -15,11 +16,14 @@ from bench.integrity.versus.scene import FEATURES
 from bench.moves import faults, obstacles, series
 from bench.moves.files import CALLS, HARMS, write, write_image
 from bench.moves.scene import Scene
-from bench.rig.sides import NotDone
+from bench.rig.sides import NotDone, wait_for
 
 FULL, FILL_BYTES_PER_S = 0.85, 6e6
 """That rate fills 2 % of a disk in each second."""
 TOUCHED_BYTES, AFTER_S, WORKING_S = 96 << 10, 5.0, 35.0
+PAUSE_S = 1.0
+"""A program gets this long to finish the save that it has begun."""
+LAYOUT = "trusted.glusterfs.dht"
 
 
 def fill(scene: Scene, bytes_per_s: float = FILL_BYTES_PER_S, *, images: bool = False) -> None:
@@ -88,6 +92,56 @@ def working_directory(scene: Scene) -> None:
     scene.add_set()
     scene.rebalance()
     time.sleep(max(AFTER_S, WORKING_S - scene.figures["seconds"]))
+
+
+def with_frozen_mount(scene: Scene) -> None:
+    """One of three mounts takes no new graph until the rebalance has ended."""
+    scene.create(1, mounts=3)
+    for mount in range(3):
+        scene.programs.start_saving(mount, f"saved{mount}", os.O_PATH)
+    scene.add_set()
+    time.sleep(AFTER_S)
+    scene.programs.pause_saving("saved2")
+    time.sleep(PAUSE_S)
+    client = scene.pool.client
+    mount_point = os.path.basename(scene.roots[2])
+    (pid,) = (
+        str(pid)
+        for pid, argv in client.processes().items()
+        if argv[0].endswith("glusterfs") and os.path.basename(argv[-1]) == mount_point
+    )
+    client.run(["kill", "-STOP", pid])
+    try:
+        scene.rebalance()
+    finally:
+        client.run(["kill", "-CONT", pid])
+    time.sleep(AFTER_S)
+    scene.programs.pause_saving()
+    time.sleep(AFTER_S)
+
+
+def with_killed_preparation(scene: Scene) -> None:
+    """The next worker finds no layout to change, and the mounts must get their graph anyway."""
+    scene.create(1)
+    directories = "saved0", "saved1"
+    for mount, directory in enumerate(directories):
+        scene.programs.start_saving(mount, directory, os.O_PATH)
+    scene.add_set()
+    time.sleep(AFTER_S)
+    scene.programs.pause_saving(*directories)
+    time.sleep(PAUSE_S)
+    watched = scene.path_of(scene.sets[0][0]) / directories[0]
+    old_layout = os.getxattr(watched, LAYOUT)
+    with ThreadPoolExecutor(1) as thread:
+        rebalance = thread.submit(scene.rebalance)
+        wait_for(
+            "a layout changes", lambda: os.getxattr(watched, LAYOUT) != old_layout, every=0.002
+        )
+        faults.kill_all_workers(scene)
+        rebalance.result()
+    scene.figures["faults"] = 1
+    scene.programs.pause_saving()
+    time.sleep(2 * AFTER_S)
 
 
 def touches(scene: Scene) -> None:
@@ -196,6 +250,8 @@ ROWS = {
     "saves-shrink": Row(partial(saves, shrinks=True), forbidden=LOSSES),
     "open-directory": Row(partial(saves, held=os.O_RDONLY)),
     "working-directory": Row(working_directory),
+    "working-frozen": Row(with_frozen_mount, movers=("default",), forbidden=LOSSES),
+    "working-kill": Row(with_killed_preparation, movers=("default",), forbidden=HARMS),
     "touches": Row(touches, ("replica2", "arbiter", "disperse21", "sharded", "distribute")),
     "renamed-directories": Row(obstacles.renamed_directories, forbidden=LOSSES),
     "root-squashing": Row(obstacles.root_squashing, forbidden=HARMS),

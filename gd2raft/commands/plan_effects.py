@@ -35,7 +35,7 @@ from gd2raft.core.plan import Change, Plan, Step
 from gd2raft.core.security import client_lists
 from gd2raft.core.storage import devices, disk_copies, evacuation
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.core.volumes import brick_lists, free_space, jobs, options
+from gd2raft.core.volumes import brick_lists, free_space, job_damage, jobs, options
 from gd2raft.core.volumes.client_addresses import ALLOW
 
 
@@ -282,12 +282,7 @@ def _migration(
     job = msgspec.convert(change.record, jobs.Job)
     if job.how is jobs.How.FIX_LAYOUT:
         return
-    # A peer that empties one brick also moves misplaced files off its other bricks.
-    read: list[model.Brick] = []
-    for bricks in free_space.sets_of(before):
-        if any(brick.peer_id in job.peers for brick in bricks):
-            read += bricks
-    yield FilesMigrated(before, after, tuple(read))
+    yield FilesMigrated(before, after, tuple(job_damage.bricks_read(before, job.peers)))
 
 
 def _taken_copies(plan: Plan) -> list[MakeCopy]:

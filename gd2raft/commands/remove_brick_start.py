@@ -16,7 +16,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import ADDED
-from gd2raft.core.volumes import careful_migration, jobs
+from gd2raft.core.volumes import careful_migration, jobs, stale_layouts
 
 
 class RemoveBrickStart(Request, frozen=True, kw_only=True):
@@ -72,7 +72,7 @@ def plan_start(view: View, request: RemoveBrickStart, ids: Ids) -> Plan:
         changes=(plan.put(view, model.volume_key(volume.name), marked), *changes),
         after=(follow_on_peers(volume, bricks=[]),),
         result={"volume": volume.name, "job": job.id},
-        concerns=tuple(careful_migration.risks(job)),
+        concerns=(stale_layouts.remark(view), *careful_migration.risks(job)),
         hook=around("remove-brick", volume),
     )
 

@@ -307,6 +307,8 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
     client_locks: bool = False
     # An option has changed the hashes of existing names (name_search.py).
     rehashed: bool = False
+    # The number of new graphs that clients were given to refresh their layouts (stale_layouts.py).
+    graph_number: int = 0
     # The volume was created with the defaults of core/volumes/protections.py, or upgraded to them.
     safe_defaults: bool = False
 

@@ -7,6 +7,7 @@ from gd2raft.core import model
 from gd2raft.core.guards.effects import NewGraph
 from gd2raft.core.plan import Plan
 from gd2raft.core.transactions.simulation import view_after
+from gd2raft.core.volumes import stale_layouts
 from gd2raft.gluster.volgen_input import Describer
 from gd2volgen.graph import client_topology
 
@@ -77,7 +78,8 @@ def _compare(
     if after == before and hosts(view, before) == hosts(later, after):
         return None
     if topology(view, before) == topology(later, after):
-        return None
+        starts_job = bool(after.job) and after.job != before.job
+        return NewGraph(before, after) if starts_job and stale_layouts.get_new_graph(view) else None
     places = {b.id: (b.peer_id, view.brick_host(b)) for b in before.bricks()}
     now = {b.id: (b.peer_id, later.brick_host(b)) for b in after.bricks()}
     moved = frozenset(key for key, place in now.items() if places.get(key, place) != place)

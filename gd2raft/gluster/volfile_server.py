@@ -171,7 +171,11 @@ class VolfileServer:
     def _partial_reply(self, key: str) -> GetspecReply | None:
         name, _, top = key.removeprefix(partial_graphs.PREFIX).partition("/")
         volume = self._membership.view().volume(name)
-        spec = partial_graphs.graph_below(self.client_volfile(volume), top) if volume else ""
+        if volume is None:
+            return None
+        # These mounts are short-lived, and ask for distribute by its plain name.
+        plain = msgspec.structs.replace(volume, graph_number=0)
+        spec = partial_graphs.graph_below(self.client_volfile(plain), top)
         return GetspecReply(spec, {}, key) if spec else None
 
     def _remote_reply(self, request: GetspecRequest, key: str) -> GetspecReply | None:

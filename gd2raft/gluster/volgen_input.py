@@ -62,6 +62,7 @@ class Describer:
             op_version=op_version or (peer.op_version_max if peer else model.OP_VERSION),
             quota_version=volume.quota_version,
             safe_defaults=volume.safe_defaults,
+            graph_number=volume.graph_number,
             origin=volume.origin,
             client_locks=volume.client_locks,
             workdir=self._workdir,

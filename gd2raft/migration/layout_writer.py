@@ -3,13 +3,16 @@
 A client that still has the old layout creates a file by the new one, but renames it by the old one,
 which loses the save. Such a create waits for the lock on the layout. We hold that lock until the
 client's kernel must look the directory up again, which also refreshes the layout.
+
+A program that works in the directory causes no such lookup. The last directories therefore stay
+locked until the clients have a new graph, in which they know no layout.
 """
 
 import contextlib
 import errno
 import itertools
 import time
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -23,12 +26,15 @@ from gd2raft.migration.connection import (
     VolumeConnection,
     results_or_raise,
 )
+from gd2raft.migration.messages import Need
 from gd2raft.migration.reporter import Reporter, log
 from gd2raft.sunrpc.brick_access import Lock
-from gd2raft.sunrpc.brick_files import DESCRIPTORS, BrickFiles
+from gd2raft.sunrpc.brick_files import DESCRIPTORS, BrickFiles, Status
 
 HOLD_S = 3.0
 """A mount's kernel trusts a directory for one second, unless the mount has other options."""
+GRAPH_HOLD_S = 10.0
+"""The longest hold for a new graph, which a frozen mount would never take."""
 WRITE_S = 2.0
 GROUP_LOCKS = 1000
 """This many locks are taken at once. A directory needs one on each brick."""
@@ -36,7 +42,7 @@ WRITE_ANSWER_S = 20.0
 """Clients wait for our locks while a brick hangs, so this is less than their own ping timeout."""
 OPEN_LOOKS = 20
 """A directory counts as held open if it was open at this many looks. A listing opens it too."""
-LOOK_PAUSE_S = 0.15
+LOOK_PAUSE_S = 0.25
 
 
 class Directory(NamedTuple):
@@ -55,8 +61,13 @@ Layouts = dict[Directory, list[range]]
 class _Group:
     """The locks of some directories, and the time until which clients may have their old layouts."""
 
+    locked_at: float
     held: LocksByBrick = field(default_factory=dict)
     release_at: float = 0.0
+
+    def is_over(self, awaits_graph: bool) -> bool:
+        graph_until = self.locked_at + GRAPH_HOLD_S if awaits_graph else 0.0
+        return max(self.release_at, graph_until) <= time.monotonic()
 
 
 @contextlib.contextmanager
@@ -84,48 +95,66 @@ class LayoutWriter:
         self._volume = volume
         self._reporter = reporter
         self._attribute = attribute
-        self._found_open = Layouts()
-        self._open_looks = Counter[Directory]()
 
-    def change(self, waiting: Layouts, patience_s: float) -> Layouts:
+    def change(self, waiting: Layouts, patience_s: float, *, is_last: bool) -> Layouts:
         """Change the layouts that can be locked, and take them off `waiting`.
 
         The next group of directories is written while the locks of the last ones are still held.
         So all groups share one wait, however many bricks there are, and no client waits for long.
         """
+        self._spare_open(waiting)
+        renews_graph = self._volume.config.renews_graph
+        awaits_graph = renews_graph and is_last
+        if renews_graph and waiting:
+            self._reporter.ask(Need.RECORD_CHANGE)
         changed = Layouts()
         groups = deque[_Group]()
         group_size = max(1, GROUP_LOCKS // len(self._volume.bricks))
         try:
             # After a request has timed out, only new connections withdraw it. They end all locks.
             while waiting and not self._volume.may_hold_locks:
-                groups.append(group := _Group())
+                groups.append(group := _Group(time.monotonic()))
                 directories = list(itertools.islice(waiting, group_size))
                 locked = self._lock(directories, waiting, group.held, patience_s)
                 self._write_group(locked, group, waiting, changed)
-                while groups and groups[0].release_at <= time.monotonic():
+                while groups and groups[0].is_over(awaits_graph):
                     self._unlock(groups.popleft())
+            if awaits_graph and changed:
+                left_s = groups[0].locked_at + GRAPH_HOLD_S - time.monotonic() if groups else 0.0
+                self._reporter.ask(Need.NEW_GRAPH, left_s)
         finally:
             for group in groups:  # Even a worker that is stopping must let the caches expire.
                 time.sleep(max(0.0, group.release_at - time.monotonic()))
                 self._unlock(group)
         self._volume.release_all()
-        self._retry_or_spare_open(waiting)
         return changed
 
-    def _retry_or_spare_open(self, waiting: Layouts) -> None:
-        """Put the open directories back on `waiting`, except those that have stayed open."""
-        if not self._found_open:
+    def _spare_open(self, waiting: Layouts) -> None:
+        """Take the directories that stay open off `waiting`, because the new graph may be withheld.
+
+        A shrink must change those layouts anyway, and GlusterFS's process would change them after us.
+        """
+        shrinks = any(brick_set.is_leaving for brick_set in self._volume.sets)
+        if shrinks or not self._volume.config.careful:
             return
-        for directory, layout in self._found_open.items():
-            self._open_looks[directory] += 1
-            if self._open_looks[directory] < OPEN_LOOKS:
-                waiting[directory] = layout
-            else:
-                self._reporter.counts["skipped"] += 1
-                log(directory.path, "keeps its layout and its files: a program has it open")
-        self._found_open.clear()
-        time.sleep(LOOK_PAUSE_S)
+        found = list(waiting)
+        for _ in range(OPEN_LOOKS):
+            if not (found := list(filter(self._is_open, found))):
+                return
+            time.sleep(LOOK_PAUSE_S)
+        for directory in found:
+            del waiting[directory]
+            self._reporter.counts["skipped"] += 1
+            log(directory.path, "keeps its layout and its files: a program has it open")
+
+    def _is_open(self, directory: Directory) -> bool:
+        """Errors do not count here, because the attempt to lock the directory meets them again."""
+        self._reporter.tick()
+        statuses = self._volume.attempt(b.status(directory.gfid) for b in self._volume.bricks)
+        for status in statuses:
+            if isinstance(status, BRICK_LOST):
+                raise status
+        return any(isinstance(status, Status) and status.number(DESCRIPTORS) for status in statuses)
 
     def _unlock(self, group: _Group) -> None:
         """Do not wait for a hung brick once for each group. Closing the connections is faster."""
@@ -142,25 +171,11 @@ class LayoutWriter:
                 return
             with skipped_on_error(self._volume, self._reporter, directory):
                 layout = waiting.pop(directory)
-                if self._must_wait_for_close(directory):
-                    self._found_open[directory] = layout
-                    continue
                 changed[directory] = layout
                 try:
                     self._write(directory, layout)
                 finally:
                     group.release_at = time.monotonic() + HOLD_S
-
-    def _must_wait_for_close(self, directory: Directory) -> bool:
-        """Return whether a program has the directory open, and so might never learn its new layout.
-
-        A shrink must change that layout anyway, and GlusterFS's process would change it after us.
-        """
-        shrinks = any(brick_set.is_leaving for brick_set in self._volume.sets)
-        if shrinks or not self._volume.config.careful:
-            return False
-        statuses = self._volume.gather(b.status(directory.gfid) for b in self._volume.bricks)
-        return any(status and status.number(DESCRIPTORS) for status in statuses)
 
     def _lock(
         self, directories: list[Directory], waiting: Layouts, held: LocksByBrick, patience_s: float

@@ -1,5 +1,6 @@
 """What the daemon and its worker tell each other, as lines of JSON."""
 
+import enum
 from pathlib import Path
 from typing import Literal
 
@@ -10,6 +11,20 @@ from gd2raft.sunrpc.brick_access import Login
 
 Task = Literal["prepare", "move", "settle"]
 """To settle is to finish or undo the move that was interrupted, and to begin no other."""
+
+
+class Need(enum.Enum):
+    """What a worker asks of its daemon, which answers with the number of the question."""
+
+    RECORD_CHANGE = "record-change"
+    """Layouts are about to change, so the job's record must say that a graph is owed."""
+    NEW_GRAPH = "new-graph"
+    """The answer comes when the clients have the graph, or when it has been withheld."""
+
+
+class Question(msgspec.Struct, frozen=True):
+    number: int
+    need: Need
 
 
 class BrickInfo(msgspec.Struct, frozen=True, kw_only=True):
@@ -26,6 +41,7 @@ class WorkerConfig(msgspec.Struct, frozen=True, kw_only=True):
     """`fragments` is the number of a dispersed set's data bricks, and otherwise 1.
 
     Up to `lanes` small files move at once. `commit_hash` and `is_widened` are those of the Job.
+    With `renews_graph`, the preparation asks for a new graph after it has changed layouts.
     """
 
     task: Task
@@ -39,6 +55,7 @@ class WorkerConfig(msgspec.Struct, frozen=True, kw_only=True):
     lanes: int = 1
     commit_hash: int = 0
     is_widened: bool = False
+    renews_graph: bool = False
 
 
 def lane_journal(journal: Path, number: int) -> Path:
@@ -60,3 +77,4 @@ class Report(msgspec.Struct, frozen=True):
     waits_for_heal: bool = False
     endangered_files: int = 0
     refusal: str = ""
+    question: Question | None = None

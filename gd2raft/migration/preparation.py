@@ -8,10 +8,12 @@ name can fail with "File exists" for ever.
 import contextlib
 import errno
 import functools
+import heapq
 import itertools
 import stat
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
 
 from gd2raft.brick.tree import is_hidden
 from gd2raft.core.volumes.jobs import How
@@ -37,6 +39,8 @@ LOCK_S = 1.0
 LOCK_MAX_S = 8.0
 BATCH_DIRECTORIES = 1000
 """The worker waits for the clients' caches once for this many directories."""
+LAST_DIRECTORIES = 200
+"""This many of the most recently changed directories stay locked until clients have a new graph."""
 THREADS = 4
 LOOKUPS_AT_ONCE = 64
 DT_UNKNOWN = 0
@@ -49,13 +53,25 @@ class MustNotMove(Exception):
     """Any mover would destroy files. The message says why, and what to do."""
 
 
+@dataclass(order=True)
+class _Planned:
+    """A directory that needs another layout. `changed_ns` is the time of its latest change."""
+
+    changed_ns: int
+    directory: Directory = field(compare=False)
+    layout: list[range] = field(compare=False)
+
+
 class Preparation:
     def __init__(self, volume: VolumeConnection, reporter: Reporter) -> None:
         self._volume = volume
         self._reporter = reporter
         reporter.note = "it is preparing the directories"
         options = volume.config.options
+        self._moves_files = volume.config.how is not How.FIX_LAYOUT
         self._hasher = NameHasher(options)
+        self._recent: list[_Planned] = []
+        """A heap of the directories that are to come last, by the time of their latest change."""
         self._uncompressed_sets: set[BrickSet] = set()
         self._threads = ThreadPoolExecutor(THREADS)
         self._attribute = options.get("cluster.dht-xattr-name", layouts.ATTRIBUTE)
@@ -79,6 +95,8 @@ class Preparation:
                 self._plan(directory, waiting)
             self._change_layouts(waiting, may_remain=BATCH_DIRECTORIES)
         self._change_layouts(waiting, may_remain=0)
+        last = {each.directory: each.layout for each in sorted(self._recent, reverse=True)}
+        self._change_layouts(last, may_remain=0, is_last=True)
 
     def _announce_job(self) -> None:
         """Write the job's commit hash on the root, before any layout changes.
@@ -142,7 +160,7 @@ class Preparation:
             yield from zip(batch, outcomes, strict=True)
 
     def _plan(self, directory: Directory, waiting: Layouts) -> None:
-        """Add the directory to `waiting` if it needs another layout."""
+        """Queue the directory if it needs another layout. The recently changed ones come last."""
         statuses = self._volume.gather(b.status(directory.gfid) for b in self._volume.bricks)
         stored = [status.values.get(self._attribute, b"") if status else b"" for status in statuses]
         ranges = [layouts.decode(value) for value in stored]
@@ -154,8 +172,14 @@ class Preparation:
         layout = self._wanted_layout(directory, by_replica)
         if all(old == layout for old in by_replica):
             self._link_misplaced(directory, layout)
-        else:
-            waiting[directory] = layout
+            return
+        # On a new set, the time is that of our own lookups, which have created the subdirectories.
+        used = (status for status, hashes in zip(statuses, ranges, strict=True) if hashes)
+        changed_ns = max((status.mtime_ns for status in used if status), default=0)
+        heapq.heappush(self._recent, _Planned(changed_ns, directory, layout))
+        if len(self._recent) > LAST_DIRECTORIES:
+            oldest = heapq.heappop(self._recent)
+            waiting[oldest.directory] = oldest.layout
 
     def _wanted_layout(self, directory: Directory, by_replica: list[list[range]]) -> list[range]:
         key = directory.gfid.encode() if self._rotates_by_gfid else directory.path
@@ -166,23 +190,26 @@ class Preparation:
                 return old
         return new
 
-    def _change_layouts(self, waiting: Layouts, may_remain: int) -> None:
+    def _change_layouts(self, waiting: Layouts, may_remain: int, *, is_last: bool = False) -> None:
         patience_s = LOCK_S
         while len(waiting) > may_remain:
             self._reporter.tick()
             count_before = len(waiting)
-            for directory, layout in self._writer.change(waiting, patience_s).items():
+            changed = self._writer.change(waiting, patience_s, is_last=is_last)
+            for directory, layout in changed.items():
                 with skipped_on_error(self._volume, self._reporter, directory):
                     self._link_misplaced(directory, layout)
             has_advanced = len(waiting) < count_before
             patience_s = LOCK_S if has_advanced else min(2 * patience_s, LOCK_MAX_S)
 
     def _link_misplaced(self, directory: Directory, layout: Sequence[range]) -> None:
-        if self._volume.config.how is How.FIX_LAYOUT:
-            return
+        """Give each misplaced file its link file, also if no file is to move.
+
+        While the file's set is offline, only that link file keeps its name from being created again.
+        """
         for name, outcome in self._look_up(directory, self._misplaced(directory, layout)):
             self._reporter.counts["lookups"] += 1  # Whoever moves a file reports its errors.
-            if isinstance(outcome, str) and not self._volume.config.careful:
+            if isinstance(outcome, str) and self._moves_files and not self._volume.config.careful:
                 self._allow_return(name, outcome, layout)
 
     def _allow_return(self, name: bytes, gfid: str, layout: Sequence[range]) -> None:
@@ -211,7 +238,7 @@ class Preparation:
                         if name_hash in hashes:
                             link_files.remove(self._volume, sets[set_index], hashed_set, name)
                     continue
-                if status and stat.S_ISREG(status.mode) and status.size > 0:
+                if self._moves_files and status and stat.S_ISREG(status.mode) and status.size > 0:
                     self._check_compression(sets[set_index], status)
                     self._check_holes(sets[set_index], status, _path_of(directory, entry.name))
             yield entry.name

@@ -14,10 +14,11 @@ from collections.abc import Iterator
 import msgspec
 
 from gd2raft.core.volumes.jobs import Progress, Status
-from gd2raft.migration.messages import Report
+from gd2raft.migration.messages import Need, Question, Report
 
 HANGS_S = 120
 REPORT_S = 1.0
+ANSWERS_BYTES = 4096
 _deadlines: dict[int, float] = {}
 """By thread, the time at which the kernel is to kill the worker."""
 _deadlines_lock = threading.Lock()
@@ -36,6 +37,8 @@ class Reporter:
         self.waits_for_heal = False
         self.endangered_files = 0
         self.refusal = ""
+        self._asked = 0
+        self._answered = 0
         self._began_at = time.monotonic()
         self._reported_at = 0.0
         self._reporting_thread = threading.get_ident()
@@ -48,7 +51,7 @@ class Reporter:
         """
         readable, _, _ = select.select([sys.stdin], [], [], 0)
         if readable:
-            raise Stopped
+            self._read_answers()
         set_deadline(HANGS_S)
         is_due = time.monotonic() - self._reported_at >= REPORT_S
         if is_due and threading.get_ident() == self._reporting_thread:
@@ -58,7 +61,22 @@ class Reporter:
         select.select([sys.stdin], [], [], seconds)
         self.tick()
 
-    def report(self, status: Status) -> None:
+    def ask(self, need: Need, patience_s: float = math.inf) -> None:
+        """Wait until the daemon has met the need, or until the patience has run out."""
+        self._asked += 1
+        self.report(Status.RUNNING, Question(self._asked, need))
+        deadline = time.monotonic() + patience_s
+        while self._answered < self._asked and (left_s := deadline - time.monotonic()) > 0:
+            self.sleep(min(left_s, REPORT_S))
+
+    def _read_answers(self) -> None:
+        """Raise Stopped at the end of the input."""
+        numbers = os.read(sys.stdin.fileno(), ANSWERS_BYTES).split()
+        if not numbers:
+            raise Stopped
+        self._answered = max(self._answered, *map(int, numbers))
+
+    def report(self, status: Status, question: Question | None = None) -> None:
         self._reported_at = time.monotonic()
         spent_s = self._reported_at - self._began_at
         left_s = 0.0
@@ -73,7 +91,7 @@ class Reporter:
             **self.counts,
         )
         line = msgspec.json.encode(
-            Report(progress, self.waits_for_heal, self.endangered_files, self.refusal)
+            Report(progress, self.waits_for_heal, self.endangered_files, self.refusal, question)
         )
         self.waits_for_heal = False
         with contextlib.suppress(BrokenPipeError):

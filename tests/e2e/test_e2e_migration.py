@@ -84,8 +84,15 @@ def test_a_killed_daemon_leaves_no_lock_and_a_stopped_job_no_cache_setting(pool)
     bricks = started(pool, 2, {**NO_SPINNING, "performance.md-cache-timeout": "2"})
     peer, mount = pool[0], pool.mount("v")
     answer = peer.gd2_done("volume", "remove-brick", "v", bricks[1], "start")
-    assert "keeps a directory open" in answer.err and caches_for(peer, 0)
+    assert "mounts get a new graph" in answer.err and caches_for(peer, 0)
     until(lambda: not layout_of(pool, "", 2)[1], "the layout has changed", JOB_S, every=0.02)
+
+    def has_new_graph():
+        os.statvfs(mount.path)
+        return mount.log.read_text().count("switched to graph") == 2
+
+    # The locks are still held then. A graph that is only connecting would need the daemon.
+    until(has_new_graph, "the mount has its new graph", every=0.02)
     peer.kill()
     (mount.path / "needs the lock").mkdir()
     peer.start().ready()
@@ -245,7 +252,7 @@ def test_a_shrink_moves_a_busy_file_and_leaves_a_locked_one(pool):
     root = pool.mount("v").path
     with (root / "locked").open("r+") as file, appending(root / "busy") as lines:
         fcntl.flock(file, fcntl.LOCK_EX)
-        peer.must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+        peer.must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old}, accept="open-files")
         until(
             lambda: job_of(peer, "v", "remove-brick")["status"] == "completed",
             "it ends",

@@ -56,7 +56,7 @@ def ended(pool: Pool, what: str) -> dict:
 
 
 def rebalanced(pool: Pool, option: str = "force") -> dict:
-    pool[0].must("POST", "/v1/volumes/v/rebalance/start", {"option": option})
+    pool[0].must("POST", "/v1/volumes/v/rebalance/start", {"option": option}, accept="open-files")
     return over(pool[0], "v")
 
 
@@ -84,7 +84,9 @@ def test_an_open_file_that_leaves_and_returns_loses_no_write_and_can_be_locked(
             file.write(b"first")
             os.fsync(file.fileno())
         moved = files_of_set(pool, 1)
-        pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": leaving})
+        pool[0].must(
+            "POST", "/v1/volumes/v/remove-brick/start", {"bricks": leaving}, accept="open-files"
+        )
         assert over(pool[0], "v", "remove-brick")["files"] == len(moved)
         pool[0].must("POST", "/v1/volumes/v/remove-brick/stop", {"bricks": leaving})
         job = rebalanced(pool)

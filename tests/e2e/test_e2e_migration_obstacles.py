@@ -131,7 +131,9 @@ def test_a_write_does_not_wait_for_a_frozen_target(pool):
     brick = str(pool[0].brick_directory("new1"))
     (frozen,) = (pid for pid, argv in processes.items() if brick in argv)
     with path.open("r+b", buffering=0) as file:
-        pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": old})
+        pool[0].must(
+            "POST", "/v1/volumes/v/remove-brick/start", {"bricks": old}, accept="open-files"
+        )
         until_the_copy_runs(pool)
         os.kill(frozen, signal.SIGSTOP)
         try:
@@ -186,7 +188,7 @@ def test_a_locked_file_ends_a_shrink_without_a_hand_over_and_the_status_names_it
     removal = "volume", "remove-brick", "v", *old
     with (pool.mount("v").path / "file0").open("r+b") as locked:
         fcntl.lockf(locked, fcntl.LOCK_EX)
-        pool[0].gd2_done(*removal, "start")
+        pool[0].gd2_done(*removal, "start", "accept-open-files")
         until(
             lambda: job_of(pool[0], "v", "remove-brick")["status"] == "completed",
             "the job ends",

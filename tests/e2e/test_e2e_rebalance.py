@@ -251,7 +251,9 @@ def test_a_removal_pauses_while_a_brick_is_offline_and_is_followed_by_a_check(
         filler.write(f"directory{number % DIRECTORIES}/file{number}", 100)
     filler.write("image", 100)
     with open(root / "image", "r+b"):
-        started = peer.gd2_done("volume", "remove-brick", "v", *bricks[2:], "start")
+        started = peer.gd2_done(
+            "volume", "remove-brick", "v", *bricks[2:], "start", "accept-open-files"
+        )
     assert "will not move" in started.err and "/image" in started.err
     log = peer.directory / "log" / "v-rebalance.log"
     until(lambda: log.exists() and b"completed migration" in log.read_bytes(), "files move", JOB_S)

@@ -81,7 +81,7 @@ class Peer:
             state=model.VolumeState.STARTED,
             username="u",
             password="p",
-            subvols=(),
+            subvols=(model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=()),),
             job="job-1",
         )
         self.put(model.volume_key("v"), self.volume)

@@ -321,6 +321,9 @@ class SilentReporter:
     def tick(self) -> None:
         pass
 
+    def ask(self, need: object, patience_s: float = 0.0) -> None:
+        pass
+
     def sleep(self, seconds: float) -> None:
         self.slept_s += seconds
 

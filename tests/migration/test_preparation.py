@@ -11,10 +11,12 @@ from memory_volume_kit import FILE_MODE, Inode, MemoryFile, MemoryVolume, Silent
 
 from gd2raft.brick import marks
 from gd2raft.brick.name_hash import hash_of
+from gd2raft.core.volumes.jobs import How
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.migration import layout_writer, layouts, link_files
+from gd2raft.migration import layout_writer, layouts, link_files, preparation
 from gd2raft.migration.copies import LINK_MODE, Name
 from gd2raft.migration.layouts import HASHES, NONE
+from gd2raft.migration.messages import Need
 from gd2raft.migration.preparation import MustNotMove, Preparation
 from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brick_locks import Rejected
@@ -369,3 +371,59 @@ def test_a_file_that_glusterfs_is_to_bring_back_can_be_locked_on_its_former_set(
         brick.departed.add(gfid)
     prepare(volume)
     assert not any(brick.departed for brick in volume.bricks)
+
+
+def test_fix_layout_gives_misplaced_files_their_link_files(volume):
+    name = Name(volume.add_directory(b"d", HALVES), name_in(HALVES[1]))
+    volume.add_file(Inode(FILE_MODE, b"data"), name)
+    volume.source.bricks[1].compresses = True  # That endangers only files that move.
+    prepare(volume, how=How.FIX_LAYOUT)
+    assert volume.target.get(name) and volume.source.get(name)
+
+
+def needs_of_preparation(volume, on_need=lambda need, patience_s: None) -> list[Need]:
+    needs = []
+
+    def ask(need, patience_s=0.0):
+        needs.append(need)
+        on_need(need, patience_s)
+
+    reporter = SilentReporter()
+    reporter.ask = ask
+    Preparation(volume.connect(renews_graph=True), reporter).run()
+    assert not any(brick.held for brick in volume.bricks)
+    return needs
+
+
+def test_the_latest_directories_stay_locked_for_the_one_graph(volume, monkeypatch):
+    monkeypatch.setattr(preparation, "LAST_DIRECTORIES", 2)
+    directories = [volume.add_directory(b"d%d" % number, ALL_ON_FIRST) for number in range(5)]
+    changed_ns = dict(zip(directories, (5, 9, 1, 8, 2), strict=True))
+    for brick in volume.bricks:
+
+        async def dated(gfid, name=b"", status=brick.status):
+            found = await status(gfid, name)
+            return found and found._replace(mtime_ns=changed_ns.get(gfid, 0))
+
+        brick.status = dated
+    seen = []
+
+    def note(need, patience_s):
+        changed = sum(all(volume.layout(directory)) for directory in directories)
+        seen.append((changed, {lock.gfid for lock in volume.bricks[0].held}))
+
+    needs = needs_of_preparation(volume, note)
+    assert needs == [Need.RECORD_CHANGE, Need.RECORD_CHANGE, Need.NEW_GRAPH]
+    assert seen == [(0, set()), (3, set()), (5, {directories[1], directories[3]})]
+
+
+def test_a_graph_that_never_arrives_holds_the_locks_for_ten_seconds(volume, clock):
+    volume.add_directory(b"d", ALL_ON_FIRST)
+    needs_of_preparation(volume, lambda need, patience_s: clock.sleep(patience_s))
+    assert clock.now == 10
+
+
+def test_a_preparation_that_changes_no_layout_asks_for_no_graph(volume):
+    volume.add_directory(b"d", ALL_ON_FIRST)
+    assert Need.NEW_GRAPH in needs_of_preparation(volume)
+    assert needs_of_preparation(volume) == []

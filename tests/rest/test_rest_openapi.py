@@ -58,7 +58,7 @@ BODIES: dict[str, Any] = {
     "cluster-set": {"options": {"cluster.server-quorum-ratio": "51%"}},
 }
 JOBS = ("rebalance-start", "rebalance-stop", "rebalance-status", "remove-brick-start", "remove-brick-stop", "remove-brick-commit",
-        "remove-brick-status", "volume-expand", "job-get")  # fmt: skip
+        "remove-brick-status", "volume-expand", "volume-refresh-layouts", "job-get")  # fmt: skip
 """These routes need their own state. See test_rest_jobs.py."""
 REPAIRS = (
     "peer-replace",

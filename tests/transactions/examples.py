@@ -20,7 +20,7 @@ from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.security import volume_authority
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo
-from gd2raft.core.volumes import brick_lists, suspect_copies
+from gd2raft.core.volumes import brick_lists, jobs, suspect_copies
 from gd2raft.core.volumes.generations import Generation, Rollback, emptied
 from gd2raft.daemon.registry import commands, registry
 from gd2volgen.tables import option_table
@@ -61,6 +61,12 @@ class Example(NamedTuple):
 
     request: dict[str, Any]
     given: tuple[tuple[str, dict[str, Any]] | Callable[[KeyValueState], None], ...] = ()
+
+
+def layouts_have_changed(state: KeyValueState) -> None:
+    ((key, item),) = state.list(jobs.JOBS)
+    job = msgspec.structs.replace(model.load(key, item.value, jobs.Job), layouts_changed=True)
+    state.apply(Operation(commit=Commit((), (Put(key, model.dump(job)),))))
 
 
 def a_stuck_transaction(state: KeyValueState) -> None:
@@ -318,6 +324,12 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
         ),
     ),
     "rebalance-start": (Example({"volume": "v1"}, (SPREAD, STARTED)),),
+    "volume-refresh-layouts": (
+        Example(
+            {"volume": "v1"},
+            (SPREAD, STARTED, ("rebalance-start", {"volume": "v1"}), layouts_have_changed),
+        ),
+    ),
     "rebalance-stop": (
         Example({"volume": "v1"}, (SPREAD, STARTED, ("rebalance-start", {"volume": "v1"}))),
     ),

@@ -117,6 +117,8 @@ class Description(_Record, frozen=True):
     quota_version: Count = 0
     safe_defaults: bool = False
     """Whether the graphs have the xlators that gd2raft adds to those of glusterd."""
+    graph_number: Count = 0
+    """Each new number gives clients a new graph, in which they have forgotten all layouts."""
     origin: Annotated[
         str, Meta(max_length=NAME_MAX, pattern=r"^([A-Za-z0-9_][A-Za-z0-9_-]*)?$")
     ] = ""

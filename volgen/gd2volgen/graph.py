@@ -313,14 +313,19 @@ def tls_facts(brick: BrickDescription) -> Facts:
 
 
 def _renamed(description: Description, blocks: list[Block]) -> list[Block]:
-    """Rename distribute during a TLS switch, so that clients reconnect and keep their open files.
+    """Rename distribute, so that clients build a new graph although only options have changed.
 
-    Distribute is the xlator to rename because, unlike those below it, its name is not stored.
+    That makes them reconnect during a TLS switch, and forget their layouts after a job. Distribute
+    is the xlator to rename because, unlike those below it, its name is not stored.
     """
     changed = sum(bool(brick.tls) for _, brick in description.bricks)
-    if not changed:
+    marks = f"-graph{description.graph_number}" if description.graph_number else ""
+    if changed:
+        marks += f"-tls{changed}"
+    if not marks:
         return blocks
-    old, new = f"{description.name}-dht", f"{description.name}-tls{changed}-dht"
+    old = f"{description.name}-dht"
+    new = f"{description.name}{marks}-dht"
     return [
         block._replace(
             name=new if block.name == old else block.name,

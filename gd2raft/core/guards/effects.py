@@ -162,6 +162,7 @@ class ZoneChanged(msgspec.Struct, frozen=True):
 class NewGraph(msgspec.Struct, frozen=True):
     """The clients of a started volume get a new graph.
 
+    The start of a job counts too, although that graph comes only after the layouts have changed.
     `moved` holds the ids of the bricks that remain, but that clients reach at another host.
     """
 

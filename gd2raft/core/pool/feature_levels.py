@@ -40,6 +40,8 @@ FEATURES: Mapping[str, int] = {
     "client-locks": 12,
     # It can neither report the attributes of a brick's root nor give them to a new brick.
     "root-attributes": 12,
+    # It would serve the old graph after a job has changed layouts, and forget that one is owed.
+    "graph-after-layouts": 12,
     # It would ignore Volume.safe_defaults, and serve other volfiles than the rest of the pool.
     "safe-defaults": 12,
 }

@@ -93,6 +93,10 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     That process moves every misplaced file, also between the sets that a shrink keeps. Before the
     hand-over, a shrink is therefore `widened`: our mover runs again, on all sets and their peers.
     It gains no peer that has a brick in a set with known damage.
+
+    `accepted_damage` has the ids of the bricks whose damage was known and accepted at the start
+    (job_damage.py). `layouts_changed` means that clients are owed a new graph, and `graph_withheld`
+    describes the harm that it would do (stale_layouts.py).
     """
 
     id: str
@@ -113,6 +117,9 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     unprepared: bool = False
     widened: bool = False
     accepts_loss: bool = False
+    accepted_damage: tuple[str, ...] = ()
+    layouts_changed: bool = False
+    graph_withheld: str = ""
 
 
 class Progress(Record, frozen=True, kw_only=True, omit_defaults=True):

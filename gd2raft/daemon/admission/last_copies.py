@@ -18,7 +18,7 @@ from gd2raft.core.guards.harms import Concern, Harm
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.plan import Barrier, Plan, Refused, Request, View
 from gd2raft.core.storage import evacuation
-from gd2raft.core.volumes import known_damage
+from gd2raft.core.volumes import job_damage, known_damage
 from gd2raft.extension.rule import Caller, Rule, accepts_loss
 from gd2raft.feature_context import FeatureContext
 
@@ -101,6 +101,13 @@ def _check_undamaged(view: View, effect: FilesMigrated, request: Request, plan: 
     return plan
 
 
+def _check_later_damage(view: View, effect: BricksGivenUp, request: Request, plan: Plan) -> Plan:
+    emptied = [brick for brick in effect.bricks if brick.decommissioned]
+    if effect.after is not None and not effect.covered and not accepts_loss(request):
+        job_damage.check_commit(view.glance, effect.volume, emptied)
+    return plan
+
+
 async def _warn_of_holdings(
     context: FeatureContext, effect: BricksGivenUp, _: Caller
 ) -> list[Concern]:
@@ -168,6 +175,11 @@ RULES = (
     ),
     Rule(
         effect=BricksGivenUp,
+        summary="No damage has been found in a set since its shrink began.",
+        amend=_check_later_damage,
+    ),
+    Rule(
+        effect=BricksGivenUp,
         summary="Anything else on the bricks is named, and a last copy is the harm `loss`.",
         check=_warn_of_holdings,
     ),
@@ -183,7 +195,7 @@ RULES = (
     ),
     Rule(
         effect=FilesMigrated,
-        summary="No copy is known to be damaged.",
+        summary="No copy is known to be damaged. The job stops if damage is found later.",
         amend=_check_undamaged,
     ),
     Rule(

@@ -11,6 +11,7 @@ from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.daemon.controllers import (
     fragments,
     later_brick_lists,
+    layout_graphs,
     reverted_bricks,
     rolled_back_bricks,
 )
@@ -105,6 +106,7 @@ class GlusterParts:
             self.context,
             Path(config.logdir),
             lambda volume: passes.hurry(self.context, volume, *range(len(volume.subvols))),
+            lambda job, need: layout_graphs.meet(self.context, job, need),
         )
         self.volfiles = VolfileWatch(
             pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)

@@ -54,12 +54,19 @@ async def unreachable(
 async def top_directories(context: FeatureContext, volume: model.Volume, xlator: str) -> set[str]:
     """Return the paths of the directories that one set has in its root. Raises OSError."""
     async with _mounted(context, volume, xlator) as root:
-        return await DISKS.run(os.fsdecode(root), _directories_in, root)
+        return await DISKS.run(os.fsdecode(root), _paths_in, root, True)
 
 
-def _directories_in(root: bytes) -> set[str]:
+async def top_paths(context: FeatureContext, volume: model.Volume, xlator: str) -> set[str]:
+    """Return the paths of everything that one set has in its root. Raises OSError."""
+    async with _mounted(context, volume, xlator) as root:
+        return await DISKS.run(os.fsdecode(root), _paths_in, root, False)
+
+
+def _paths_in(root: bytes, only_directories: bool) -> set[str]:
     with os.scandir(root) as entries:
-        names = (e.name.decode("latin-1") for e in entries if e.is_dir(follow_symlinks=False))
+        wanted = (e for e in entries if not only_directories or e.is_dir(follow_symlinks=False))
+        names = (entry.name.decode("latin-1") for entry in wanted)
         return {f"/{name}" for name in names if not is_hidden(name)}
 
 

@@ -1,7 +1,11 @@
 """Creates the top directories on the new sets of a volume that has grown from one set.
 
 core/volumes/second_set.py explains why, and how clients list them until then. A peer of the old set
-looks each directory up, as any client could. No layout changes, and no file moves.
+looks each directory up, as any client could. No file moves.
+
+GlusterFS divides the root's names among all sets by itself. The files in the root are therefore
+looked up too, which gives them link files. Without those, a client could create their names a second
+time while the old set is offline.
 """
 
 import asyncio
@@ -83,11 +87,13 @@ class Spreading:
     async def _spread(self, volume: model.Volume, brick: model.Brick) -> None:
         """Return once every set has been seen with the directories, or raise Impossible."""
         context = self._context
-        if not await context.disks.run(brick.path, _has_directories, brick.path, timeout_s=DISK_S):
+        if not await context.disks.run(brick.path, _has_names, brick.path, timeout_s=DISK_S):
             return  # The mounts below would divide the root before further sets have been added.
         old, *new = (each.xlator for each in sets_of(volume, ()))
         wanted = await lookups.top_directories(context, volume, old)
-        await lookups.look_up(context, volume, f"{volume.name}-dht", sorted(wanted))
+        files = await lookups.top_paths(context, volume, old) - wanted
+        paths = [*sorted(wanted), *sorted(files)]
+        await lookups.look_up(context, volume, f"{volume.name}-dht", paths)
         lacking = set[str]()
         for xlator in new:  # A lookup succeeds even if it could not create the directory.
             lacking |= wanted - await lookups.top_directories(context, volume, xlator)
@@ -108,10 +114,9 @@ class Spreading:
             await context.store.commit(commit, timeout_s=COMMIT_S)
 
 
-def _has_directories(brick: str) -> bool:
+def _has_names(brick: str) -> bool:
     with os.scandir(brick) as entries:
-        names = (entry for entry in entries if not is_hidden(entry.name))
-        return any(entry.is_dir(follow_symlinks=False) for entry in names)
+        return any(not is_hidden(entry.name) for entry in entries)
 
 
 def responsible_brick(context: FeatureContext, volume: model.Volume) -> model.Brick | None:

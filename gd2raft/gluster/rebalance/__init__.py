@@ -12,7 +12,8 @@ is safe. This overview follows one remove-brick through the code.
 3. start_gate.py waits until clients have loaded their new volfile, and brick_readiness.py until
    every brick answers. Meanwhile, migrating_mounts.py makes the mounts cache less.
 4. The job's first peer starts a worker process (workers.py), which gives all directories their new
-   layouts (migration/preparation.py). worker_runs.py acts on the last report of each worker.
+   layouts (migration/preparation.py). Clients then get a new graph (daemon/controllers/
+   layout_graphs.py). worker_runs.py acts on the last report of each worker.
 5. In a careful job, each peer then starts a worker that moves its share of the files
    (migration/mover.py).
 6. results.py stores each peer's result. If the careful mover has left files and the job may be
@@ -25,5 +26,6 @@ is safe. This overview follows one remove-brick through the code.
 8. `remove-brick commit` (commands/remove_brick_commit.py) checks the results, has the peers inspect
    the leaving bricks (steps/brick_emptied.py), and removes those bricks from the volume.
 
-The tracker pauses steps 4 to 7 while a brick of the volume is offline.
+The tracker pauses steps 4 to 7 while a brick of the volume is offline. It stops the job if damage
+is found in a set that the job reads (core/volumes/job_damage.py).
 """

@@ -11,8 +11,9 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
+from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.core.monitoring.conditions import lost_bricks
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import job_damage, jobs
 from gd2raft.core.volumes.jobs import Job, Phase, Progress, Status
 from gd2raft.gluster.rebalance.notes import Notes
 from gd2raft.gluster.rebalance.start_gate import StartGate
@@ -63,7 +64,24 @@ class OwnPart:
 
     def is_wanted(self, job_id: str) -> bool:
         job = self.unreported(job_id)
-        return job is not None and job.phase is Phase.WANTED and not self.is_paused(job)
+        if job is None or job.phase is not Phase.WANTED:
+            return False
+        return not self.damage(job) and not self.is_paused(job)
+
+    def damage(self, job: Job) -> str:
+        """Say why the job must stop, if damage has been found since its start."""
+        return job_damage.reason_to_stop(self.membership.view(), job)
+
+    async def stop_for_damage(self, job: Job, reason: str) -> None:
+        """Stop the job on all peers, unless its record has changed. Raises StoreError."""
+        self.notes.keep(job, replace(self.notes.of(job), warning=reason))
+        key = jobs.job_key(job.id)
+        item = self.membership.store.get(key)
+        if item is not None and model.load(key, item.value, Job) == job:
+            log.warning(reason, volume=job.volume)
+            put = Put(key, model.dump(replace(job, phase=Phase.STOPPED), item.value))
+            commit = Commit((Expect(key, item.modified),), (put,))
+            await self.membership.store.commit(commit, timeout_s=REPORT_TIMEOUT_S)
 
     def may_start(self, volume: model.Volume, job: Job) -> bool:
         if not self.is_wanted(job.id):

@@ -142,6 +142,10 @@ class Rebalances:
                     await self._stop(job)
                     await asyncio.sleep(RETRY_S)
                     continue
+                if reason := self._part.damage(job):
+                    await self._part.stop_for_damage(job, reason)
+                    await asyncio.sleep(RETRY_S)
+                    continue
                 if self._part.is_paused(job):
                     self._part.changed(volume)
                     await self._pause(job_id, stalls)
@@ -168,7 +172,7 @@ class Rebalances:
         wake, deadline = self._wakes[job.id], time.monotonic() + POLL_S
         while not wake.is_set() and (left_s := deadline - time.monotonic()) > 0:
             await wait_event(wake, min(left_s, OFFLINE_POLL_S))
-            if self._part.is_paused(job):
+            if self._part.is_paused(job) or self._part.damage(job):
                 break
         wake.clear()
 

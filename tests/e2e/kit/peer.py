@@ -258,9 +258,9 @@ class Peer:
         finally:
             connection.close()
 
-    def must(self, method: str, path: str, body: object = None) -> Any:
+    def must(self, method: str, path: str, body: object = None, *, accept: str = "") -> Any:
         """The body of a write that must succeed."""
-        answer = self.call(method, path, body)
+        answer = self.call(method, path, body, accept=accept)
         assert answer.status in (200, 201, 202, 204), (
             f"{method} {path} on {self}: {answer.status} {answer.message}"
         )
