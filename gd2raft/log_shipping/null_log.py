@@ -47,6 +47,9 @@ class NoLog:
     async def handle_forward_read(self, data: bytes, timeout_s: float) -> bytes:
         raise StoreError(WHY)
 
+    async def persist(self) -> None:
+        """Do nothing, because a starting peer reads the state from etcd."""
+
     def tell(self, peer: str) -> None:
         """Do nothing, because etcd notifies every peer of commits."""
 

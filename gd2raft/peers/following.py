@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from gd2raft.core import model
-from gd2raft.core.pool.membership import upstreams
+from gd2raft.core.pool.membership import upstreams, voters_wanted
 from gd2raft.log_shipping.follower import OPEN_TIMEOUT_S, Follower, Upstream
 from gd2raft.log_shipping.null_log import NoLog
 from gd2raft.log_shipping.snapshot_transfer import fetch_snapshot
@@ -110,7 +110,12 @@ class Following:
         chosen = [p for p in upstreams(me, voters, members) if p != me] or sorted(members - {me})
         # A learner's log does not advance while it is being promoted. If the leader leaves at that
         # moment, the log may name only voters that have left.
-        return chosen + [p for p in self._online.reported_voters if p not in (me, *chosen, *voters)]
+        chosen += [p for p in self._online.reported_voters if p not in (me, *chosen, *voters)]
+        cluster = self._member.view().cluster()
+        if len(voters) < voters_wanted(len(members), cluster.voters if cluster else 0):
+            # The log ends before the last promotions, so any other member may be a voter by now.
+            chosen += sorted(members - {me, *chosen})[:ASKED_MAX]
+        return chosen
 
     def others(self) -> list[model.Peer]:
         """Return the other peers of the pool, with this peer's upstream candidates first."""

@@ -193,6 +193,7 @@ class PoolSwitch:
             on_conflict=lambda *conflict: self.pool.member.suspect_history(*conflict),
             partner=self._partner,
             on_late=lambda: self.pool.member.expedite(),
+            keep_committed=hint.keep,
         )
         store = await RaftStore.open(
             self.pool.peer_id,

@@ -10,8 +10,18 @@ import structlog
 
 from gd2raft.core import model
 from gd2raft.core.plan import StepKind
-from gd2raft.core.transactions.phases import BEHIND, DISK_HANGS, StepOutcome, StepProblem, fence
+from gd2raft.core.transactions.phases import (
+    BEHIND,
+    DISK_HANGS,
+    Phase,
+    StepOutcome,
+    StepProblem,
+    Transaction,
+    fence,
+)
 from gd2raft.membership import Membership
+from gd2raft.store.interface import StoreError
+from gd2raft.store.raft.errors import StorageError
 from gd2raft.tasks import cancel_tasks
 from gd2raft.timeouts import scaled
 from gd2raft.transaction.messages import StepCall
@@ -54,7 +64,8 @@ class StepRunner:
     """Runs the steps that the leader sends.
 
     `do` runs the code of a step, and `kinds` holds the steps that this peer supports. `make_way`
-    undoes what earlier transactions left on this peer, or raises StepError.
+    undoes what earlier transactions left on this peer, or raises StepError. `persist` waits until
+    this peer's state would survive a power cut.
     """
 
     def __init__(
@@ -64,12 +75,14 @@ class StepRunner:
         kinds: Mapping[str, StepKind[Any]],
         locks: StepLocks,
         make_way: Callable[[str], Awaitable[None]] | None = None,
+        persist: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
         self._membership = membership
         self._do = do
         self._kinds = kinds
         self._locks = locks
         self._make_way = make_way
+        self._persist = persist
         self._tasks: set[asyncio.Task[StepOutcome]] = set()
 
     async def run(self, call: StepCall) -> StepOutcome:
@@ -137,6 +150,41 @@ class StepRunner:
             )
         if (refusal := self._fenced_off(call)) is not None:
             return self._problem(call, refusal)
+        if not self._is_committed(call):
+            return await self._run_locked(call, arguments)
+        outcome, is_stored = await asyncio.gather(
+            self._run_locked(call, arguments), self._store_state()
+        )
+        if is_stored or outcome.problem:
+            return outcome
+        return self._problem(
+            call,
+            "this peer has applied the change, but could not store it on its own disk in time",
+            hint="check the disk that holds its state (localstatedir)",
+        )
+
+    def _is_committed(self, call: StepCall) -> bool:
+        """Return whether the command's changes are already part of the state."""
+        key = model.TRANSACTIONS + call.transaction
+        record = model.read(self._membership.store, key, Transaction)
+        return record is not None and record.phase is Phase.COMPLETING
+
+    async def _store_state(self) -> bool:
+        """Store the state on which this peer's bricks now run. Return False if that has failed.
+
+        A learner otherwise writes its log seconds later. If the whole pool lost power meanwhile, it
+        would start without its new bricks, and stay so until a majority of the voters is back.
+        """
+        if self._persist is None or self._membership.store.status().cannot_store:
+            return True  # Health reports a full or hung disk, and no command waits for it.
+        try:
+            async with asyncio.timeout(scaled(STATE_WAIT_S)):
+                await self._persist()
+        except TimeoutError, StoreError, StorageError:
+            return False
+        return True
+
+    async def _run_locked(self, call: StepCall, arguments: Any) -> StepOutcome:
         try:
             async with asyncio.timeout(call.timeout_s):
                 if self._make_way is not None and not call.undo:

@@ -199,3 +199,24 @@ def test_a_voter_that_returns_between_two_looks_no_longer_counts_as_exited() -> 
             assert not learner.copy.voter_exited
 
     asyncio.run(main())
+
+
+def test_a_learner_of_any_pool_stores_its_state_durably_on_request() -> None:
+    async def main() -> None:
+        disk, kept = MemoryDisk(random.Random(1)), []
+
+        async def keep_committed(pool: str, index: int, term: int) -> None:
+            after_power_cut, wal = MemoryDisk(random.Random(1)), disk.files[WAL]
+            after_power_cut.files[WAL] = Inode(bytes(wal.data[: wal.synced]))
+            kept.append((index, load(after_power_cut, "learner").log.last_index))
+
+        links = Links(Mock(), AsyncMock(), AsyncMock(), keep_committed=keep_committed)
+        store = await RaftStore.open("learner", disk, links, Settings(learner_write_s=3600))
+        await store.reset_to_learner("pool")
+        for index in (1, 2):
+            assert store.take_entries([Entry(command(NOOP, b""), index, 1)])
+            await store.persist()
+        assert kept == [(1, 1), (2, 2)]
+        await store.close()
+
+    asyncio.run(main())

@@ -168,7 +168,14 @@ class Parts:
         )
         kinds, locks = self.registry.step_kinds, StepLocks()
         self.undo_worker = UndoWorker(pool, steps.do, kinds, locks, notes.NotesOnDisk(config.state))
-        self.step_runner = StepRunner(pool, steps.do, kinds, locks, self.undo_worker.make_way)
+        self.step_runner = StepRunner(
+            pool,
+            steps.do,
+            kinds,
+            locks,
+            self.undo_worker.make_way,
+            lambda: pool.member.log.persist(),
+        )
 
     def _make_pool_switch(self, config: Config, pool: PoolMembership) -> None:
         dependencies = MemberDependencies(

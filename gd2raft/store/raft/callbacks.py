@@ -1,5 +1,6 @@
 """The callbacks through which a RaftStore reaches other peers and notifies the daemon."""
 
+import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 
 import msgspec
@@ -28,6 +29,8 @@ class Links(msgspec.Struct):
     `partner` returns the state of the other peer in a pool of two. See mirror.py.
 
     `on_late` is called when a caller waits for entries that the feed has not delivered promptly.
+
+    `keep_committed(pool, index, term)` durably records that this entry of the local log is committed.
     """
 
     send: Callable[[str, bytes], None]
@@ -41,3 +44,4 @@ class Links(msgspec.Struct):
     on_conflict: Callable[[str, str], None] = lambda _peer, _why: None
     partner: Callable[[], Partner] = lambda: Partner.NONE
     on_late: Callable[[], None] = lambda: None
+    keep_committed: Callable[[str, int, int], Awaitable[None]] = lambda *_: asyncio.sleep(0)

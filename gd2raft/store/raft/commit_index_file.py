@@ -3,7 +3,8 @@
 The file is only a hint. It is overwritten in place and rarely fsynced. A crash at worst leaves an
 older value. A voter does sync it when the pool's peers change, because voters that start with a
 state from before they knew each other can never elect a leader. The log's own thread writes the
-hint, so no later entry is acknowledged before that sync has finished.
+hint, so no later entry is acknowledged before that sync has finished. Every peer also syncs it when
+it takes part in a command, because its bricks must start without a leader.
 
 The hint identifies both the entry and the pool, and the store trusts it only if its log holds that
 exact entry. The hint therefore cannot be too high, even if the log has lost its tail or now belongs
@@ -76,6 +77,12 @@ class CommitHint:
         if not self.closed:
             self._writer.queue(self._sync)
             await self._writer.drain()
+
+    async def keep(self, pool: str, index: int, term: int) -> None:
+        """Make a hint durable that names this entry or a later one. The log must hold it durably."""
+        if index > self._latest[1]:
+            self.write(pool, index, term, self._peers_written)
+        await self.sync()
 
     def close(self) -> None:
         if not self.closed:

@@ -196,6 +196,18 @@ class LocalLog:
         await self.storage.flush()
         return min(self.storage.log.durable_index, self.state_machine.applied[0])
 
+    async def persist(self) -> None:
+        """Wait until this peer would start with its current state, even alone after a power cut.
+
+        Raises StorageError.
+        """
+        self._owner.require_running()
+        assert self.storage is not None
+        pool = self.pool
+        index, term = self.state_machine.applied
+        await self.storage.flush()
+        await self._links.keep_committed(pool, index, term)
+
     def write_lazily(self) -> None:
         """Undo make_durable() on a learner."""
         if self.storage is not None and not self._owner.is_voter and not self.lock.locked():

@@ -98,6 +98,7 @@ class RaftStore:
         self.contradicts = local.contradicts
         self.stage_adoption = local.stage_adoption
         self.make_durable = local.make_durable
+        self.persist = local.persist
         self.write_lazily = local.write_lazily
         self._mode = mode = VotingMode(self, local, settings, rng, clock)
         self.follow_mode = mode.follow_mode

@@ -27,7 +27,7 @@ class Settings(msgspec.Struct, frozen=True):
     spare_delay_s           Under heavy load, the interval at which entries are sent to the voters
                             that the majority does not need.
     learner_write_s         A learner writes its log after one to two times this delay. It does not
-                            fsync, because no commit depends on its copy.
+                            fsync unless a command waits, because no commit depends on its copy.
     """
 
     heartbeat_s: float = 0.2

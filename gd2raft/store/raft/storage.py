@@ -199,8 +199,13 @@ class Storage:
             self.log.changes and self._may_put_off and not self._waiters and not self._write_waiters
         ):
             self._write_later()
-        elif self.log.changes or (self._synced < self._written and self.lazy_s is None):
-            self._begin_group(sync=self.lazy_s is None)
+        elif self.log.changes or (self._synced < self._written and self._must_sync):
+            self._begin_group(sync=self._must_sync)
+
+    @property
+    def _must_sync(self) -> bool:
+        """A learner syncs its log only while a caller of `flush` waits for that."""
+        return self.lazy_s is None or bool(self._waiters)
 
     @property
     def kept_index(self) -> int:
@@ -342,7 +347,7 @@ class Storage:
     def _write_lazily(self) -> None:
         self._lazy_timer = None
         if not self._busy and self.failed is None and self.log.changes:
-            self._begin_group(sync=self.lazy_s is None)
+            self._begin_group(sync=self._must_sync)
 
     async def _write_file(self) -> None:
         self._rewrite = False
