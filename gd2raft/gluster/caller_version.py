@@ -26,6 +26,16 @@ def unknown_options(request: GetspecRequest, volume: model.Volume) -> dict[str, 
     return {name: version for name, version in needed.items() if 0 < has < version}
 
 
+def backup_server(request: GetspecRequest, host: str, port: int) -> str:
+    """Spell a backup volfile server so that the caller understands it.
+
+    No release accepts brackets around an IPv6 address. GlusterFS 11 cuts the text at its last colon
+    twice, so it needs a second colon, or else it dials a truncated address and never comes back.
+    """
+    cuts_twice = ":" in host and op_version(request) >= gluster_versions.GLUSTERFS_11
+    return f"{host}::{port}" if cuts_twice else f"{host}:{port}"
+
+
 def of_brick(request: GetspecRequest, pid: int) -> int:
     """Return the op-version for which this brick process's volfile must be generated.
 

@@ -212,7 +212,7 @@ class VolfileServer:
         if trusted and self._must_stay(volume, request.connection):
             # Only this daemon supplies the mount's credentials, so the mount must not fail over.
             return GetspecReply(spec, {}, subject)
-        servers = self._servers(volume, request.connection)
+        servers = self._servers(volume, request)
         return GetspecReply(
             spec, {"cluster.brick-vol-servers": servers} if servers else {}, subject
         )
@@ -291,16 +291,16 @@ class VolfileServer:
         self._processes.volfile_served(rebalance_key(name))
         return GetspecReply(spec, {}, f"rebalance/{name}")
 
-    def _servers(self, volume: model.Volume, connection: ConnectionInfo) -> str:
+    def _servers(self, volume: model.Volume, request: GetspecRequest) -> str:
         """List up to 16 online peers as backup volfile servers, the volume's own peers first.
 
-        Peers are listed under their bricks' host names, which clients can reach. GlusterFS does not
-        accept brackets around IPv6 addresses.
+        Peers are listed under their bricks' host names, which clients can reach.
 
         A client tries the list once and never returns to its first server. It also keeps the source
         address of its first connection. A client that came through a loopback address or the unix
         socket therefore cannot reach another machine, and must not be sent to one.
         """
+        connection = request.connection
         if connection.is_unix:
             return ""
         stays_local = is_loopback(connection.peer_host)
@@ -314,7 +314,7 @@ class VolfileServer:
             own = peer.client_addresses[0]
             host = view.advertised_host(peer.id, chosen.get(peer.id) or model.host_of(own))
             if is_loopback(host) or not stays_local:
-                listed += f"{host}:{port_of(own)} "
+                listed += f"{caller_version.backup_server(request, host, port_of(own))} "
         return listed
 
     def _describer(self) -> Describer:

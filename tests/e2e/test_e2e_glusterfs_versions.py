@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from kit.machine import Machine, run_well
-from kit.network import brick, health_says, ip, knows, reaches_all
+from kit.network import brick, defaults, health_says, ip, knows, probe, reaches_all, replicated
 from kit.network import mounted as mounted_as
 from kit.peer import BIN, Peer, PeerResponse
 from kit.pool import MakePool
@@ -214,3 +214,27 @@ def test_a_daemon_that_listens_on_an_ipv6_address_works_across_the_upgrade_to_11
     with mounted_as(peer.machine, source, "xlator-option=*.address-family=inet6") as path:
         reaches_all(path, "file", [peer.brick_directory(f"new{number}") for number in (1, 2)])
     assert set(peer.brick_pids()) == pids_after, "the daemon adopts the bricks of both versions"
+
+
+def test_mounts_of_10_and_11_follow_a_pool_of_ipv6_addresses_to_a_backup_server(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(2, "namespaces", spare=2)
+    first, second = pool.peers
+    debian_12(pool.spare[0])
+    pool.spare[1].install_debian(13)
+    for number, machine in enumerate([first.machine, second.machine, *pool.spare], 1):
+        ip(machine, f"address add fd00:61::{number}/64 dev eth0 nodad")
+    defaults(pool).start()
+    probe(first, "fd00:61::2")
+    replicated(pool, "v", ("fd00:61::1", "fd00:61::2"))
+    family = "xlator-option=*.address-family=inet6"
+    with (
+        mounted_as(pool.spare[0], "fd00:61::2:/v", family) as of_10,
+        mounted_as(pool.spare[1], "fd00:61::2:24007:/v", family) as of_11,
+    ):
+        second.kill()
+        first.gd2_done("volume", "set", "v", "performance.io-cache", "on")
+        for path in (of_10, of_11):
+            graph = path / ".meta/graphs/active"
+            until(lambda graph=graph: "v-io-cache" in os.listdir(graph), f"{path} follows")
