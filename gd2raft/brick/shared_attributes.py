@@ -41,6 +41,11 @@ def digest(file: bytes, status: os.stat_result) -> str:
     return xxhash.xxh3_64_hexdigest(repr(values).encode())
 
 
+def recorded_change_time(file: bytes) -> int:
+    """Return the change time that clients see with `features.ctime`, or 0. Raises OSError."""
+    return int.from_bytes(attribute(file, RECORDED_TIMES)[17:25], signed=True)
+
+
 def quota_limits(directory: bytes) -> dict[str, str]:
     """Return a directory's limits of all quota versions, in hex by attribute. Raises OSError.
 

@@ -83,6 +83,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     changed, changes: The number of actions that a repair has carried out, and the first of them.
     lengths: The bytes of the fragments that the walk has seen in each set, including their holes.
     unfillable: Why a brick could not be refilled, as of the last walk of the whole volume.
+    ahead_s, ahead_path: The file that was dated furthest in the future, since that walk began.
     checked, deep_checked: When the last complete check and the last complete deep check ended.
     """
 
@@ -122,6 +123,8 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     deep_checked: float = 0.0
     lengths: tuple[int, ...] = ()
     unfillable: str = ""
+    ahead_s: float = 0.0
+    ahead_path: str = ""
     damage: DamageSummary | None = None
 
     @property

@@ -14,7 +14,7 @@ from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes import schedules
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.volumes.check_results import CheckProblem
-from gd2raft.features.check import commands, plans, problem_lists, records
+from gd2raft.features.check import commands, future_times, plans, problem_lists, records
 from gd2raft.features.check.plans import RepairPlan
 from gd2raft.features.check.records import Run, Schedule
 from gd2raft.features.check.rules.plan import Wish
@@ -90,7 +90,9 @@ def report(
         paths=list(run.paths) if run else [],
         checked=moment(run.checked if run else 0),
         deep_checked=moment(run.deep_checked if run else 0),
-        warnings=[run.unfillable] if run and run.unfillable else [],
+        warnings=list(filter(None, (run.unfillable, future_times.warning(view, run))))
+        if run
+        else [],
         kept_days=KEPT_DAYS,
         schedule=schedule_info(schedule) if schedule else None,
         cause=_cause_of(run) if run else "",

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from gd2raft.core.copies.entries import exchanged, unescaped
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes.stored_format import MISFIT
-from gd2raft.features.check import damaged_bricks, majority_watch, refill_room
+from gd2raft.features.check import damaged_bricks, future_times, majority_watch, refill_room
 from gd2raft.features.check.bricks import FILES_AT_ONCE, Bricks
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
@@ -62,8 +62,11 @@ class Stages(Ledger):
 
     async def _files(self, examiner: Examiner, walk: Walk) -> None:
         tops = self.run.paths or ("/",)
+        if not (self.run.paths or self.run.item or self.run.after):
+            self.run = replace(self.run, ahead_s=0.0, ahead_path="")
         while (item := self.run.item) < len(tops) and not self._is_full():
             async for stretch in self._stretches(examiner, walk, tops[item]):
+                self.run = future_times.noted(self.run, walk.ahead_path, walk.ahead_s)
                 await self._record(examiner, stretch)
                 self.update(fraction=(item + stretch.fraction) / len(tops))
                 if self._is_full():

@@ -78,6 +78,8 @@ class Walk:
         self._lengths = FragmentLengths(self._bricks.sets)
         self._moves: set[tuple[tuple[int, ...], str]] = set()
         self._recent: set[str] = set()  # Even a quick check compares these files' contents.
+        self.ahead_s = 0.0
+        self.ahead_path = ""  # The file that is dated furthest in the future.
 
     async def files(
         self, top: str, after: str = "", *, below: bool = False
@@ -166,6 +168,9 @@ class Walk:
             wanted = replace(wanted, changed_since=self._bricks.changed_since(brick))
         page = await self._bricks.ask(brick, wanted, requests.Page)
         self._recent.update(page.entries[at].path for at in page.recent)
+        if page.ahead_s > self.ahead_s:
+            self.ahead_s = page.ahead_s
+            self.ahead_path = page.ahead_path
         for error in page.errors:
             self._unreadable(f"brick {self._bricks.name(brick)} cannot read {error}")
         await self._bricks.pace(brick, files=len(page.entries), size=page.bytes_read)

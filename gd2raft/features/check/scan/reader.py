@@ -14,7 +14,12 @@ from msgspec.structs import replace
 from gd2raft.brick import marks
 from gd2raft.brick.bitrot import BAD_FILE
 from gd2raft.brick.marks import AFR, EC, EC_CONFIG, EC_VERSION, LINK_TO
-from gd2raft.brick.shared_attributes import LAYOUT, is_compared
+from gd2raft.brick.shared_attributes import (
+    LAYOUT,
+    RECORDED_TIMES,
+    is_compared,
+    recorded_change_time,
+)
 from gd2raft.brick.tree import (
     GONE,
     Tree,
@@ -48,6 +53,8 @@ PAGE_READ_BYTES_MAX = 8 << 20
 PAGE_FILE_BYTES_MAX = 1 << 30
 """In a deep check, this also counts large files, because progress is stored after each page."""
 PAGE_S = 1.0
+AHEAD_S = 300.0
+"""A change time that is further in the future than this is reported."""
 RESERVE = 0.01
 """The share of a brick that GlusterFS keeps free by default."""
 TRACES = ("trusted.gfid2path.", "trusted.glusterfs.", AFR, EC)
@@ -64,6 +71,7 @@ class Reader:
         self._fraction = 0.0
         self._bytes_read = 0
         self._errors: list[str] = []
+        self._ahead = (0.0, "")
 
     def close(self) -> None:
         if self._walk is not None:
@@ -77,6 +85,7 @@ class Reader:
         deadline = time.monotonic() + PAGE_S
         self._bytes_read = 0
         self._errors = []
+        self._ahead = (0.0, "")
         self._next = None
         file_bytes = 0
         recent = list[int]()
@@ -98,6 +107,8 @@ class Reader:
             bytes_read=self._bytes_read,
             errors=self._errors[:10],
             recent=recent,
+            ahead_s=self._ahead[0],
+            ahead_path=self._ahead[1],
         )
 
     def _is_recent(self, entry: Entry, since: float) -> bool:
@@ -217,6 +228,8 @@ class Reader:
                     attributes += f" {key!r}={attribute(name, key).hex()}"
                 elif key.startswith(AFR):
                     accuses = accuses or (key != AFR + DIRTY and any(attribute(name, key)))
+                elif key == RECORDED_TIMES:
+                    self._note_time(path, recorded_change_time(name))
                 elif key == LAYOUT and is_directory:
                     placement = attribute(name, key)[8:16].hex()
                 elif key == LINK_TO and not is_directory:
@@ -239,6 +252,10 @@ class Reader:
             if error.errno not in GONE:
                 raise
             return None
+
+    def _note_time(self, path: str, changed_at: int) -> None:
+        if (ahead_s := changed_at - time.time()) > AHEAD_S:
+            self._ahead = max(self._ahead, (ahead_s, path))
 
     def _handle_fault(self, name: bytes, status: os.stat_result, gfid: str, parent: str) -> Fault:
         if not gfid or not parent or name == b".":

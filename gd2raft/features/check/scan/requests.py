@@ -51,7 +51,8 @@ class ListPage(Request, frozen=True, kw_only=True):
 class Page(msgspec.Struct, frozen=True, kw_only=True):
     """`more` means that further entries follow. `errors` describes what could not be read.
 
-    `recent` has the positions of the recent files in `entries`.
+    `recent` has the positions of the recent files in `entries`. `ahead_path` is the file whose
+    change time lies furthest in the future, if any does, and `ahead_s` says how far.
     """
 
     entries: list[Entry] = []
@@ -60,6 +61,8 @@ class Page(msgspec.Struct, frozen=True, kw_only=True):
     bytes_read: int = 0
     errors: list[str] = []
     recent: list[int] = []
+    ahead_s: float = 0.0
+    ahead_path: str = ""
 
 
 class LookAt(Request, frozen=True, kw_only=True):
