@@ -1,5 +1,6 @@
 """When bricks enforce a volume's password, and which connections they close after a detach."""
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 from pool_kit import Pool, host, peer_id, peer_record
@@ -132,3 +133,17 @@ def test_a_reset_list_of_names_admits_everyone_unless_auth_allow_is_narrower() -
     assert "auth.allow does not apply" in removed_acls.still_in_effect(of_bricks(pool))
     pool.do("volume-set", None, volume="v", options={"auth.ssl-allow": "*"})
     assert removed_acls.still_in_effect(of_bricks(pool)) == ""
+
+
+@pytest.mark.parametrize(("size", "is_suspect"), [("64MB", False), ("8GB", True)])
+def test_a_failed_mount_names_a_cache_that_may_exceed_the_clients_memory(
+    size: str, is_suspect: bool
+) -> None:
+    pool = Pool()
+    volume = pool.volume("v", "node1:/a")
+    volume = msgspec.structs.replace(volume, options={"performance.cache-size": size})
+    (found,) = of_clients(
+        pool.view().glance, volume, [VolumeClients(gave_up=frozenset({"10.5.0.1"}))]
+    )
+    assert (f"performance.cache-size ({size})" in found.what) == is_suspect
+    assert ("gd2 volume reset v performance.cache-size" in found.do) == is_suspect

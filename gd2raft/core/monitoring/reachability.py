@@ -22,6 +22,7 @@ from gd2raft.core.findings import (
     brick_name,
 )
 from gd2raft.core.security import client_lists, former_peers
+from gd2raft.core.volumes import option_conflicts
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.core.wording import listed
 
@@ -95,6 +96,8 @@ NEWCOMERS_MAX, MEMBERS_MAX = 4, 6
 """The most new peers and existing members that check each other during a probe."""
 VOLUMES_MAX, VOLUME_PEERS_MAX, BRICK_CHECKS_MAX = 32, 32, 256
 NAMED_MAX = 5
+CLIENT_MEMORY_BYTES = 256 << 20
+"""Every client has this much memory. One that has less than a cache's size fails to mount."""
 BY_ADDRESS = (
     "Let the client reach port 24007 at these addresses. Behind NAT, give the bricks host names, "
     "which peers and clients can resolve differently: gd2 peer edit ADDRESS address NAME"
@@ -353,6 +356,13 @@ def of_clients(
             f"finding the bricks. It must be able to reach {_listed(hosts)}"
         )
         do = BY_ADDRESS if all(map(ip_address, hosts)) else ""
+        if large := option_conflicts.beyond_memory(volume.options, CLIENT_MEMORY_BYTES):
+            sizes = listed([f"{name} ({volume.options[name]})" for name in large], NAMED_MAX)
+            what += f", and must have more memory than {sizes}"
+            do = (
+                f"If the client has less memory, run `gd2 volume reset {volume.name} {large[0]}` "
+                f"and mount again. If it has enough: {do or MOUNT_FAILED.do}"
+            )
         yield Finding(MOUNT_FAILED.name, what, About.VOLUME, volume.name, volume=volume.name, do=do)
     elif bricks and (refused := former & gave_up.union(*mounted)):
         what = (
