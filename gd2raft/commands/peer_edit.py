@@ -16,6 +16,7 @@ from gd2raft.commands import lookup
 from gd2raft.commands.device_tags import check_tags
 from gd2raft.commands.layout import check_host
 from gd2raft.commands.peer_add import FoundPeer, check_zone
+from gd2raft.commands.peer_names import hosts_of_bricks
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import model, plan
 from gd2raft.core.addresses import (
@@ -98,22 +99,28 @@ def moves(view: View, peer: model.Peer, request: PeerEdit) -> dict[str, model.Pe
     assert found is not None and found.id == peer.id, (
         "the initiator must probe the address before requesting a plan"
     )
-    edited = {peer.id: renamed(view, moved(peer, found), canonical(request.peer))}
+    edited = {peer.id: renamed(view, moved(view, peer, found), canonical(request.peer))}
     other = view.peer(trades.id) if trades is not None else None
     if other is not None and trades is not None:
-        edited[other.id] = moved(other, trades)
+        edited[other.id] = moved(view, other, trades)
     for record in edited.values():
         check_free(view, record, edited)
     return edited
 
 
-def moved(peer: model.Peer, found: FoundPeer) -> model.Peer:
+def moved(view: View, peer: model.Peer, found: FoundPeer) -> model.Peer:
     for host in (found.hostname, model.host_of(found.client_address)):
         check_host(host)
     former = [peer.hostname, *peer.former] if peer.hostname != found.hostname else list(peer.former)
     kept = [name for name in dict.fromkeys(former) if name != found.hostname]
+    # The first peer has the address by which it was known as another name. A new machine may get it.
+    left = canonical(model.host_of(peer.addresses[0]))
+    other_names = peer.other_names
+    if ip_address(left) and left in other_names and left not in hosts_of_bricks(view, peer.id):
+        other_names = tuple(name for name in other_names if name != left)
     return msgspec.structs.replace(
         peer,
+        other_names=other_names,
         name=found.hostname if peer.name == peer.hostname else peer.name,
         hostname=found.hostname,
         addresses=(found.address, *found.other_addresses),
@@ -129,7 +136,7 @@ def renamed(view: View, peer: model.Peer, old: str) -> model.Peer:
     new name is only added, as it would be for a second network.
     """
     has = {canonical(peer.hostname), *map(canonical, peer.own_names), *map(short, peer.own_names)}
-    if old in has or ip_address(old) is not None or ip_address(peer.hostname) is not None:
+    if old in has or (ip_address(peer.hostname) is not None and ip_address(old) is None):
         return peer
     bricks = (b for volume in view.volumes() for b in volume.bricks() if b.peer_id == peer.id)
     if old not in map(canonical, (*given_names(peer), *(brick.host for brick in bricks))):

@@ -140,6 +140,19 @@ def hosts_of(peer: Peer) -> Iterable[str]:
     yield from peer.own_names
 
 
+def named_addresses(peer: Peer) -> list[str]:
+    """Return NAME:PORT of the peer RPC for each name that administrators gave the peer."""
+    port = port_of(peer.addresses[0])
+    names = (name for name in given_names(peer) if identifies(name) and ip_address(name) is None)
+    return list(dict.fromkeys(join_address(name, port) for name in names))
+
+
+def usual_addresses(peer: Peer) -> list[str]:
+    """Return the peer's recorded addresses, and its host name if they lack that."""
+    by_name = [each for each in named_addresses(peer) if host_of(each) == peer.hostname]
+    return list(dict.fromkeys((*peer.addresses, *by_name)))
+
+
 def present_addresses(peer: Peer) -> list[str]:
     """Return the peer's addresses, except those that its machine no longer has.
 

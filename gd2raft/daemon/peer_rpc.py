@@ -188,4 +188,5 @@ class PeerRpc:
             status.disk_full,
             [*own, *self._pool.member.notices()][:NOTICES_MAX],
             [methods.Undecided(*each) for each in undecided[:NOTICES_MAX]],
+            self._pool.member.log_traffic.flapping()[:NOTICES_MAX],
         )

@@ -7,6 +7,10 @@ The peer itself must answer at the new address, as proven by the pool key and it
 refused if a second process with the same id answers at the old address, which happens when a state
 directory was copied. A peer that is still reachable at its recorded address has not moved, even if
 it sees a different address locally because of name resolution or NAT.
+
+A report never changes a host name. It renames only a peer that is known by an IP address, and only
+if another address has clearly replaced that one (`is_replaced`). A machine that merely lacks an
+address keeps its record, and peers/routes.py finds another path to its daemon.
 """
 
 import asyncio
@@ -14,6 +18,7 @@ import contextlib
 import random
 import socket
 from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Set as AbstractSet
 from typing import NamedTuple, Protocol
 
 import msgspec
@@ -23,7 +28,7 @@ from gd2raft.commands.peer_add import FoundPeer
 from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.config import CLIENT_PORT, join_address
 from gd2raft.core import model
-from gd2raft.core.addresses import canonical, hosts_of, ip_address, is_any, port_of
+from gd2raft.core.addresses import canonical, hosts_of, identifies, ip_address, is_any, port_of
 from gd2raft.core.plan import Conflict, Failed
 from gd2raft.peers.history.duplicate_identity import RUNS_TWICE, message
 from gd2raft.peers.joining.probe import found_peer, parse_address
@@ -37,6 +42,7 @@ from gd2raft.rpc.errors import HelloRefused, RemoteError, RpcError, RpcRefusal
 from gd2raft.rpc.hello import H_WRONG_PEER
 from gd2raft.rpc.opening import split_address
 from gd2raft.rpc.pool import ConnectionPool
+from gd2raft.sunrpc.addresses import interface_addresses
 
 ASK_S = 2.0
 ASKED_S = 15.0
@@ -101,6 +107,9 @@ class Movers:
                 return  # The peer has not moved.
             address = peer.addresses[0]
         request = await self.placed(peer, PeerEdit(peer=peer_id, address=address), instance)
+        assert request.found is not None
+        if ip_address(peer.hostname) is None:
+            request = msgspec.structs.replace(request, found=with_name_of(peer, request.found))
         log.info(
             "a peer has moved to a new address",
             peer=peer_id,
@@ -149,7 +158,9 @@ class Movers:
         ]
         for other in others:
             try:
-                return (await self._at(other.id, peer.addresses[0])).found
+                found = (await self._at(other.id, peer.addresses[0])).found
+                keeps_name = ip_address(found.hostname) and not ip_address(other.hostname)
+                return with_name_of(other, found) if keeps_name else found
             except (RpcError, OSError, TimeoutError) as error:
                 log.info(
                     "cannot confirm that two peers swapped addresses: the new address belongs to "
@@ -175,7 +186,9 @@ class Movers:
 
     async def _at(self, peer_id: str, address: str) -> AddressProbe:
         """Query the peer on a new connection, which the pool key protects against impostors."""
-        connection = await self._connections.dial(address, expect_peer_id=peer_id, timeout_s=ASK_S)
+        connection = await self._connections.dial(
+            address, expect_peer_id=peer_id, timeout_s=ASK_S, only_there=True
+        )
         try:
             reply = await connection.call(methods.JOIN_ASK, methods.Empty(), timeout_s=ASK_S)
         finally:
@@ -183,6 +196,11 @@ class Movers:
         host, port = split_address(address)
         found = found_peer(host, port, reply, self._store, connection)
         return AddressProbe(found, connection.peer.instance)
+
+
+def with_name_of(peer: model.Peer, found: FoundPeer) -> FoundPeer:
+    """Return the peer's answer from a new address, with the host name that it has now."""
+    return msgspec.structs.replace(found, hostname=peer.hostname)
 
 
 def unseen(peer: model.Peer, host: str, address: str, force: bool, error: Exception) -> FoundPeer:
@@ -227,11 +245,13 @@ class KnownPool(Protocol):
     def others(self) -> list[model.Peer]:
         """Return the peers to report a move to, in order of preference."""
 
+    def leads(self) -> bool: ...
+
 
 class Mover:
     """Periodically checks this peer's recorded address and has it corrected when it is wrong.
 
-    `alone` records the new address directly in a single-peer pool. `runs_twice` is called when the
+    `alone` records the new address without the help of another peer. `runs_twice` is called when the
     change is refused because a second process uses this peer's id. `changed` is called when the
     detected address changes. An empty `host` means all addresses of this machine.
     """
@@ -259,6 +279,7 @@ class Mover:
         self._client_port = client_port
         self._chance = chance
         self._at = ""  # The actual listening address, if it differs from the recorded one.
+        self._had: frozenset[str] = frozenset()  # The machine's names when it had that address.
         self._recorded = asyncio.Event()
         self._looking: asyncio.Task[str] | None = None
 
@@ -287,7 +308,13 @@ class Mover:
 
     def wake(self) -> None:
         """Check again, because this peer's record may have changed."""
+        self._note_names()
         self._recorded.set()
+
+    def _note_names(self) -> None:
+        own = self._pool.own_record()
+        if own is not None and canonical(model.host_of(own.addresses[0])) in own.own_names:
+            self._had = frozenset(own.own_names)
 
     def _is_as_configured(self) -> bool:
         """Return whether the record matches the configuration exactly.
@@ -302,6 +329,7 @@ class Mover:
 
         Return "" if the record is correct or the address cannot be determined.
         """
+        self._note_names()
         own, was = self._pool.own_record(), self._at
         if own is None or self._is_as_configured():
             self._at = ""
@@ -329,14 +357,26 @@ class Mover:
     async def _look(self) -> bool:
         """Report a move if necessary. Return whether the record now appears to be correct."""
         address = await self.where()
-        if not address:
+        own = self._pool.own_record()
+        if not address or own is None:
             return True
+        recorded = model.host_of(own.addresses[0])
+        is_replacement = False
+        if is_any(self._host) and model.host_of(address) != recorded:
+            has = frozenset(await asyncio.to_thread(interface_addresses))
+            is_replacement = is_replaced(recorded, model.host_of(address), self._had, has)
+            if not is_replacement:
+                if ip_address(recorded) is None or ip_address(own.hostname) is not None:
+                    return True  # The address may return, and any other one would be a guess.
+                address = join_address(own.hostname, self._port)
         others = self._pool.others()[:ASKED_MAX]
         if not others:
             return await self._tried(self._alone(address), address)
         for other in others:
             if await self._ask(other, address):
                 return True
+        if is_replacement and self._pool.leads():
+            return await self._tried(self._alone(address), address)
         return False
 
     async def _ask(self, other: model.Peer, address: str) -> bool:
@@ -368,6 +408,24 @@ def is_as_configured(known: model.Peer, host: str, port: int, client_port: int) 
     return known.addresses[0] == join_address(host, port) and known.client_addresses[0].endswith(
         f":{client_port}"
     )
+
+
+def is_replaced(old: str, new: str, had: AbstractSet[str], has: AbstractSet[str]) -> bool:
+    """Return whether the IP address `new` has taken the place of `old` on this machine.
+
+    `had` holds the machine's addresses from when it had `old`. If `new` was among them, or if
+    another one is gone too, `new` may belong to another network, which clients cannot reach.
+
+    >>> is_replaced("10.0.0.1", "10.0.0.9", {"10.0.0.1", "10.1.0.1"}, {"10.0.0.9", "10.1.0.1"})
+    True
+    >>> is_replaced("10.0.0.1", "10.1.0.1", {"10.0.0.1", "10.1.0.1"}, {"10.1.0.1"})
+    False
+    >>> is_replaced("10.0.0.1", "10.1.0.9", {"10.0.0.1", "10.1.0.1"}, {"10.1.0.9"})
+    False
+    """
+    old, new = canonical(old), canonical(new)
+    gone = {each for each in had - has if ip_address(each) and (":" in each) == (":" in new)}
+    return identifies(new) and new not in had and gone == {old}
 
 
 def address_now(known: model.Peer, host: str, port: int, client_port: int, towards: str) -> str:

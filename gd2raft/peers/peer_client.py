@@ -18,6 +18,7 @@ from gd2raft.core.volumes import jobs
 from gd2raft.membership import Membership
 from gd2raft.rest.backend import Answered
 from gd2raft.rpc import methods
+from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import (
     DialFailed,
     HelloRefused,
@@ -304,11 +305,20 @@ class PeerClient:
 
     async def is_alive(self, peer: model.Peer) -> bool:
         """Check the peer like `answers`, but try an inbound connection first to save a handshake."""
-        for connection in self._server.connections_from(peer.id)[:1]:
+        return await self.answers_inbound(peer.id, ALIVE_AT_ONCE_S) or await self.answers(peer)
+
+    async def answers_inbound(self, peer_id: str, timeout_s: float) -> bool:
+        """Return whether the peer's daemon answers on a connection that it has opened."""
+        for connection in self._inbound(peer_id)[:1]:
             with contextlib.suppress(RpcError, OSError, TimeoutError):
-                await connection.call(methods.JOIN_ASK, methods.Empty(), timeout_s=ALIVE_AT_ONCE_S)
+                await connection.call(methods.JOIN_ASK, methods.Empty(), timeout_s=timeout_s)
                 return True
-        return await self.answers(peer)
+        return False
+
+    def _inbound(self, peer_id: str) -> list[Connection]:
+        """Return the connections that the peer has opened, with the one heard from last first."""
+        found = self._server.connections_from(peer_id)
+        return sorted(found, key=lambda connection: connection.silent_s)
 
     async def answers(self, peer: model.Peer) -> bool:
         """Return whether the peer's daemon answers on a new connection."""
@@ -349,7 +359,7 @@ class PeerClient:
                 address, method, request, timeout_s, expect_peer_id=peer_id, patience_s=patience_s
             )
         except DialFailed, HelloRefused:
-            if not (back := self._server.connections_from(peer_id)):
+            if not (back := self._inbound(peer_id)):
                 raise
             # The peer is not at its recorded address. It may have moved and may even be the leader.
             return await back[0].call(method, request, timeout_s=timeout_s)

@@ -397,7 +397,8 @@ class PeerState(Message, frozen=True, array_like=True):
     """The status of a peer's store. `disk_full` is true while the disk that holds its log is full.
     Until there is space again, the peer neither leads nor acknowledges entries.
 
-    On the leader, `notices` holds its notices about other peers.
+    On the leader, `notices` holds its notices about other peers, and `flapping` the ids of those
+    whose link keeps failing.
     """
 
     role: Name
@@ -407,6 +408,7 @@ class PeerState(Message, frozen=True, array_like=True):
     disk_full: bool = False
     notices: Annotated[list[Notice], Meta(max_length=NOTICES_MAX)] = []
     undecided: Annotated[list[Undecided], Meta(max_length=NOTICES_MAX)] = []
+    flapping: Annotated[list[Name], Meta(max_length=NOTICES_MAX)] = []
 
 
 class VolumeQuery(Message, frozen=True, array_like=True):

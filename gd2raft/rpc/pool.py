@@ -17,6 +17,7 @@ from dataclasses import dataclass
 
 import msgspec
 
+from gd2raft.core.addresses import canonical_address
 from gd2raft.rpc import opening, sockets
 from gd2raft.rpc.connection import Connection, OnClose
 from gd2raft.rpc.dispatch import Endpoint, Explain, Handlers, Standing
@@ -55,8 +56,8 @@ class _Failure:
 class ConnectionPool:
     """Dials with `policy`, and serves `handlers` on its connections, which are symmetric.
 
-    With `tls`, the handshake runs inside TLS. `others` returns the alternative
-    addresses of the peer at a given address.
+    With `tls`, the handshake runs inside TLS. `others` returns the alternatives to an address,
+    given the id of the peer that is expected there, or "".
     """
 
     def __init__(
@@ -72,7 +73,7 @@ class ConnectionPool:
         standing: Standing | None = None,
         tls: Callable[[], DialerTls] | None = None,
         on_refused: Callable[[HelloRefused], None] = lambda error: None,
-        others: Callable[[str], Sequence[str]] = lambda address: (),
+        others: Callable[[str, str], Sequence[str]] = lambda address, peer_id: (),
         resolve: sockets.Resolve = sockets.resolve_uncached,
     ) -> None:
         self._policy = policy
@@ -114,6 +115,9 @@ class ConnectionPool:
         Use the connection promptly, because it is closed when idle. Raises DialFailed immediately
         during the backoff after a failure, and HelloRefused ('wrong-peer') if another peer answers.
         """
+        connection = self._open.get(address)
+        if connection is not None and _has_changed_hands(address, connection, expect_peer_id):
+            self.drop(address)
         connection = self._open.get(address)
         if connection is None or connection.closed:
             connection = await self._dial_once(address, expect_peer_id)
@@ -172,10 +176,11 @@ class ConnectionPool:
         expect_peer_id: str | None = None,
         timeout_s: float | None = None,
         on_close: OnClose | None = None,
+        only_there: bool = False,
     ) -> Connection:
         """Open a dedicated connection, which ignores the backoff and is closed by the caller.
 
-        If `address` does not reach the peer, its other addresses are tried.
+        If `address` does not reach the peer, its other addresses are tried, unless `only_there`.
         """
 
         ours = self._tls() if self._tls is not None else None
@@ -196,10 +201,23 @@ class ConnectionPool:
             )
 
         try:
-            return await self._ways.dial(address, one)
+            if only_there:
+                return await one(address)
+            return await self._ways.dial(address, one, expect_peer_id or "")
         except HelloRefused as error:
             self._on_refused(error)
             raise
+
+    def remote_of(self, address: str) -> str:
+        """Return the IP:PORT to which the shared connection really leads, or "" without one."""
+        return connection.remote if (connection := self._open.get(address)) else ""
+
+    def drop(self, address: str) -> None:
+        """Stop sharing a connection, so that the next call dials the address itself first."""
+        if (connection := self._open.pop(address, None)) is not None:
+            del self._used_at[address]
+            self._ways.forget(address, connection.peer.peer_id)
+            _close_when_idle(connection)
 
     def release(self, address: str) -> None:
         """Close the connection shortly, unless it is used again before then."""
@@ -362,3 +380,16 @@ class ConnectionPool:
                 else self._limits.idle_s / 2
             )
             self._timer = asyncio.get_running_loop().call_later(again_s, self._sweep)
+
+
+def _has_changed_hands(address: str, connection: Connection, peer_id: str | None) -> bool:
+    """Return whether a connection leads elsewhere, to a peer that used to have this address."""
+    is_other_peer = peer_id not in (None, connection.peer.peer_id)
+    return is_other_peer and canonical_address(connection.remote) != canonical_address(address)
+
+
+def _close_when_idle(connection: Connection) -> None:
+    if connection.calls_in_progress and not connection.closed:
+        asyncio.get_running_loop().call_later(GRACE_S, _close_when_idle, connection)
+    else:
+        connection.drop("idle")

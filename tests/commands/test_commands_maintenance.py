@@ -8,7 +8,7 @@ from pool_kit import Pool, peer_id
 from gd2raft.core.events import Event, text_of
 from gd2raft.core.monitoring import two_servers
 from gd2raft.core.plan import Ids, Refused
-from gd2raft.core.pool.links import Link, Pair, State
+from gd2raft.core.pool.links import Faults, Link, Pair, State
 from gd2raft.core.pool.links import Survey as LinkSurvey
 from gd2raft.core.transactions.command_events import about
 from gd2raft.core.volumes.availability import Copy
@@ -138,3 +138,16 @@ def test_a_voter_must_stay_while_the_other_two_cannot_work_together(links: LinkS
     first = judge(pool.view(), survey, Stop({peer_id(1)}, pool.online, links=links.faults()))
     assert [obstacle.reason for obstacle in first.obstacles] == ["voters"]
     assert judge(pool.view(), survey, Stop({peer_id(3)}, pool.online, links=links.faults())).ok
+
+
+@pytest.mark.parametrize(("flapping", "is_needed"), [(2, True), (4, True), (6, False), (1, False)])
+def test_a_peer_whose_link_flaps_stands_in_for_no_brick_and_no_voter(
+    flapping: int, is_needed: bool
+) -> None:
+    pool = Pool(6)
+    started(pool, *bricks(1, 2, 3), replica=3)
+    survey = msgspec.structs.replace(complete(pool), voters=tuple(map(peer_id, (1, 4, 5))))
+    stop = Stop({peer_id(1)}, pool.online, links=Faults(flapping=(peer_id(flapping),)))
+    found = judge(pool.view(), survey, stop)
+    assert (found.ok, found.waiting_helps) == (not is_needed, is_needed)
+    assert all(f"node{flapping} would be needed" in each.what for each in found.obstacles)

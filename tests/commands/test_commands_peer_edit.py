@@ -7,6 +7,7 @@ import pytest
 from peers_kit import found, refused
 from pool_kit import Pool, World, peer_id, peer_record
 
+from gd2raft.commands.peer_names import with_own_names
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 
@@ -160,3 +161,23 @@ def test_a_new_address_that_is_invalid_in_a_volfile_is_refused() -> None:
         refused(Pool(), "peer-edit", peer=peer_id(2), address="x", found=at(2, "a b")).code
         == "bad-host"
     )
+
+
+@pytest.mark.parametrize("released_by", ["the administrator", "another peer"])
+def test_bricks_keep_an_address_that_their_machine_has_lost(released_by: str) -> None:
+    pool, key = Pool(), model.peer_key(peer_id(2))
+    pool.store(key, peer_record(2, own_names=("10.8.0.2", "10.9.0.2")))
+    pool.do("volume-create", World(pool.state), name="v", bricks=["10.8.0.2:/b/1"])
+
+    def host_after_update() -> str:
+        view = pool.view()
+        pool.store(key, with_own_names(view.glance, view.peer(peer_id(2)), ()))
+        return pool.view().brick_host(next(iter(pool.view().volume("v").bricks())))
+
+    assert host_after_update() == host_after_update() == "10.8.0.2"
+    assert pool.view().find_peer("10.9.0.2") is None, "no brick uses that one"
+    if released_by == "another peer":
+        pool.store(model.peer_key(peer_id(3)), peer_record(3, own_names=("10.8.0.2",)))
+    else:
+        pool.do("peer-edit", None, peer="10.8.0.2", address="node2", found=at(2, "node2"))
+    assert host_after_update() == "node2"

@@ -7,7 +7,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 from searches import sample_of
 
-from gd2raft.core.pool.liveness import LEASE_S, LOST_GRACE_S, ORPHANS_S, Liveness, ReportedPeers
+from gd2raft.core.pool.liveness import (
+    LEASE_S,
+    LOST_GRACE_S,
+    ORPHANS_S,
+    STEADY_S,
+    Liveness,
+    ReportedPeers,
+)
 
 pytestmark = pytest.mark.fast
 
@@ -207,3 +214,23 @@ def test_a_stall_of_this_peer_neither_expires_nor_revives_a_lease() -> None:
     seen.sleeps(6.0, until=7.0)
     assert seen.online(67.0) == seen.online(69.9) == {"me", "relay", "below"}
     assert seen.online(70.0) == {"me", "below"}
+
+
+@pytest.mark.parametrize(
+    ("every_s", "exits", "flaps"), [(10.0, False, True), (100.0, False, False), (10.0, True, False)]
+)
+def test_a_peer_that_keeps_dropping_out_flaps_until_it_has_been_back_for_a_while(
+    every_s: float, exits: bool, flaps: bool
+) -> None:
+    seen = Liveness("me")
+    for now in (0.0, every_s, 2 * every_s):
+        seen.follows("a", now)
+        assert not seen.flapping(now)
+        if exits:
+            seen.exited("a")
+        assert not seen.flapping(now + LEASE_S), "it is offline"
+    back = 3 * every_s
+    for second in range(int(STEADY_S)):
+        seen.lease("a", (), back + second)
+        assert seen.flapping(back + second) == (["a"] if flaps else [])
+    assert not seen.flapping(back + STEADY_S)

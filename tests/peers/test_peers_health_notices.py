@@ -30,6 +30,7 @@ class Scene:
             self.ask,
             lambda pool: pool in ("ours", "before a recovery"),
             lambda peer: self.instances.get(peer, ""),
+            lambda peer: asyncio.sleep(0),
         )
 
     def record_of(self, peer: str) -> model.Peer | None:

@@ -65,7 +65,12 @@ def link_to(peer_port: Port, clients_port: Port) -> Link:
         async with peer_port as address, clients_port as client, contextlib.AsyncExitStack() as end:
             end.push_async_callback(connections.close)
             record = peer_record(2, id="peer-b", addresses=(address,), client_addresses=(client,))
-            tester = Probe(connections, Names(), lambda pool_id: pool_id == POOL)
+            tester = Probe(
+                connections,
+                Names(),
+                lambda pool_id: pool_id == POOL,
+                lambda *_: asyncio.sleep(0, False),
+            )
             return await tester.test("peer-b", [address], record)
 
     link: Link = run(main())

@@ -38,7 +38,7 @@ def dialled(tried: list[str], leads: Callable[[str], bool]) -> Any:
 
 def test_a_working_address_is_tried_after_a_failed_one_and_then_preferred() -> None:
     async def run() -> None:
-        ways, tried = Ways(lambda address: ADDRESSES), list[str]()
+        ways, tried = Ways(lambda *_: ADDRESSES), list[str]()
         dial = dialled(tried, lambda way: way.startswith("10."))
         for _ in range(2):
             found = cast(Link, await ways.dial(ADDRESSES[0], dial))
@@ -51,7 +51,7 @@ def test_a_working_address_is_tried_after_a_failed_one_and_then_preferred() -> N
 def test_the_first_address_is_reported_when_all_fail() -> None:
     async def run() -> None:
         with pytest.raises(DialFailed, match="node2:24008: unknown"):
-            await Ways(lambda address: ADDRESSES).dial(ADDRESSES[0], dialled([], lambda way: False))
+            await Ways(lambda *_: ADDRESSES).dial(ADDRESSES[0], dialled([], lambda way: False))
 
     asyncio.run(run())
 
@@ -64,7 +64,18 @@ def test_a_hanging_name_lookup_blocks_nothing() -> None:
             return cast(Connection, Link(way))
 
         async with asyncio.timeout(5):
-            found = await Ways(lambda address: ADDRESSES).dial(ADDRESSES[0], dial)
+            found = await Ways(lambda *_: ADDRESSES).dial(ADDRESSES[0], dial)
         assert cast(Link, found).way == ADDRESSES[1]
+
+    asyncio.run(run())
+
+
+def test_another_address_serves_only_the_peer_that_was_found_there() -> None:
+    async def run() -> None:
+        ways = Ways(lambda address, peer_id: ADDRESSES if peer_id == "moved" else ())
+        dial = dialled([], lambda way: way.startswith("10."))
+        await ways.dial(ADDRESSES[0], dial, "moved")
+        with pytest.raises(DialFailed):
+            await ways.dial(ADDRESSES[0], dial)
 
     asyncio.run(run())

@@ -1137,28 +1137,37 @@ static bool complete_peer_state(struct gd2_peer_state *m, bool strict)
 	if (gd2_characters(&m->role) > 255)
 		return false;
 	if (!m->disk_full_present) {
-		if (strict && (m->notices_present || m->undecided_present || m->unknown_count))
+		if (strict && (m->notices_present || m->undecided_present || m->flapping_present || m->unknown_count))
 			return false;
 		m->disk_full = false;
 		m->disk_full_present = true;
 	}
 	if (!m->notices_present) {
-		if (strict && (m->undecided_present || m->unknown_count))
+		if (strict && (m->undecided_present || m->flapping_present || m->unknown_count))
 			return false;
 		m->notices.items_count = 0;
 		m->notices_present = true;
 	}
 	if (!m->undecided_present) {
-		if (strict && (m->unknown_count))
+		if (strict && (m->flapping_present || m->unknown_count))
 			return false;
 		m->undecided.items_count = 0;
 		m->undecided_present = true;
+	}
+	if (!m->flapping_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->flapping.items_count = 0;
+		m->flapping_present = true;
 	}
 	for (size_t i = 0; i < m->notices.items_count; i++)
 		if (!complete_notice(&m->notices.items[i], strict))
 			return false;
 	for (size_t i = 0; i < m->undecided.items_count; i++)
 		if (!complete_undecided(&m->undecided.items[i], strict))
+			return false;
+	for (size_t i = 0; i < m->flapping.items_count; i++)
+		if (gd2_characters(&m->flapping.items[i]) > 255)
 			return false;
 	(void)strict;
 	m->unknown_count = 0;

@@ -106,6 +106,8 @@ static bool decode_repeated_gd2_command_message_accepted_items(zcbor_state_t *st
 static bool decode_gd2_command_message_accepted(zcbor_state_t *state, struct gd2_command_message_accepted *result);
 static bool decode_gd2_peer_state_notices(zcbor_state_t *state, struct gd2_peer_state_notices *result);
 static bool decode_gd2_peer_state_undecided(zcbor_state_t *state, struct gd2_peer_state_undecided *result);
+static bool decode_repeated_gd2_peer_state_flapping_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_peer_state_flapping(zcbor_state_t *state, struct gd2_peer_state_flapping *result);
 static bool decode_gd2_reach_query_checks(zcbor_state_t *state, struct gd2_reach_query_checks *result);
 static bool decode_gd2_history_choice(zcbor_state_t *state, struct gd2_history_choice *result);
 static bool decode_gd2_history_answer(zcbor_state_t *state, struct gd2_history_answer *result);
@@ -1324,6 +1326,37 @@ static bool decode_gd2_peer_state_undecided(
 	return res;
 }
 
+static bool decode_repeated_gd2_peer_state_flapping_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_peer_state_flapping(
+		zcbor_state_t *state, struct gd2_peer_state_flapping *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 64, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_peer_state_flapping_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_peer_state_flapping_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_gd2_reach_query_checks(
 		zcbor_state_t *state, struct gd2_reach_query_checks *result)
 {
@@ -1724,6 +1757,7 @@ static bool decode_gd2_peer_state(
 	&& ((*result).disk_full_present = ((zcbor_bool_decode(state, (&(*result).disk_full)))), 1)
 	&& ((*result).notices_present = ((decode_gd2_peer_state_notices(state, (&(*result).notices)))), 1)
 	&& ((*result).undecided_present = ((decode_gd2_peer_state_undecided(state, (&(*result).undecided)))), 1)
+	&& ((*result).flapping_present = ((decode_gd2_peer_state_flapping(state, (&(*result).flapping)))), 1)
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {

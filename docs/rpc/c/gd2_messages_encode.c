@@ -106,6 +106,8 @@ static bool encode_repeated_gd2_command_message_accepted_items(zcbor_state_t *st
 static bool encode_gd2_command_message_accepted(zcbor_state_t *state, const struct gd2_command_message_accepted *input);
 static bool encode_gd2_peer_state_notices(zcbor_state_t *state, const struct gd2_peer_state_notices *input);
 static bool encode_gd2_peer_state_undecided(zcbor_state_t *state, const struct gd2_peer_state_undecided *input);
+static bool encode_repeated_gd2_peer_state_flapping_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_peer_state_flapping(zcbor_state_t *state, const struct gd2_peer_state_flapping *input);
 static bool encode_gd2_reach_query_checks(zcbor_state_t *state, const struct gd2_reach_query_checks *input);
 static bool encode_gd2_history_choice(zcbor_state_t *state, const struct gd2_history_choice *input);
 static bool encode_gd2_history_answer(zcbor_state_t *state, const struct gd2_history_answer *input);
@@ -1142,6 +1144,30 @@ static bool encode_gd2_peer_state_undecided(
 	return res;
 }
 
+static bool encode_repeated_gd2_peer_state_flapping_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_peer_state_flapping(
+		zcbor_state_t *state, const struct gd2_peer_state_flapping *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 64) && ((zcbor_multi_encode_minmax(0, 64, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_peer_state_flapping_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 64))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_gd2_reach_query_checks(
 		zcbor_state_t *state, const struct gd2_reach_query_checks *input)
 {
@@ -1409,7 +1435,7 @@ static bool encode_gd2_peer_state(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 71) && (((((((*input).role.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 72) && (((((((*input).role.len >= 0)
 	&& ((*input).role.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).role))))
 	&& (((((*input).index <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
@@ -1421,7 +1447,8 @@ static bool encode_gd2_peer_state(
 	&& (!(*input).disk_full_present || zcbor_bool_encode(state, (&(*input).disk_full)))
 	&& (!(*input).notices_present || encode_gd2_peer_state_notices(state, (&(*input).notices)))
 	&& (!(*input).undecided_present || encode_gd2_peer_state_undecided(state, (&(*input).undecided)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 71))));
+	&& (!(*input).flapping_present || encode_gd2_peer_state_flapping(state, (&(*input).flapping)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 72))));
 
 	log_result(state, res, __func__);
 	return res;

@@ -557,6 +557,11 @@ struct gd2_peer_state_undecided {
 	size_t items_count;
 };
 
+struct gd2_peer_state_flapping {
+	struct zcbor_string items[64];
+	size_t items_count;
+};
+
 struct gd2_peer_state {
 	struct zcbor_string role;
 	uint64_t index;
@@ -568,6 +573,8 @@ struct gd2_peer_state {
 	bool notices_present;
 	struct gd2_peer_state_undecided undecided;
 	bool undecided_present;
+	struct gd2_peer_state_flapping flapping;
+	bool flapping_present;
 	size_t unknown_count;
 };
 

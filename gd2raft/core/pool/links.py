@@ -19,7 +19,8 @@ class State(enum.Enum):
     """The result of testing a link. The values are sent to other peers.
 
     WORKS: The peer's daemon answers, and nothing is known to be wrong.
-    PORT_BLOCKED: It answers on its client port, but its peer port cannot be reached.
+    PORT_BLOCKED: Its peer port cannot be reached at its recorded addresses. It does answer on its
+        client port, at another address, or on a connection that it has opened itself.
     LOSES_LARGE_PACKETS: It answers, but a packet of the interface's full size does not arrive.
     STALLED: A machine accepts the connection, but no daemon has identified itself in time.
     STRANGER: Another daemon or program answers at the peer's address.
@@ -38,10 +39,14 @@ _IDENTIFIED = (State.WORKS, State.PORT_BLOCKED, State.LOSES_LARGE_PACKETS)
 
 
 class Link(NamedTuple):
-    """`problem` describes a fault of the network. It is empty if a daemon is merely slow."""
+    """`problem` describes a fault of the network. It is empty if a daemon is merely slow.
+
+    `is_inbound` means that calls get through on a connection that the target has opened.
+    """
 
     state: State
     problem: str = ""
+    is_inbound: bool = False
 
 
 class Pair(NamedTuple):
@@ -56,11 +61,13 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
 
     missing: The peers that this one cannot assume to be online.
     behind: The peers that are online, but do not keep up with the log.
+    flapping: The peers that are online, but have only just returned from one of several outages.
     """
 
     links: Mapping[Pair, Link] = {}
     missing: AbstractSet[str] = frozenset()
     behind: AbstractSet[str] = frozenset()
+    flapping: AbstractSet[str] = frozenset()
 
     def _states_of(self, peer_id: str) -> set[State]:
         return {link.state for pair, link in self.links.items() if pair.target == peer_id}
@@ -106,14 +113,19 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
         return pair not in self.links or self.links[pair].state is not State.WORKS
 
     def faults(self) -> Faults:
-        return Faults(broken=tuple(sorted(self.broken())), behind=tuple(sorted(self.behind)))
+        return Faults(
+            broken=tuple(sorted(self.broken())),
+            behind=tuple(sorted(self.behind)),
+            flapping=tuple(sorted(self.flapping)),
+        )
 
 
 class Faults(msgspec.Struct, frozen=True, kw_only=True):
-    """The broken links and the lagging peers of a survey, in a form that a request can carry."""
+    """The broken links and the unfit peers of a survey, in a form that a request can carry."""
 
     broken: Annotated[tuple[Pair, ...], ADDED] = ()
     behind: Annotated[tuple[str, ...], ADDED] = ()
+    flapping: Annotated[tuple[str, ...], ADDED] = ()
 
     def largest_group(self, peers: Iterable[str]) -> frozenset[str]:
         """Return the most of these peers that keep up and that one of them reaches both ways."""

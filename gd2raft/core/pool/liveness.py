@@ -25,6 +25,9 @@ They notice the silence up to two seconds later and then need time to find anoth
 STALL_S = 1.0
 """A timer that is this late shows that this process was not running."""
 
+FLAPS, FLAPS_WITHIN_S, STEADY_S = 3, 120.0, 30.0
+"""A peer flaps if it was lost so often within that time, until it has been back for STEADY_S."""
+
 NEVER = -math.inf
 
 
@@ -46,6 +49,7 @@ class Liveness:
         self._leases: dict[str, _Lease] = {}
         self._seen_since: dict[str, float] = {}
         self._gone_since: dict[str, float] = {}
+        self._lost_at: dict[str, list[float]] = {}  # The last FLAPS outages of each peer.
         self._unbroken: set[str] = set()
         self._online = frozenset((me,))
         self._below = frozenset[str]()
@@ -181,12 +185,24 @@ class Liveness:
         if len(self._seen_since) == len(seen):
             return
         for peer in self._seen_since.keys() - seen:
+            if not (peer in self._leases and self._leases[peer].exited):
+                self._lost_at[peer] = [*self._lost_at.get(peer, ()), now][-FLAPS:]
             self._went(peer, now)
 
     def _went(self, peer: str, now: float) -> None:
         del self._seen_since[peer]
         self._gone_since[peer] = now
         self._unbroken.discard(peer)
+
+    def flapping(self, now: float) -> list[str]:
+        """Return the online peers that keep dropping out. A daemon's exit does not count."""
+        online = self.online(now)
+        found = []
+        for peer, times in self._lost_at.items():
+            is_frequent = len(times) == FLAPS and times[-1] - times[0] <= FLAPS_WITHIN_S
+            if is_frequent and peer in online and self.seen_s(peer, now) < STEADY_S:
+                found.append(peer)
+        return sorted(found)
 
     def unbroken(self, peer: str) -> bool:
         """Return whether this peer saw `peer` join and has seen it online ever since."""
@@ -209,7 +225,7 @@ class Liveness:
     def forget(self, members: frozenset[str]) -> None:
         """Discard all data about peers that are not in `members`."""
         self._sure_until = NEVER
-        for table in (self._leases, self._seen_since, self._gone_since):
+        for table in (self._leases, self._seen_since, self._gone_since, self._lost_at):
             for peer in [p for p in table if p not in members]:
                 del table[peer]
         self._unbroken &= members

@@ -15,6 +15,7 @@ from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.names import Names
 from gd2raft.peers.own_info import OwnInfo
 from gd2raft.peers.peer_client import PeerClient, explain
+from gd2raft.peers.routes import Routes
 from gd2raft.rpc.errors import HelloRefused, RemoteError
 from gd2raft.rpc.hello import HelloInfo, HelloPolicy, Refusal
 from gd2raft.rpc.limits import RpcLimits
@@ -63,6 +64,7 @@ class PeerParts:
             guest_key=pool.guest_key,
         )
         limits = RpcLimits().times(config.timeoutmultiplier)
+        routes = Routes(pool, self.names)
         self.rpc = RpcServer(
             config.peer_host,
             config.peer_port,
@@ -71,6 +73,7 @@ class PeerParts:
             traffic=self.traffic,
             explain=explain,
             limits=limits,
+            on_connection=routes.note_caller,
             on_close=pool.connection_closed,
             standing=pool,
             tls=lambda: pool.tls.listener,
@@ -84,7 +87,7 @@ class PeerParts:
             explain=explain,
             limits=limits,
             on_refused=self._refused,
-            others=lambda at: (*pool.all_addresses(at), *self.names.remembered(at)),
+            others=routes.others,
             resolve=self.names.for_dial,
             standing=pool,
             tls=lambda: pool.tls.dialer,

@@ -11,6 +11,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.pool import duties, server_quorum
 from gd2raft.core.pool.links import Faults as LinkFaults
+from gd2raft.core.pool.liveness import STEADY_S
 from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.core.volumes import availability, jobs
 from gd2raft.core.volumes.brick_survey import Survey, started_volumes
@@ -50,7 +51,7 @@ class Stop(NamedTuple):
 
     With `keep_bricks`, only their daemons stop. `accept` names the volumes that may go offline.
     `spared` names the volumes whose copies have just been judged, and need not be rated again.
-    `links` has the faults of the links between the voters.
+    `links` has the faults of the links between the voters, and the peers whose link flaps.
     """
 
     peers: AbstractSet[str]
@@ -72,6 +73,7 @@ def judge(view: model.View, survey: Survey, stop: Stop) -> Verdict:
         *(() if stop.keep_bricks else _of_duties(view, stop, staying)),
         *_of_server_quorum(view, stop, staying),
         *_of_voters(view, survey.voters, stop, staying),
+        *_of_flapping(view, survey.voters, stop, staying),
     ]
     waived = [o for o in found if o.acceptable and o.volume in accepted]
     damage = list(_of_damage(view, volumes, stop, found))
@@ -232,6 +234,33 @@ def _of_voters(
             "remain do not all reach each other or keep up with the configuration changes",
             do="Repair the link or the peer that `gd2 health` names first.",
             waiting_helps=not stop.links.broken,
+        )
+
+
+def _of_flapping(
+    view: model.View, voters: Sequence[str], stop: Stop, staying: AbstractSet[str]
+) -> Iterator[Obstacle]:
+    """Check that no peer has to stand in for the stopping ones while its own link keeps failing."""
+    flapping = set(stop.links.flapping) & staying
+    if not flapping:
+        return
+    needed: set[str] = set()
+    if any(_of_voters(view, voters, stop, staying - flapping)):
+        needed.update(voters)
+    if any(_of_server_quorum(view, stop, staying - flapping)):
+        needed.update(flapping)
+    for volume in () if stop.keep_bricks else started_volumes(view, stop.peers):
+        for subvol in volume.subvols:
+            owners = {brick.peer_id for brick in subvol.bricks}
+            if owners & stop.peers:
+                needed.update(owners)
+    for peer_id in sorted(flapping & needed):
+        yield Obstacle(
+            reason="unknown",
+            what=f"peer {view.host(peer_id)} would be needed, but it has dropped out of the pool "
+            "several times in the last minutes",
+            do=f"Check its network link. It counts again once it has stayed online for {STEADY_S:.0f} s.",
+            waiting_helps=True,
         )
 
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model
+from gd2raft.core.addresses import usual_addresses
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.monitoring.checks.pool import PEER_BEHIND
 from gd2raft.core.monitoring.reachability import GROUP_MAX, peer_checks
@@ -45,7 +46,12 @@ class Links:
     ) -> None:
         self._pool = pool
         self._peers = peers
-        self._probe = Probe(connections, names, lambda pool_id: pool.identity.is_ours(pool_id))
+        self._probe = Probe(
+            connections,
+            names,
+            lambda pool_id: pool.identity.is_ours(pool_id),
+            peers.answers_inbound,
+        )
         self._held = HeldConnections(pool, connections)
         self._answered_at: dict[str, float] = {}
         self._doubted: list[Pair] = []  # Every survey tests these until they work.
@@ -153,7 +159,9 @@ class Links:
             pairs += pairs_among(present.intersection(voters))
         else:
             pairs += self._sample(present, voters)
-        links, behind = await asyncio.gather(self.test_pairs(pairs), self._behind(leader, present))
+        links, (behind, flapping) = await asyncio.gather(
+            self.test_pairs(pairs), self._unfit(leader, present)
+        )
 
         # A missing peer that answers knows what it cannot reach, and may reach other missing ones.
         first = Survey(links=links)
@@ -163,7 +171,7 @@ class Links:
         pairs += (pair for peer in behind for pair in both_ways(leader or me, peer))
         links |= await self.test_pairs(pair for pair in pairs if pair not in links)
 
-        survey = Survey(links=links, missing=missing, behind=behind)
+        survey = Survey(links=links, missing=missing, behind=behind, flapping=flapping)
         self._doubted = [pair for pair in self._doubted if pair not in doubted]
         self.doubt(survey.broken())
         return survey
@@ -197,12 +205,14 @@ class Links:
             self._next_sample_at = loop_time() + LARGE_POOL_S
         return pairs
 
-    async def _behind(self, leader: str, present: AbstractSet[str]) -> frozenset[str]:
-        """Return the followers of the leader and of this peer that do not keep up."""
+    async def _unfit(self, leader: str, present: AbstractSet[str]) -> tuple[set[str], set[str]]:
+        """Return the peers that lag and those that flap, as the leader and this peer see them."""
         notices = self._pool.member.log_traffic.notices()
+        flapping = set(self._pool.member.log_traffic.flapping())
         if leader in present - {self._pool.peer_id} and (state := await self._peers.report(leader)):
             notices += state.notices
-        return frozenset(each.peer_id for each in notices if each.code == PEER_BEHIND.name)
+            flapping.update(state.flapping)
+        return {each.peer_id for each in notices if each.code == PEER_BEHIND.name}, flapping
 
     async def test_pairs(self, pairs: Iterable[Pair]) -> dict[Pair, Link]:
         """Test links with one message to each peer. A peer that does not answer reports nothing."""
@@ -216,9 +226,11 @@ class Links:
 
     async def _ask(self, by: str, targets: Sequence[model.Peer]) -> dict[Pair, Link]:
         if by == self._pool.peer_id:
-            links = await asyncio.gather(*(self.test(peer.id, peer.addresses) for peer in targets))
+            links = await asyncio.gather(
+                *(self.test(peer.id, usual_addresses(peer)) for peer in targets)
+            )
         else:
-            checks = [methods.ReachCheck("peer", p.id, "", list(p.addresses)) for p in targets]
+            checks = [methods.ReachCheck("peer", p.id, "", usual_addresses(p)) for p in targets]
             asked_at = time.time()
             answer = await self._peers.reach(by, methods.ReachQuery(checks), CHECK_S)
             if answer.time_s:
@@ -231,7 +243,9 @@ class Links:
 def _is_usable(links: dict[Pair, Link], by: str, target: str) -> bool:
     """Return whether a call may get through. Otherwise it would only run into its deadline."""
     link = links.get(Pair(by, target))
-    return link is not None and link.state in (State.WORKS, State.STALLED)
+    if link is None:
+        return False
+    return link.state in (State.WORKS, State.STALLED) or link.is_inbound
 
 
 def _in_own_sets(view: model.View, me: str) -> list[str]:

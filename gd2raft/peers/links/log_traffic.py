@@ -59,6 +59,12 @@ class LogTraffic:
             ours = self._member.store.status().applied
             self._progress.note(peer_id, index, ours, loop_time())
 
+    def flapping(self) -> list[str]:
+        """Return the peers whose link keeps failing. Only the leader watches all of them."""
+        if not self._member.leads():
+            return []
+        return self._member.online_peers.liveness.flapping(loop_time())
+
     def notices(self) -> list[methods.Notice]:
         """Report the followers of this peer that are online, but do not keep up."""
         view, online = self._member.view(), self._member.online()

@@ -1,10 +1,10 @@
 """Tests this peer's link to one other peer, and explains what is wrong with it."""
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
 from gd2raft.core import model
-from gd2raft.core.addresses import host_of, join_address, port_of
+from gd2raft.core.addresses import canonical_address, host_of, join_address, port_of
 from gd2raft.core.pool.links import Link, State
 from gd2raft.peers.links import client_port
 from gd2raft.peers.names import Names
@@ -16,17 +16,26 @@ from gd2raft.rpc.pool import ConnectionPool
 
 ANSWER_S = 1.0
 SOMEBODY_ELSE = (H_WRONG_PEER, H_WRONG_KEY, H_NOT_GD2R)
+AFTER_A_MOVE = "if the peer has moved for good, update DNS or run `gd2 peer edit PEER address HOST`"
 
 
 class Probe:
-    """`is_ours` returns whether an id names this pool or one that it was recovered from."""
+    """`is_ours` returns whether an id names this pool or one that it was recovered from.
+
+    `answers_inbound` returns whether a peer answers on a connection that it has opened.
+    """
 
     def __init__(
-        self, connections: ConnectionPool, names: Names, is_ours: Callable[[str], bool]
+        self,
+        connections: ConnectionPool,
+        names: Names,
+        is_ours: Callable[[str], bool],
+        answers_inbound: Callable[[str, float], Awaitable[bool]],
     ) -> None:
         self._connections = connections
         self._names = names
         self._is_ours = is_ours
+        self._answers_inbound = answers_inbound
 
     async def test(self, peer_id: str, addresses: Sequence[str], record: model.Peer | None) -> Link:
         """Test both ports. `record` is None if the new peer's record has not arrived yet."""
@@ -40,6 +49,10 @@ class Probe:
         if peer_port.state in (State.SILENT, State.STRANGER) and client.state is State.WORKS:
             note = f", although its daemon answers on port {_client_ports(record)[0][1]}"
             return Link(State.PORT_BLOCKED, peer_port.problem + note if peer_port.problem else "")
+        is_missed = peer_port.state in (State.SILENT, State.STRANGER)
+        if is_missed and peer_port.problem and await self._answers_inbound(peer_id, ANSWER_S):
+            note = ", although its daemon answers on a connection in the other direction"
+            return Link(State.PORT_BLOCKED, peer_port.problem + note, is_inbound=True)
         return peer_port
 
     async def _test_peer_port(self, peer_id: str, addresses: Sequence[str]) -> Link:
@@ -50,9 +63,32 @@ class Probe:
         called, problem = await asyncio.gather(
             self._call(peer_id, addresses[0]), why_no_connection(self._names, addresses)
         )
+        if called.state is State.WORKS and (detour := self._detour(addresses)):
+            if problem := problem or await self._why_not_there(peer_id, addresses[0]):
+                note = f", so the daemons use {detour} instead ({AFTER_A_MOVE})"
+                return Link(State.PORT_BLOCKED, problem + note)
+            self._connections.drop(addresses[0])  # The recorded address is back.
         if not problem or called.state is State.STRANGER:
             return called
         return Link(State.PORT_BLOCKED if called.state is State.WORKS else State.SILENT, problem)
+
+    def _detour(self, addresses: Sequence[str]) -> str:
+        """Return the address of the shared connection, unless it is one of the recorded ones."""
+        remote = self._connections.remote_of(addresses[0])
+        known = (way for each in addresses for way in (each, *self._names.remembered(each)))
+        return "" if canonical_address(remote) in map(canonical_address, known) else remote
+
+    async def _why_not_there(self, peer_id: str, address: str) -> str:
+        """Return the error if another daemon has taken over the address, and otherwise ""."""
+        try:
+            connection = await self._connections.dial(
+                address, expect_peer_id=peer_id, timeout_s=ANSWER_S, only_there=True
+            )
+        except RpcError as error:
+            is_taken = isinstance(error, HelloRefused) and error.code != H_CLOSED
+            return f"another daemon answers at {address}" if is_taken else ""
+        connection.drop("asked")
+        return ""
 
     async def _call(self, peer_id: str, address: str) -> Link:
         self._connections.forget([address])

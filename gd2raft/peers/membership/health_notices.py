@@ -5,6 +5,9 @@ healthy single-peer pool there until it replaces the old peer, and a peer that l
 a different one. The leader also reports a peer that lost acknowledged log entries, until that
 peer's daemon is restarted.
 
+If the offline peer itself answers, the leader calls it. That peer may be unable to dial the leader,
+and the call shows it that the leader is running, and at which address.
+
 The notices are soft state and are discarded when leadership changes. This module must not depend on
 how a peer is replaced.
 """
@@ -62,7 +65,7 @@ class HealthNotices:
 
     `ask` queries an address for its identity and key. `ours` returns whether a pool id belongs to
     this pool or to one that it was recovered from. `instance_of` returns the process of a voter
-    that was heard from last.
+    that was heard from last. `greet` calls a peer as a member, and returns None if that fails.
     """
 
     def __init__(
@@ -71,11 +74,13 @@ class HealthNotices:
         ask: Ask,
         ours: Callable[[str], bool],
         instance_of: Callable[[str], str],
+        greet: Callable[[str], Awaitable[object]],
     ) -> None:
         self._member = member
         self._ask = ask
         self._ours = ours
         self._instance_of = instance_of
+        self._greet = greet
         self._other_services: dict[str, str] = {}
         self._lost: dict[str, LostLog] = {}
         self._turn = 0
@@ -174,7 +179,8 @@ class HealthNotices:
         try:
             reply, key = await self._ask(*parse_address(address), ASK_S)
         except HelloRefused as error:
-            if error.code != H_WRONG_KEY:
+            # A member that has joined with a token may have another join secret.
+            if error.code != H_WRONG_KEY or await self._greet(peer.id):
                 return ""
             return in_place_of(peer, address, OTHER_SECRET, needs_token=True)
         except RpcError, OSError, TimeoutError:
@@ -184,6 +190,8 @@ class HealthNotices:
             return in_place_of(peer, address, foreign_service(reply), needs_token=needs_token)
         if reply.peer_id == peer.id and key and peer.tls_key not in ("", key):
             return other_key(peer, key)
+        if reply.peer_id == peer.id:
+            await self._greet(peer.id)
         return ""
 
 

@@ -8,7 +8,6 @@ the peer joins a pool or is detached.
 import asyncio
 import contextlib
 import uuid
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -149,19 +148,6 @@ class PoolMembership:
     def address_of(self, peer_id: str) -> str:
         """Return the peer's address, or "" if it is unknown or the log is still being opened."""
         return self.member.address_of(peer_id) if self.is_open else ""
-
-    def all_addresses(self, address: str) -> Sequence[str]:
-        """Return all addresses of the peer that has this address."""
-        if not self.is_open:
-            return ()
-        # Decode only records that contain the address, because every peer calls this after the
-        # leader fails.
-        text = address.encode()
-        stored = self.store.list(model.PEERS)
-        peers = (
-            model.load(key, item.value, model.Peer) for key, item in stored if text in item.value
-        )
-        return next((peer.addresses for peer in peers if address in peer.addresses), ())
 
     def own_record(self) -> model.Peer | None:
         return self.view().peer(self.peer_id)
