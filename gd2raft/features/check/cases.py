@@ -91,7 +91,7 @@ def findings(
     if merged and not (site := site.kept()).is_open:
         verdicts = site.actions
     likely = suggest(case.evidence, site.options) if case.evidence and site.is_open else None
-    site = replace(site, looks_deleted=bool(likely and likely.removes))
+    site = replace(site, looks_deleted=bool(likely and likely.removes)).identified(bricks.ids)
     groups: dict[str, list[Verdict]] = {}
     for verdict in verdicts:
         groups.setdefault(verdict.kind, []).append(verdict)

@@ -47,7 +47,7 @@ async def keep(bricks: Bricks, case: Case, site: Site) -> Site:
             return site
         for offset in sorted(offsets):
             await bricks.ask(bricks.all[majority.brick], replace(change, offset=offset), list[str])
-        if await _digest_now(bricks, site, majority) == majority.digest:
+        if await _digest_on(bricks, majority.brick, site, majority) == majority.digest:
             return replace(site, majority=replace(majority, kept=True))
     return site
 
@@ -59,7 +59,10 @@ async def overwritten(bricks: Bricks, group: Sequence[Finding]) -> list[Finding]
     if site is None or site.majority is None:
         return []
     try:
-        digest = await _digest_now(bricks, site, site.majority)
+        brick = await _holder(bricks, site) if site.outdated else site.majority.brick
+        if brick is None:
+            return []
+        digest = await _digest_on(bricks, brick, site, site.majority)
     except Busy, Impossible:  # A client has deleted or replaced the file.
         return []
     if digest not in site.majority.outvoted:
@@ -76,7 +79,16 @@ async def overwritten(bricks: Bricks, group: Sequence[Finding]) -> list[Finding]
     return [Finding(finding.place, problem, finding.stamp, site=without_plan)]
 
 
-async def _digest_now(bricks: Bricks, site: Site, majority: Majority) -> str:
+async def _holder(bricks: Bricks, site: Site) -> int | None:
+    """Return the number of a brick that has the file's data."""
+    for subvol in bricks.sets:
+        for at, look in (await bricks.look(subvol, site.place, deep=False)).items():
+            if look.entry and not look.entry.is_link_file and at != subvol.shape.arbiter:
+                return subvol.number * bricks.width + at
+    return None
+
+
+async def _digest_on(bricks: Bricks, brick: int, site: Site, majority: Majority) -> str:
     request = requests.Digest(gfid=majority.gfid, path=site.place, offset=majority.offset)
-    answer = await bricks.ask(bricks.all[majority.brick], request, requests.Digests)
+    answer = await bricks.ask(bricks.all[brick], request, requests.Digests)
     return answer.values[0]

@@ -12,9 +12,11 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.copies.entries import exchanged
-from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.core.findings import brick_name
 from gd2raft.feature_context import FeatureContext
+from gd2raft.features.check import brick_numbers
 from gd2raft.features.check.cases import Finding
+from gd2raft.features.check.records import Earlier
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.queries.kind import Sender
 
@@ -79,15 +81,21 @@ QUERY = Query("check-problems", _page, ProblemPageQuery, members_only=True)
 
 
 async def fetch(
-    sender: Sender, volume: model.Volume, peer_id: str, run: str, progress: CheckProgress
+    sender: Sender, view: model.View, volume: model.Volume, run: Earlier
 ) -> list[Finding]:
-    """Return a run's findings. If its peer cannot provide them, return those of the summary."""
+    """Return a run's findings, numbered for the bricks that the volume has now.
+
+    If its peer cannot provide them, return those of the summary.
+    """
+    progress = run.progress
     findings: list[Finding] = []
     while (left := progress.problem_count - len(findings)) > 0:
-        wanted = ProblemPageQuery(run, len(findings), left)
-        replies = await QUERY.send(sender, volume, wanted, peers=[peer_id])
-        if not (more := replies.values.get(peer_id, Lines([])).findings):
+        wanted = ProblemPageQuery(run.id, len(findings), left)
+        replies = await QUERY.send(sender, volume, wanted, peers=[run.peer_id])
+        if not (more := replies.values.get(run.peer_id, Lines([])).findings):
             rest = progress.problems[len(findings) :]
-            return findings + [Finding(exchanged(problem.path), problem) for problem in rest]
+            findings += [Finding(exchanged(problem.path), problem) for problem in rest]
+            break
         findings += more
-    return findings
+    names = {brick.id: brick_name(view, brick) for brick in volume.bricks()}
+    return await asyncio.to_thread(brick_numbers.for_present_bricks, names, findings)

@@ -113,7 +113,8 @@ class RepairStage:
         if site is not None and not self._gfids.isdisjoint(site.gfids):
             return True
         wanted = self._wish.includes(group[0].problem.path, group[0].place)
-        return group[0].place in self._steps or (wanted and (bool(self._steps) or site is None))
+        has_no_plan = site is None or site.outdated
+        return group[0].place in self._steps or (wanted and (bool(self._steps) or has_no_plan))
 
     async def _left_of(self, group: list[Finding]) -> tuple[list[Finding], list[Case]]:
         place = group[0].place

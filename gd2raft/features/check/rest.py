@@ -165,7 +165,7 @@ async def get_plan(call: Call) -> Reply:
     if run is None or run.is_running or run.layout != records.layout_of(volume):
         return Reply(body=plans.shown(view, volume, "", [], Wish()))
     check = run.as_earlier()
-    findings = await problem_lists.fetch(call, volume, check.peer_id, check.id, check.progress)
+    findings = await problem_lists.fetch(call, view, volume, check)
     wish = plans.wish(volume, check, paths, source, proven_only=False)
     shown = await asyncio.to_thread(plans.shown, view, volume, check.id, findings, wish)
     current = plans.is_current(view, volume, check, findings)

@@ -73,7 +73,7 @@ async def _carry_out(context: FeatureContext, key: Key) -> None:
         run = replace(run, progress=blank, stage=stage, phase=0, item=0, after="")
         findings = []
     if (old := run.earlier) is not None:
-        earlier = await problem_lists.fetch(context, volume, old.peer_id, old.id, old.progress)
+        earlier = await problem_lists.fetch(context, context.view(), volume, old)
     tally = Tally(context.view(), volume, run, earlier)
     await Execution(context, volume, Stages(run, findings, earlier), tally).run()
 

@@ -170,9 +170,8 @@ class Stages(Ledger):
     async def _examine_again(self, examiner: Examiner, group: list[Finding]) -> list[Finding]:
         """Return what stands of earlier problems at a place where this check has found none."""
         site = group[0].site
-        # Without actions, the last run has already reported that the majority was overwritten.
-        was_repairable = site is not None and bool(site.actions)
-        if was_repairable and (lost := await majority_watch.overwritten(examiner.bricks, group)):
+        is_watched = site is not None and site.is_watched
+        if is_watched and (lost := await majority_watch.overwritten(examiner.bricks, group)):
             return lost
         if self.run.progress.deep or not any(f.problem.kind in DEEP_KINDS for f in group):
             return []

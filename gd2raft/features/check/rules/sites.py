@@ -2,7 +2,7 @@
 
 import itertools
 import math
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 import msgspec
 from msgspec.structs import replace
@@ -56,6 +56,8 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     failed: Whether a repair has already tried it in vain, or skipped it.
     majority: What the result of a repair is verified against.
     endangered: Whether the next pass of self-heal would guess which replica is the right one.
+    brick_ids: The id of each brick that the site names by its number (see brick_numbers.py).
+    outdated: Whether one of those bricks has left the volume, so that the site has no plan.
     """
 
     place: str
@@ -72,6 +74,27 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     failed: bool = False
     majority: Majority | None = None
     endangered: bool = False
+    brick_ids: tuple[tuple[int, str], ...] = ()
+    outdated: bool = False
+
+    @property
+    def numbers(self) -> set[int]:
+        """The numbers of the bricks that the site names."""
+        numbers = {self.majority.brick} if self.majority and not self.outdated else set()
+        actions = list(self.actions)
+        for option in self.options:
+            numbers |= option.choice.bricks
+            actions += option.actions
+        return numbers.union(*(action.bad + action.good for action in actions))
+
+    @property
+    def is_watched(self) -> bool:
+        """Whether the site has a majority that no run has yet reported as overwritten."""
+        return self.majority is not None and (bool(self.actions) or not self.failed)
+
+    def identified(self, ids: Sequence[str]) -> Site:
+        """Return the site with the ids of its bricks. `ids` has those of the volume in order."""
+        return replace(self, brick_ids=tuple((at, ids[at]) for at in sorted(self.numbers)))
 
     @property
     def owner(self) -> str:
