@@ -284,7 +284,7 @@ class Sites:
 
 
 @contextlib.contextmanager
-def gsyncd(top: Path) -> Iterator[dict[str, Any]]:
+def gsyncd(top: Path, syncdaemon: Path | None = None) -> Iterator[dict[str, Any]]:
     """Make gsyncd's modules importable, and yield its settings."""
     if not (tools.syncdaemon() / "gsyncd.py").exists():
         pytest.skip("GlusterFS's gsyncd is not installed")
@@ -297,7 +297,7 @@ def gsyncd(top: Path) -> Iterator[dict[str, Any]]:
     modules["gsyncdconfig"] = SimpleNamespace(get=settings.get)
     with (
         patch.dict(sys.modules, modules),
-        patch.object(sys, "path", [str(tools.syncdaemon()), *sys.path]),
+        patch.object(sys, "path", [str(syncdaemon or tools.syncdaemon()), *sys.path]),
         patch.object(sys, "argv", arguments),
         patch.object(sys, "dont_write_bytecode", True),
     ):
@@ -307,8 +307,8 @@ def gsyncd(top: Path) -> Iterator[dict[str, Any]]:
 
 
 @contextlib.contextmanager
-def two_sites(top: Path, **settings: object) -> Iterator[Sites]:
-    with gsyncd(top) as defaults:
+def two_sites(top: Path, syncdaemon: Path | None = None, **settings: object) -> Iterator[Sites]:
+    with gsyncd(top, syncdaemon) as defaults:
         defaults |= {name.replace("_", "-"): value for name, value in settings.items()}
         sites = Sites(top, defaults)
         with (

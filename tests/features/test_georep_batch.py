@@ -3,6 +3,7 @@
 import json
 import logging
 import os
+import shutil
 import stat
 import subprocess
 from collections.abc import Iterator
@@ -78,6 +79,25 @@ def test_both_trees_end_equal_however_two_workers_are_interleaved(
             )
             assert there == here, "\n".join([f"history {seed}:", *history.told])
         assert [worker.skipped() for worker in sites.workers] == ["", ""]
+
+
+@pytest.mark.skipif(not (tools.syncdaemon() / "gsyncd.py").exists(), reason="gsyncd is missing")
+def test_no_file_stays_empty_with_a_gsyncd_that_sends_data_once_in_a_batch(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    """The copy of the installed gsyncd gets the rule of GlusterFS 11.2."""
+    caplog.set_level(logging.CRITICAL)
+    program = shutil.copytree(tools.syncdaemon(), tmp_path / "syncdaemon") / "primary.py"
+    before, mark, after = program.read_text().rpartition("        # sync data\n")
+    assert mark
+    program.write_text(f"{before}        datas -= self.datas_in_batch\n{after}")
+    with two_sites(tmp_path, program.parent) as sites, ThreadPoolExecutor(2) as threads:
+        for seed in range(200):
+            (history := History(sites, seed)).run(threads)
+            here, there = (
+                sites.tree(site, *history.directories) for site in (sites.primary, sites.secondary)
+            )
+            assert there == here, "\n".join([f"history {seed}:", *history.told])
 
 
 def test_a_file_keeps_its_first_name_if_a_correction_has_created_its_second(sites: Sites) -> None:

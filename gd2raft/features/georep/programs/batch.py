@@ -44,6 +44,7 @@ class Batch:
         patches.wrap("primary.GPrimaryCommon.__init__", self._connect)
         patches.wrap("primary.GPrimaryChangelogMixin.crawl", self._crawl)
         patches.wrap("primary.GPrimaryChangelogMixin.process", self._process)
+        patches.wrap("primary.GPrimaryChangelogMixin.process_change", send_data_again)
         patches.wrap("primary.GPrimaryChangelogMixin.log_failures", self._settle)
         patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish)
         patches.wrap("primary.TarSSHEngine.syncdata_wait", self._finish)
@@ -165,6 +166,20 @@ class Batch:
         """Add corrections to the current batch."""
         if records := list(corrections(suspects, self._brick)):
             _replay(crawler, records, lambda file: crawler.process_change(file, 0, 0))
+
+
+def send_data_again(process: Callable[..., None], crawler: Any, *arguments: object) -> None:
+    """Process one changelog as if no data had been sent in this batch yet.
+
+    The gsyncd of GlusterFS 11.2 sends a file's data at most once in a batch. A rename or a
+    correction can recreate the secondary's file after that, which would then stay empty.
+    """
+    sent = crawler.datas_in_batch
+    crawler.datas_in_batch = set()
+    try:
+        process(crawler, *arguments)
+    finally:
+        crawler.datas_in_batch |= sent  # A failed batch sends all of these again.
 
 
 def _replay(crawler: Any, records: list[str], process: Callable[[str], None]) -> None:
