@@ -1,8 +1,8 @@
 """The command lines that create, mount and remove bricks. This module does not run them.
 
 XFS and LVM are configured as in heketi: 512-byte inodes, 8 KiB directory blocks, no limit on the
-inode space of arbiters, one volume group per device and one thin pool per brick. The only
-difference is that pools have no metadata spare, so a brick uses exactly the space in its record.
+inode space of arbiters, one volume group per device and one thin pool per brick. Unlike
+heketi's, the pools have no metadata spare, so a brick uses exactly the space in its record.
 """
 
 from collections.abc import Iterable, Sequence
@@ -86,6 +86,18 @@ def mapped(part: MakeStorage) -> str:
     return f"/dev/mapper/{group(part.device)}-{thin_volume(part)}"
 
 
+def lvm_change(program: str, *arguments: str) -> Words:
+    """Return a command that changes logical volumes.
+
+    By default, LVM archives the whole group's metadata in /etc at each change and keeps it for 30
+    days, so a snapshot schedule would fill the root file system.
+
+    >>> " ".join(lvm_change("lvremove", "-f", "vg/lv"))
+    'lvm lvremove -qq --autobackup n -f vg/lv'
+    """
+    return ("lvm", program, "-qq", "--autobackup", "n", *arguments)
+
+
 def lvm_set_up(device: str, disk: str) -> tuple[Words, ...]:
     return (
         (
@@ -120,10 +132,13 @@ def lvm_grow(disks: Sequence[str]) -> Words:
 def lvm_report(program: str, columns: Iterable[str], devices: Iterable[str] | None) -> Words:
     """Return the pvs or lvs command that describes these devices, or all groups for None.
 
-    Absent devices are left out.
+    Absent devices are left out. Without -qq, LVM can print notices inside the JSON.
+
+    >>> lvm_report("lvs", ["lv_name"], None)[:3]
+    ('lvm', 'lvs', '-qq')
     """
     layout = ("--reportformat", "json", "--units", "b", "--nosuffix")
-    words = ("lvm", program, *layout, "-o", ",".join(columns))
+    words = ("lvm", program, "-qq", *layout, "-o", ",".join(columns))
     if devices is None:
         return words
     return (*words, "-S", " || ".join(f"vg_name={group(device)}" for device in devices))
@@ -136,8 +151,8 @@ have no such file ignore the setting.
 
 
 def lvm_make(part: MakeStorage) -> tuple[Words, ...]:
-    create = (
-        "lvm", "lvcreate", "-qq", "--poolmetadatasize", f"{part.metadata // KIB}K", "--poolmetadataspare", "n",
+    create = lvm_change(
+        "lvcreate", "--poolmetadatasize", f"{part.metadata // KIB}K", "--poolmetadataspare", "n",
         "--chunksize", THIN_CHUNK, "--size", f"{part.pool // KIB}K", "--thin", f"{group(part.device)}/{thin_pool(part)}",
         "--virtualsize", f"{part.size // KIB}K", "--name", thin_volume(part),
     )  # fmt: skip
@@ -149,17 +164,11 @@ def lvm_mount(part: MakeStorage) -> Words:
 
 
 def lvm_activate(part: MakeStorage) -> Words:
-    return (
-        "lvm",
-        "lvchange",
-        "-qq",
-        "-ay",
-        f"{group(part.device)}/{thin_volume(part)}",
-    )
+    return lvm_change("lvchange", "-ay", f"{group(part.device)}/{thin_volume(part)}")
 
 
 def lvm_remove(device: str, volume: str) -> Words:
-    return ("lvm", "lvremove", "-qq", "-f", f"{group(device)}/{volume}")
+    return lvm_change("lvremove", "-f", f"{group(device)}/{volume}")
 
 
 def trim(mount: str) -> Words:

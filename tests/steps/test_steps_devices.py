@@ -57,11 +57,11 @@ def test_a_brick_is_a_thin_volume_with_xfs() -> None:
     assert text(
         *command_lines.lvm_make(LVM), command_lines.lvm_mount(LVM), command_lines.lvm_activate(LVM)
     ) == [
-        f"lvm lvcreate -qq --poolmetadatasize 12288K --poolmetadataspare n --chunksize 256K --size 2097152K "
+        f"lvm lvcreate -qq --autobackup n --poolmetadatasize 12288K --poolmetadataspare n --chunksize 256K --size 2097152K "
         f"--thin vg_{DEVICE}/tp_{BRICK} --virtualsize 1048576K --name brick_{BRICK}",
         f"mkfs.xfs -q -f -i size=512 -n size=8192 /dev/mapper/vg_{DEVICE}-brick_{BRICK}",
         f"mount -t xfs -o rw,inode64,noatime,nouuid,wsync,nosuid,nodev /dev/mapper/vg_{DEVICE}-brick_{BRICK} /m/{BRICK}",
-        f"lvm lvchange -qq -ay vg_{DEVICE}/brick_{BRICK}",
+        f"lvm lvchange -qq --autobackup n -ay vg_{DEVICE}/brick_{BRICK}",
     ]
     arbiter = msgspec.structs.replace(LVM, arbiter=True)
     assert (

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from gd2raft.core.storage.disk_copies import Location
-from gd2raft.devices import durable_names, lvm_report
+from gd2raft.devices import command_lines, durable_names, lvm_report
 from gd2raft.devices.lvm_report import Volume
 from gd2raft.devices.lvm_watch import FULL_PERCENT, describe_pool
 from gd2raft.devices.run_command import DeviceAway, NotInstalled, ProvisionFailed, Words, run
@@ -213,4 +213,4 @@ def _present(group: Sequence[Volume], location: Location) -> Volume:
 
 
 async def _change(program: str, *arguments: str) -> None:
-    await run(("lvm", program, "-qq", *arguments), CHANGE_S, kill=False)
+    await run(command_lines.lvm_change(program, *arguments), CHANGE_S, kill=False)
