@@ -20,11 +20,16 @@ _PRIVATE = (
     *("trusted.distribute.", "trusted.tier.", "trusted.gd2.", "trusted.SGI_", "trusted.io-stats"),
     *("trusted.reten_state", "trusted.start_time", "trusted.worm_file"),
     *("trusted.replace-brick", "trusted.add-brick"),
+    "trusted.gfs.squota.",  # Each brick has its own counters for the simple-quota xlator.
 )
 
 
 def is_compared(key: str) -> bool:
-    """Return whether an extended attribute must be equal on all copies."""
+    """Return whether an extended attribute must be equal on all copies.
+
+    >>> is_compared("trusted.colour"), is_compared("trusted.gfs.squota.size")
+    (True, False)
+    """
     return key.startswith(SHARD) or (key.startswith(_USERS) and not key.startswith(_PRIVATE))
 
 

@@ -24,6 +24,7 @@ from gd2raft.steps.step import DiskAway, StepFailed, StepRefused
 
 VOLUME_ID = "trusted.glusterfs.volume-id"
 GFID = "trusted.gfid"
+BLOCK_BYTES_MAX = 1 << 20
 PROBE = "trusted.glusterfs.test"
 OTHER_DISK_S = 3.0
 CROWDED = 64
@@ -395,6 +396,16 @@ def check_xattrs(path: str) -> None:
                 hint="use XFS or ext4, and run the daemon as root (in a container, with SYS_ADMIN)",
             ) from error
         raise explain(path, error) from error
+
+
+def check_block_size(path: str) -> None:
+    """Raise StepRefused if the file system's block size would crash the volume's clients."""
+    if (size := os.statvfs(path).f_bsize) > BLOCK_BYTES_MAX:
+        raise StepRefused(
+            f"brick path {path}: its file system has blocks of {size} bytes, and GlusterFS's "
+            "clients crash if a brick has blocks above 1 MiB",
+            hint="choose another file system; on ZFS, run `zfs set recordsize=1M DATASET`",
+        )
 
 
 def mount_of(path: str) -> str:

@@ -203,6 +203,7 @@ def _mark(path: str, volume_id: bytes, gid: int) -> Facts:
     with contextlib.suppress(FileExistsError):
         os.mkdir(path, 0o755)
     brick_paths.check_xattrs(path)
+    brick_paths.check_block_size(path)
     if gid:
         os.chown(path, -1, gid)
         os.chmod(path, GROUP_MODE)

@@ -319,3 +319,14 @@ def test_a_cancelled_step_finishes_only_when_its_thread_has() -> None:
         assert ended
 
     asyncio.run(body())
+
+
+def test_a_file_system_whose_blocks_would_crash_clients_is_refused(
+    place: Place, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    like_zfs = os.statvfs_result((2 << 20, *os.statvfs(place.bricks)[1:]))
+    monkeypatch.setattr(os, "statvfs", lambda _: like_zfs)
+    with pytest.raises(StepFailed, match="blocks above 1 MiB"):
+        place.do()
+    place.undo()
+    assert not place.brick.exists()
