@@ -30,7 +30,13 @@ from gd2raft.extension.checks import check_feature
 from gd2raft.extension.feature import Feature
 from gd2raft.gluster.built_in_queries import QUERIES
 from gd2raft.gluster_cli.table import PLACEHOLDERS, PROCEDURES
-from gd2raft.healing import half_created, missed_writes, missing_links, shard_directories
+from gd2raft.healing import (
+    fragment_times,
+    half_created,
+    missed_writes,
+    missing_links,
+    shard_directories,
+)
 from gd2raft.healing.marking import DIRTY_ROOT, UNRECORDED
 from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.steps.step import StepCode
@@ -147,6 +153,8 @@ def _built_in() -> Feature:
             shard_directories.MARK,
             *fragments.QUERIES,
             half_created.REMOVE,
+            fragment_times.READ,
+            fragment_times.RAISE,
             missing_links.MISSING,
             missed_writes.WRITTEN,
             missed_writes.ACCUSE,

@@ -17,9 +17,10 @@ from typing import NamedTuple
 
 from gd2raft.core import model
 from gd2raft.core.volumes import heal_blockers, heal_progress, known_damage
-from gd2raft.core.volumes.heal_progress import Progress
+from gd2raft.core.volumes.heal_progress import Progress, StuckFiles
 from gd2raft.feature_context import FeatureContext
 from gd2raft.healing import (
+    fragment_times,
     half_created,
     marking,
     missing_links,
@@ -67,7 +68,7 @@ class Work:
     launched_at: float = 0.0
     read_at: float = 0.0
     progress: Progress = Progress()  # noqa: RUF009 (It is immutable.)
-    stalled: str = ""
+    stalled: StuckFiles = StuckFiles()  # noqa: RUF009 (It is immutable.)
     links: missing_links.Search = missing_links.Search()  # noqa: RUF009 (It is immutable.)
 
 
@@ -76,7 +77,7 @@ class Healing:
         self._context = context
         self._local = local
         self._work: dict[str, Work] = {}  # By a brick's path.
-        self._stalled: dict[str, str] = {}
+        self._stalled: dict[str, StuckFiles] = {}
         self._launching = asyncio.Lock()  # A burst of requests could make self-heal seem to hang.
         self._queries = asyncio.Semaphore(QUERIES_AT_ONCE)
 
@@ -124,12 +125,12 @@ class Healing:
 
     def forget(self, path: str) -> None:
         self._work.pop(path, None)
-        self._report(path, "")
+        self._report(path, StuckFiles())
 
-    def _report(self, path: str, stalled: str) -> None:
-        if self._stalled.get(path, "") != stalled:
+    def _report(self, path: str, stalled: StuckFiles) -> None:
+        if self._stalled.get(path, StuckFiles()) != stalled:
             self._stalled = self._stalled | {path: stalled}
-            if not stalled:
+            if not any(stalled):
                 del self._stalled[path]
             self._local.report_stalled(self._stalled)
 
@@ -148,13 +149,13 @@ class Healing:
         work.pending = pending
         if not can_heal:
             work.progress = Progress()
-            work.stalled = ""
+            work.stalled = StuckFiles()
             work.read_at = now
         elif now >= work.read_at + INTERVAL_S:
             with contextlib.suppress(OSError):  # Health reports a disk that fails or hangs.
                 await self._count_pass(volume, number, brick, work)
-            if len(work.progress.passes) > len(work.progress.stalled):
-                work.pass_at = now  # Some entries need further passes before they count as stalled.
+            if work.progress.needs_passes:
+                work.pass_at = now
         if now >= work.pass_at:
             async with self._launching:
                 if await passes.start_here(self._context, volume, number):
@@ -182,12 +183,15 @@ class Healing:
             await half_created.remove_from_accused(self._context, volume, brick, reading.files)
             await special_files.unblock(self._context, volume, brick, reading.files)
             await xfs_acls.unblock(self._context, volume, brick, work.progress)
-            gfids = work.progress.stalled
-            work.stalled = await DISKS.run(brick.path, stalled_files.names, brick.path, gfids)
+            work.stalled = await DISKS.run(
+                brick.path, stalled_files.names, brick.path, work.progress
+            )
             # A failure must not leave a search whose marks have already been subtracted.
             earlier = work.links
             work.links = missing_links.Search()
             work.links = await missing_links.unblock(self._context, volume, brick, earlier)
+            if await fragment_times.unblock(self._context, volume, brick, survivors):
+                work.pass_at = time.monotonic()
 
     async def _is_idle(self, volume: model.Volume, number: int) -> bool:
         """Return whether all self-heal daemons of a replica set have finished their passes."""

@@ -121,6 +121,18 @@ async def record(
             await partners.send(ACCUSE, missed)
 
 
+async def record_while_offline(
+    context: FeatureContext, volume: model.Volume, brick: model.Brick
+) -> None:
+    """Have the other replicas accuse a brick that is not running of the writes now in progress."""
+    if volume.kind != "replicate":
+        return
+    peers = sorted({other.peer_id for other in _others(volume, brick.id)})
+    written = await WRITTEN.send(context, volume, Returning(brick.id), peers=peers)
+    if unrecorded := _merged(list(written.values.values())).unrecorded:
+        await ACCUSE.send(context, volume, Returning(brick.id, unrecorded), peers=peers)
+
+
 async def _read_disk[T](read: Callable[..., T], brick: str, *arguments: object) -> T:
     return await DISKS.run(brick, read, brick, *arguments, timeout_s=QUERY_S)
 

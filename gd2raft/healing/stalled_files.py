@@ -11,7 +11,7 @@ from gd2raft.brick.tree import GFID, Tree, gfid_of
 from gd2raft.core import model
 from gd2raft.core.copies.entries import readable, shard_of
 from gd2raft.core.volumes.brick_layout import INDEX
-from gd2raft.core.volumes.heal_progress import Listed, Reading
+from gd2raft.core.volumes.heal_progress import Listed, Progress, Reading, StuckFiles
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.core.wording import some
 
@@ -36,7 +36,7 @@ def read(volume: model.Volume, brick: model.Brick, pid: int) -> Reading:
             status = os.lstat(file)
             dirty = marks.fragment_dirty(file)
             stamp = status.st_mtime_ns, status.st_size
-            files[gfid] = Listed(stamp, gfid in opened, max(dirty) > 1)
+            files[gfid] = Listed(stamp, gfid in opened, max(dirty) > 1, status.st_ctime_ns)
     return Reading(files, further)
 
 
@@ -49,9 +49,13 @@ def _open_gfids(pid: int) -> set[str]:
     return set(+found)
 
 
-def names(brick: str, gfids: list[str]) -> str:
+def names(brick: str, progress: Progress) -> StuckFiles:
     with contextlib.closing(Tree(brick)) as tree:
-        shown = [_name(tree, gfid)[:NAME_CHARS_MAX] for gfid in gfids[:NAMES_MAX]]
+        return StuckFiles(_listed(tree, progress.stalled), _listed(tree, progress.busy))
+
+
+def _listed(tree: Tree, gfids: list[str]) -> str:
+    shown = [_name(tree, gfid)[:NAME_CHARS_MAX] for gfid in gfids[:NAMES_MAX]]
     return some([*shown, *gfids[NAMES_MAX:]], NAMES_MAX)
 
 

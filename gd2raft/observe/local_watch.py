@@ -15,6 +15,7 @@ from gd2raft.brick import heal_index
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import (
     COPY_BEHIND,
+    FILES_BUSY,
     LINKS_BROKEN,
     MACHINE,
     WRITES_INTERRUPTED,
@@ -25,6 +26,7 @@ from gd2raft.core.monitoring.gluster_events import split_brains
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.brick_layout import HEAL_DIRECTORY
 from gd2raft.core.volumes.heal_blockers import STALLED
+from gd2raft.core.volumes.heal_progress import StuckFiles
 from gd2raft.core.volumes.stored_format import MISFIT, format_of
 from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
@@ -32,6 +34,7 @@ from gd2raft.observe import crash_watch
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.hang_watch import RECORDED, HangWatch
+from gd2raft.observe.hung_crashes import HungCrashes
 from gd2raft.observe.link_watch import LinkWatch
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.split_brain_search import Pending, SplitBrainSearch
@@ -68,7 +71,7 @@ class LocalWatch:
         self._links = LinkWatch(self.changed)
         self._hangs = HangWatch(context, self.changed)
         self.on_look: Callable[[], None] = lambda: None
-        self._stalled: Mapping[str, str] = {}
+        self._stalled: Mapping[str, StuckFiles] = {}
         self._context = context
         self._membership = membership
         self._processes = processes
@@ -89,6 +92,7 @@ class LocalWatch:
             start_supervised("process watch", self._run),
             start_supervised("disk watch", self._files.run),
             start_supervised("watch for hung bricks", self._hangs.run),
+            start_supervised("watch for hung crashes", HungCrashes(self._processes).run),
             start_supervised("split-brain search", lambda: self._search.run(self._pending)),
             start_supervised("sampling of bricks' links", self._links.run),
         ]
@@ -109,8 +113,8 @@ class LocalWatch:
     def disk(self, path: str) -> Disk:
         return self._files.disks.get(path, Disk())
 
-    def report_stalled(self, names: Mapping[str, str]) -> None:
-        """Set the text that names the files on which self-heal fails, by the path of a brick."""
+    def report_stalled(self, names: Mapping[str, StuckFiles]) -> None:
+        """Set the names of the files on which self-heal fails, by the path of a brick."""
         if names != self._stalled:
             self._stalled = names
             self.changed()
@@ -264,7 +268,9 @@ class LocalWatch:
                     yield msgspec.structs.replace(plain, code=MISFIT, reason=setting, why=why), True
                 if disk.failure:
                     yield msgspec.structs.replace(plain, code="DISK_FAILED", why=disk.failure), True
-                stalled = self._stalled.get(key, "")
+                stalled, busy = self._stalled.get(key, StuckFiles())
+                if busy and heals:
+                    yield msgspec.structs.replace(plain, code=FILES_BUSY, name=busy), True
                 if heals and disk.nameless:
                     files = ", ".join(f"<gfid:{gfid}>" for gfid in disk.nameless)
                     yield msgspec.structs.replace(plain, code="HEAL_STUCK", why=files), True

@@ -33,6 +33,8 @@ class Handle:
         self.was_killed_by_us = False
         self.hang = ""
         """Why the process is being killed, if that is because it has stopped working."""
+        self.has_crashed = False
+        """Whether it has stopped working because of a crash."""
         self._pidfd = pidfd
         self._on_end = on_end
         self._exited = asyncio.Event()

@@ -57,12 +57,16 @@ def last_line_since(path: str, offset: int) -> str:
 
 def ages_of(pattern: str, path: str, offset: int) -> list[float]:
     """Return the age in seconds of each matching line after `offset`, near the end of the log."""
-    ages = []
-    for stamp in re.findall(rf"^\[([^]]+)\] .*{pattern}", tail_since(path, offset), re.MULTILINE):
+    return [time.time() - at for at in times_in(tail_since(path, offset), pattern)]
+
+
+def times_in(text: str, pattern: str) -> list[float]:
+    """Return when each matching line of a log was written, in epoch seconds."""
+    times = []
+    for stamp in re.findall(rf"^\[([^]]+)\] .*{pattern}", text, re.MULTILINE):
         with contextlib.suppress(ValueError):
-            written = datetime.strptime(stamp, "%Y-%m-%d %H:%M:%S.%f %z")
-            ages.append(time.time() - written.timestamp())
-    return ages
+            times.append(datetime.strptime(stamp, "%Y-%m-%d %H:%M:%S.%f %z").timestamp())
+    return times
 
 
 def tail_since(path: str, offset: int) -> str:

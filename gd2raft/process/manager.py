@@ -10,6 +10,7 @@ import hashlib
 import os
 import signal
 import tempfile
+import time
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -19,6 +20,7 @@ from structlog.typing import FilteringBoundLogger as Log
 from gd2raft import connections
 from gd2raft.process import adoption, members, procfs
 from gd2raft.process.command_line import CommandLine, Launch, Places, key_of_signed_in, launch_of
+from gd2raft.process.handle import Handle
 from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
 from gd2raft.process.resources import Resources, Terminate
@@ -331,6 +333,39 @@ class ProcessManager:
         """Return the status of a brick by its path, or of a service by its name."""
         supervisor = self._supervisors.get(key)
         return supervisor.status() if supervisor else ProcessStatus(key=key)
+
+    def gluster_processes(self) -> dict[int, tuple[CommandLine, int]]:
+        """Return the command line of each GlusterFS process by pid, and where its log begins."""
+        return {
+            process.pid: (process.line, supervisor.log_offset)
+            for supervisor, process in self._held()
+            if not process.line.foreign
+        }
+
+    def kill_crashed(self, pid: int) -> None:
+        """Kill a process that hangs after a crash, so that it is restarted and reported."""
+        for process in {process for _, process in self._held() if process.pid == pid}:
+            self._log.warning("killing a process that hangs after a crash", pid=pid)
+            process.hang = "it hung after a crash"
+            process.has_crashed = True
+            process.signal(signal.SIGKILL)
+
+    def report_crash(self, pid: int, cause: str) -> None:
+        """Record the crash of a process that has not exited."""
+        for supervisor, process in self._held():
+            if process.pid == pid:
+                log_file = process.line.log_file
+                crash = Crash(supervisor.key, time.time(), pid, cause, log_file, is_proven=True)
+                self._resources.crashes.append(crash)
+                self._on_change(supervisor.key)
+
+    def _held(self) -> list[tuple[Supervisor, Handle]]:
+        """Return each supervisor that has a process, together with that whole process."""
+        return [
+            (each, handle.process.handle if isinstance(handle, Member) else handle)
+            for each in self._supervisors.values()
+            if (handle := each.handle) is not None
+        ]
 
     def take_crashes(self) -> list[Crash]:
         """Return the crashes since the last call, oldest first."""

@@ -8,7 +8,7 @@ import contextlib
 import os
 import re
 import time
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Collection, Container, Iterable, Iterator
 from pathlib import Path
 
 from gd2raft.process.command_line import CommandLine, parse_command_line
@@ -125,6 +125,30 @@ def descriptors_of(pid: int, path: str, numbers: Iterable[str] | None = None) ->
 def is_suspended(pid: int) -> bool:
     """Return whether a signal or a debugger has stopped the process."""
     return _read(f"/proc/{pid}/stat", 128).rpartition(b") ")[2][:1] in (b"T", b"t")
+
+
+def is_dumping_core(pid: int) -> bool:
+    statuses = _thread_statuses(pid)  # A main thread that has exited has no such line.
+    return any(re.search(rb"^CoreDumping:\s*1", status, re.MULTILINE) for status in statuses)
+
+
+def handles_one_of(pid: int, signals: Collection[int]) -> bool:
+    """Return whether a thread runs the handler of one of these signals, which blocks that signal.
+
+    A helper thread that blocks all of them does not count.
+    """
+    wanted = sum(1 << (number - 1) for number in signals)
+    for status in _thread_statuses(pid):
+        found = re.search(rb"^SigBlk:\s*(\w+)", status, re.MULTILINE)
+        if found and int(found[1], 16) & wanted not in (0, wanted):
+            return True
+    return False
+
+
+def _thread_statuses(pid: int) -> Iterator[bytes]:
+    with contextlib.suppress(OSError):
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            yield _read(f"/proc/{pid}/task/{thread}/status", 4096)
 
 
 def waits_for_disk(thread: int) -> bool:

@@ -224,6 +224,11 @@ class Supervisor:
         return self.handle is not None and self._online_since > 0
 
     @property
+    def log_offset(self) -> int:
+        """The size of the log when the process was started or adopted."""
+        return self._log_offset
+
+    @property
     def _rests(self) -> bool:
         """Whether the process is wanted but must not be started again."""
         return self.finished or self.stopped
@@ -546,7 +551,7 @@ class Supervisor:
 
     def _note_crash(self, handle: Running, ran_s: float) -> None:
         """A shutdown of the machine also kills processes, but nothing restarts them afterwards."""
-        crash = crashes.of_exit(self.key, handle, ran_s, self._memory_kills)
+        crash = crashes.of_exit(self.key, handle, ran_s, self._memory_kills, self._log_offset)
         if crash is not None and crash.is_proven:
             self._resources.crashes.append(crash)
         else:

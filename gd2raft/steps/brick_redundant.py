@@ -17,7 +17,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Refused
 from gd2raft.core.unknown import Incomplete
-from gd2raft.core.volumes import known_damage, new_copies, removal, suspect_copies
+from gd2raft.core.volumes import heal_blockers, known_damage, new_copies, removal, suspect_copies
 from gd2raft.core.volumes.heal_sources import Found, is_lost, staying
 from gd2raft.core.volumes.rating import Unconfirmed
 from gd2raft.core.volumes.removal import Need
@@ -137,12 +137,13 @@ def _refusal_for_comparison(
     wait = f"`gd2 volume heal {name} --wait`"
     if volume.state is not model.VolumeState.STARTED:
         wait = f"`gd2 volume start {name}` and {wait}"
+    pause = heal_blockers.advise_pause(view, volume, volume.subvols[arguments.subvolume])
     return StepRefused(
         f"volume {name} still needs {', '.join(names[b] for b in arguments.leaving)}, because "
         f"{causes}",
-        hint=f"repeat this command after {wait}. Going ahead now loses any file that self-heal has "
-        f"skipped. To accept that, add accept-loss to the `gd2` command, or first run `gluster "
-        f"volume set {name} {new_copies.AWAIT_COMPARISON} off`",
+        hint=f"{pause}repeat this command after {wait}. Going ahead now loses any file that "
+        "self-heal has skipped. To accept that, add accept-loss to the `gd2` command, or first run "
+        f"`gluster volume set {name} {new_copies.AWAIT_COMPARISON} off`",
     )
 
 
@@ -203,12 +204,13 @@ def _refusal(
         else f"with all bricks online, run `gd2 volume heal {name}` and repeat this command when "
         f"`gd2 volume heal {name} info` lists nothing"
     )
+    pause = heal_blockers.advise_pause(view, volume, subvol)
     reasons = "".join(f"; {named(b)} {why}" for b in behind if (why := _reason(need, b, found)))
     return StepRefused(
         f"volume {name} still needs {', '.join(map(named, leaving))}, because some of that data "
         f"may be missing on {', '.join(map(named, behind))}{reasons}",
-        hint=f"{'; '.join(first)}. If the disk has failed permanently, the data that only it had "
-        "is lost. To accept that, " + _without_it(name, subvol, with_peer=with_peer),
+        hint=f"{pause}{'; '.join(first)}. If the disk has failed permanently, the data that only "
+        "it had is lost. To accept that, " + _without_it(name, subvol, with_peer=with_peer),
     )
 
 

@@ -11,6 +11,7 @@ from gd2raft.commands.step_kinds import BRICK_SPARE, BrickSpare
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import recovery_advice
+from gd2raft.core.volumes import heal_blockers
 from gd2raft.gluster import spare_copies
 from gd2raft.gluster.spare_copies import Awaited
 from gd2raft.healing.passes import hurry
@@ -47,7 +48,8 @@ def _refusal(
         hint = recovery_advice.lost_peer_hint(view, offline[0])
         first = f"start {view.host(offline[0])} first. {hint}"
     elif all(each.fault.passing for each in awaited):
-        first = f"repeat this command after `gd2 volume heal {volume.name} --wait`"
+        first = heal_blockers.advise_pause(view, volume, volume.subvol_of(brick))
+        first += f"repeat this command after `gd2 volume heal {volume.name} --wait`"
     else:
         first = "bring the other brick back or replace it first, as `gd2 health` shows"
     return StepFailed(

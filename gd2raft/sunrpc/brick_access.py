@@ -1,5 +1,7 @@
 """Describes a login to a brick and a lock on it. brick_locks.py has the client that uses them."""
 
+from typing import NamedTuple
+
 import msgspec
 
 ALL_NAMES = b"/"
@@ -48,3 +50,11 @@ class ProgramLocks(msgspec.Struct, frozen=True):
 
     starts: tuple[int, ...]
     is_awaited: bool
+
+
+class Times(NamedTuple):
+    """The times that clients record on a file, each in seconds and nanoseconds."""
+
+    changed: tuple[int, int]
+    modified: tuple[int, int]
+    accessed: tuple[int, int]

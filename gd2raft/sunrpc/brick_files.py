@@ -11,6 +11,7 @@ from gd2raft.sunrpc.brick_locks import (
     LOOKUP,
     NO_DICT,
     POSIX_LOCKS,
+    SETXATTR,
     BrickLocks,
     Rejected,
     decode_values,
@@ -20,7 +21,7 @@ from gd2raft.sunrpc.brick_locks import (
 from gd2raft.sunrpc.records import REQUEST_BYTES_MAX
 from gd2raft.sunrpc.xdr import Reader, Writer
 
-UNLINK, STATFS, FSYNC, SETXATTR, FSYNCDIR, READDIR = 5, 14, 16, 17, 21, 28
+UNLINK, STATFS, FSYNC, FSYNCDIR, READDIR = 5, 14, 16, 21, 28
 READ, SEEK = 12, 48
 SEEK_DATA, SEEK_HOLE = 0, 1
 MIGRATION_PID = -3

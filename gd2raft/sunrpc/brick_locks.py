@@ -19,20 +19,21 @@ from collections.abc import Mapping, Sequence
 from typing import Self
 
 from gd2raft.sunrpc import oncrpc
-from gd2raft.sunrpc.brick_access import ALL_NAMES, Lock, Login, ProgramLocks
+from gd2raft.sunrpc.brick_access import ALL_NAMES, Lock, Login, ProgramLocks, Times
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
 from gd2raft.sunrpc.records import REQUEST_BYTES_MAX, RecordAssembler, RecordError, frame
 from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
 
 HANDSHAKE, SETVOLUME = (14398633, 2), 1
 FOPS, LOOKUP, INODELK, ENTRYLK, XATTROP = (1298437, 400), 27, 29, 31, 33
+SETXATTR = 17
 GETACTIVELK = 51
 POSIX_LOCKS = "glusterfs.posixlk-count"
 """In a lookup, the number of the locks that programs hold or wait for."""
 SETLK, SETLKW, WRITE_LOCK, UNLOCK = 1, 2, 1, 2
 WAIT, RELEASE, TRY = range(3)
 """The commands for a lock on a name."""
-NUMBER_VALUE, BYTES_VALUE = 2, 6
+NUMBER_VALUE, BYTES_VALUE, TIMES_VALUE = 2, 6, 9
 _VALUE_BYTES = {2: 8, 3: 8, 4: 8, 7: 16, 8: 148, 9: 36}
 """By type, the size of the values in a dictionary that have no length of their own."""
 CONTENTION, NOTICES_MAX = (10, 11), 256
@@ -140,6 +141,11 @@ class BrickLocks:
         }
         await self._operate((XATTROP, request.raw(encode_values(values))))
 
+    async def raise_times(self, gfid: str, times: Times) -> None:
+        """Set each of a file's recorded times, unless the brick has a later one."""
+        request = Writer().raw(uuid.UUID(gfid).bytes).u32(0)
+        await self._operate((SETXATTR, request.raw(encode_values({"set-ctime-mdata": times}))))
+
     async def _greet(self, login: Login) -> None:
         values = {
             "remote-subvolume": login.brick,
@@ -211,13 +217,16 @@ def lookup_of(gfid: str, name: bytes) -> Writer:
     return Writer().raw(nothing + own if name else own + nothing).u32(0).opaque(name)
 
 
-def encode_values(values: Mapping[str, bytes | int]) -> bytes:
+def encode_values(values: Mapping[str, bytes | int | Times]) -> bytes:
     """Encode the dictionary of a file operation, which differs from that of the handshake."""
     writer = Writer().u32(0).i32(len(values)).u32(len(values))
     for key, value in values.items():
         writer.opaque(os.fsencode(key) + b"\0")
         if isinstance(value, int):
             writer.u32(NUMBER_VALUE).u64(value)
+        elif isinstance(value, Times):
+            seconds, nanoseconds = zip(value.accessed, value.modified, value.changed, strict=True)
+            writer.u32(TIMES_VALUE).raw(struct.pack(">3q3I", *seconds, *nanoseconds))
         else:
             writer.u32(BYTES_VALUE).opaque(value)
     return bytes(writer)

@@ -17,6 +17,8 @@ from gd2raft.sunrpc.records import RecordError
 from gd2raft.sunrpc.xdr import Reader, XdrError
 
 PROGRAM, VERSION = 4867634, 2
+PING = 123451501, 1, 2
+"""The program, version and procedure of a call that every listening process answers."""
 
 
 class BrickOp(IntEnum):
@@ -91,6 +93,15 @@ class BrickOpClient:
             ) from error
         except (OSError, RecordError, XdrError) as error:
             raise BrickOpFailed(self._path, op, str(error)) from error
+
+    async def is_silent(self) -> bool:
+        """Return whether the process lets a ping time out. Any other failure proves nothing."""
+        try:
+            async with asyncio.timeout(self._timeout_s):
+                await client.call(await asyncio.open_unix_connection(self._path), *PING, b"")
+        except (OSError, RecordError, XdrError) as error:
+            return isinstance(error, TimeoutError)
+        return False
 
     async def terminate(self, brick: str) -> BrickOpReply:
         """Ask a process to stop serving a brick. It exits if that was its last brick.

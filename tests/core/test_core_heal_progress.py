@@ -45,3 +45,21 @@ def test_nothing_is_stalled_while_other_entries_are_healed() -> None:
 
 def test_an_entry_is_no_longer_stalled_once_self_heal_works_on_it() -> None:
     assert stalled(lambda n: Reading({"a": OPEN if n == 19 else IDLE})) == []
+
+
+@pytest.mark.parametrize(
+    ("file", "passed", "is_busy"),
+    [
+        (lambda n: OPEN._replace(changed_ns=n), True, True),
+        (lambda n: Listed((n,), changed_ns=n), True, True),
+        (lambda n: OPEN._replace(changed_ns=n), False, False),
+        (lambda n: OPEN._replace(changed_ns=min(n, 18)), True, False),
+        (lambda n: IDLE._replace(changed_ns=n), True, False),
+    ],
+    ids=["grows in shards", "written", "being healed", "paused", "touched by self-heal"],
+)
+def test_a_file_is_busy_if_it_outlasts_finished_passes_while_it_changes(file, passed, is_busy):
+    progress = Progress()
+    for number in range(20):
+        progress = advance(progress, Reading({"a": file(number)}), passed=passed)
+    assert progress.busy == (["a"] if is_busy else [])

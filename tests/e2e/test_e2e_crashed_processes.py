@@ -10,7 +10,7 @@ from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.receivers import mail_server
 from kit.repair import kill_machine
-from kit.waiting import until
+from kit.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -117,3 +117,44 @@ def test_stops_and_reboots_are_no_crashes_but_a_service_can_crash_too(make_pool:
     assert reported(peer, "SIGKILL")["severity"] == "info"
     pool.remove("v")
     until(lambda: not crashes(peer), "the findings have gone with their volume", 20)
+
+
+HURRIED = """
+from gd2raft.observe import hung_crashes
+hung_crashes.LOOK_S, hung_crashes.ANSWER_S = 0.2, 1.0
+"""
+
+
+def self_heal_daemon(peer: Peer, other_than: int = 0) -> int:
+    def found() -> list[int]:
+        processes = peer.machine.gluster_processes().items()
+        return [pid for pid, argv in processes if "glustershd" in argv and pid != other_than]
+
+    (pid,) = until(found, "the self-heal daemon runs")
+    until(lambda: peer.gd2("volume", "heal", "v").code == 0, "it answers", every=0.3)
+    return pid
+
+
+def test_a_crash_is_reported_despite_a_quiet_log_and_a_process_that_hangs(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1)
+    peer = pool[0]
+    peer.altered(HURRIED, after_imports=True)
+    pool.start().made("v", peers=[0] * 3, replica=3)
+    pid = self_heal_daemon(peer)
+    peer.gd2_done("volume", "set", "all", "cluster.daemon-log-level", "WARNING")
+    pid = self_heal_daemon(peer, other_than=pid)
+    kill(peer, pid, signal.SIGSEGV)
+    reported(peer, "crashed once")
+
+    pid = self_heal_daemon(peer, other_than=pid)
+    with (peer.directory / "log/glustershd.log").open("a", buffering=1) as log:
+        log.write("pending frames:\n")
+        pause(2)  # A process that answers survives any number of looks.
+        assert self_heal_daemon(peer) == pid
+        reported(peer, "crashed once")
+        peer.machine.run(["kill", "-STOP", str(pid)])
+        log.write("frame : type(0) op(0)\n")
+    assert "2 times" in reported(peer, "it hung after a crash")["what"]
+    self_heal_daemon(peer, other_than=pid)

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from kit import stale_copies as copies
 from kit.backups import back_up, findings, power_off, restore
+from kit.busy import repeating
 from kit.machine import run_well, tmpfs
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
@@ -137,6 +138,25 @@ def test_changes_while_the_reverted_server_is_off_are_left_to_self_heal(
     power_off(pool[1])
     assert copies.files(pool.mount("v").path) == copies.NEW
     assert not (pool[2].brick_directory("v") / SET_ASIDE_DIRECTORY).exists()
+
+
+@long_only
+def test_a_reverted_server_starts_beside_a_program_that_never_pauses(make_pool: MakePool) -> None:
+    pool = make_pool(3).start().form()
+    root = copies.filled(pool, "v", {"performance.write-behind": "off"}, replica=3)
+    (root / "image").write_bytes(bytes(MIB))
+    await_end_of_writes(pool)
+    revert(pool[2], snapshot_while_off(pool, pool[2]))
+    with (
+        (root / "image").open("r+b", buffering=0) as image,
+        repeating(lambda n: os.pwrite(image.fileno(), os.urandom(4096), n % 256 * 4096), 0.02),
+    ):
+        pool[2].start().ready()
+        until(lambda: all(b["online"] for b in pool.brick_status("v")), "the brick starts", 25)
+
+    await_health(pool)
+    until(lambda: copies.is_healed(pool, "v"), "self-heal has finished", every=1.0)
+    assert len({(peer.brick_directory("v") / "image").read_bytes() for peer in pool.peers}) == 1
 
 
 def overwrite_and_keep_the_times(root: Path) -> None:

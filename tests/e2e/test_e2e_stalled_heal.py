@@ -170,22 +170,21 @@ def test_a_write_that_a_full_brick_could_not_list_for_self_heal_is_healed(
         peer.machine.run(["umount", "-l", *map(str, disks)])
 
 
-@pytest.mark.long
-def test_the_advice_ends_a_heal_that_the_times_of_the_fragments_block(make_pool: MakePool) -> None:
+def test_the_daemon_aligns_the_times_of_fragments_that_block_a_heal(make_pool: MakePool) -> None:
     pool = make_pool(3)
     for peer in pool.peers:
         peer.altered(SOONER, after_imports=True)
     vandal, mount = make(pool.start().form(), "disperse21", "v"), pool.mount("v")
     (mount.path / "dated").write_bytes(os.urandom(5000))
+    modified_ns = 1_500_000_000_123_456_789
+    os.utime(mount.path / "dated", ns=(modified_ns, modified_ns))
     settle(vandal, mount)
     first, _, emptied = vandal.sets[0]
     times = os.getxattr(first / "dated", "trusted.glusterfs.mdata")
     os.setxattr(first / "dated", "trusted.glusterfs.mdata", times[:-1] + bytes([times[-1] ^ 1]))
     pool[0].gd2_done("volume", "reset-brick", "v", emptied.name, "refill")
-    named = "keeps failing on /dated"  # OLD_FILES names that file too.
-    until(lambda: named in pool[1].gd2("health").prose, "health names it", 60, every=1.0)
-    assert "touch -r FILE FILE" in pool[1].gd2("health").prose
-    file = pool.mount("v").path / "dated"
-    subprocess.run(["touch", "-r", file, file], check=True)
-    until(lambda: pool[1].gd2("volume", "heal", "v", "--wait").code == 0, "it heals", every=1.0)
+    pool.online("v")
+    pool[1].gd2_done("volume", "heal", "v", "--wait")
     damage.assert_bricks_agree(vandal.sets, dispersed=True)
+    assert pool.mount("v").path.joinpath("dated").stat().st_mtime_ns == modified_ns
+    until(lambda: "aligned the times" in pool[0].gd2("events", "v").prose, "an event", every=0.5)

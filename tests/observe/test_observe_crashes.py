@@ -89,6 +89,23 @@ def test_two_crashes_within_a_second_are_told_apart(tmp_path: Path, started, cou
     assert f"has crashed {count}" in found.what
 
 
+@pytest.mark.parametrize(
+    ("shutdown_at", "ending", "is_crash"),
+    [
+        ("01 23:00:00", "", True),
+        ("01 23:59:59", "", False),
+        ("01 23:00:00", "Started running\n", False),
+        ("01 23:00:00", f"[1970-01-02 01:00:00.0 +0000] W {SHUTDOWN}", False),
+    ],
+)
+def test_the_shutdown_of_an_earlier_run_does_not_hide_a_crash_that_no_daemon_saw(
+    tmp_path: Path, shutdown_at: str, ending: str, is_crash: bool
+) -> None:
+    log = tmp_path / "shd.log"
+    log.write_text(f"[1970-01-{shutdown_at}.0 +0000] W {SHUTDOWN}{TRACE}{ending}")
+    assert bool(crashes.in_log("shd/a", str(log), log.stat().st_size)) is is_crash
+
+
 def test_an_acknowledgement_lasts_until_the_next_crash() -> None:
     peer = Peer()
     (found,) = peer.look(1, crash(1))
@@ -103,6 +120,8 @@ def test_an_acknowledgement_lasts_until_the_next_crash() -> None:
     [
         (-11, TRACE, 0, 0, True),
         (None, TRACE, 0, 0, True),
+        (None, "", 0, 0, False),
+        (None, SHUTDOWN + TRACE, 0, 99, False),
         (None, f"{TRACE}Started running\n", 0, 0, False),
         (-11, SHUTDOWN + TRACE, 0, 99, None),
         (-9, "", 0, 0, False),
@@ -123,12 +142,19 @@ def test_an_exit_is_a_proven_crash_only_with_a_fatal_signal_or_a_lack_of_memory(
 ) -> None:
     (tmp_path / "vmstat").write_text(f"pgfault 5\noom_kill {memory_kills}\n")
     monkeypatch.setattr(crashes, "VMSTAT", tmp_path / "vmstat")
-    (tmp_path / "log").write_text(log)
+    earlier_run = TRACE + SHUTDOWN  # A quiet log has no line between two runs.
+    (tmp_path / "log").write_text(earlier_run + log)
     line = CommandLine(log_file=str(tmp_path / "log"))
     process = SimpleNamespace(
-        line=line, exit_code=code, pid=7, ended=True, hang="", was_killed_by_us=False
+        line=line,
+        exit_code=code,
+        pid=7,
+        ended=True,
+        hang="",
+        has_crashed=False,
+        was_killed_by_us=False,
     )
-    found = crashes.of_exit("key", cast(Handle, process), ran_s, 0)
+    found = crashes.of_exit("key", cast(Handle, process), ran_s, 0, len(earlier_run))
     assert (found and found.is_proven) is is_proven
     process.was_killed_by_us = True
-    assert crashes.of_exit("key", cast(Handle, process), ran_s, 0) is None
+    assert crashes.of_exit("key", cast(Handle, process), ran_s, 0, len(earlier_run)) is None

@@ -31,6 +31,8 @@ WRITES_INTERRUPTED = "WRITES_INTERRUPTED"
 """A condition without a finding of its own: it degrades a volume, but names no brick as the source."""
 COPY_BEHIND = "COPY_BEHIND"
 """Another such condition: a replica has marks against the running `brick` while a third is absent."""
+FILES_BUSY = "FILES_BUSY"
+"""Another one: self-heal cannot finish with the files in `name`, because they keep changing."""
 
 
 class Reason(enum.StrEnum):

@@ -21,6 +21,7 @@ NO_ROOM_PERCENT = 99
 """By default, a brick refuses writes once only 1 % of its space is free (storage.reserve)."""
 STALLED = "stalled"
 """The reason of a HEAL_STUCK condition whose files have survived several passes of self-heal."""
+BUSY_FILE: Final = "busy-file"
 BROKEN_LINKS: Final = "broken-links"
 """Self-heal still empties its index then, but cannot make the copies equal."""
 
@@ -43,6 +44,7 @@ class HealBlocker(msgspec.Struct, frozen=True, omit_defaults=True):
         "brick-absent",
         "brick-busy",
         "stopped",
+        "busy-file",
     ]
     what: str
     do: str
@@ -78,6 +80,13 @@ def describe_first(view: model.View, volume: model.Volume, subvol: model.Subvolu
     return f"{found[0].what}. {found[0].do}".removesuffix(".") if found else ""
 
 
+def advise_pause(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> str:
+    """Return the sentences with which a refusal's hint begins if a program keeps a set unhealed."""
+    found = of_volume(view, msgspec.structs.replace(volume, subvols=(subvol,)))
+    busy = next((blocker for blocker in found if blocker.cause == BUSY_FILE), None)
+    return f"{busy.what}. {busy.do} Then " if busy else ""
+
+
 def of_absent_bricks(view: model.View, volume: model.Volume) -> Iterator[HealBlocker]:
     """Yield the absences that hold self-heal up. They end without help if a peer only reboots."""
     do = "`gd2 health` shows how to bring the brick back, replace it or continue without it."
@@ -108,7 +117,7 @@ def _is_busy(view: model.View, brick: model.Brick) -> bool:
 def can_heal(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> bool:
     """Return whether a set has all its bricks, and no known cause keeps self-heal from finishing."""
     causes = _causes(view, volume, subvol)
-    return not _absent(view, subvol) and causes <= {STALLED, BROKEN_LINKS}
+    return not _absent(view, subvol) and causes <= {STALLED, BUSY_FILE, BROKEN_LINKS}
 
 
 def taking_part(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> frozenset[str]:
@@ -179,6 +188,9 @@ def _of_set(
         elif files:
             what = f"brick {name} lists files for healing that have no name any more: {files.why}"
             yield HealBlocker("orphan", what, f"Run {repair}.")
+        if busy := reported.get((conditions.FILES_BUSY, brick.id)):
+            what = f"a program keeps changing {busy.name} faster than self-heal can follow"
+            yield HealBlocker(BUSY_FILE, what, "Pause that program for about ten seconds.")
         if ("SPLIT_BRAIN", brick.id) in reported:
             do = f"Run {repair}, which lists the copies of each file to choose from."
             yield HealBlocker("split-brain", "some files are in split-brain", do)

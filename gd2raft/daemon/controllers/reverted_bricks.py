@@ -29,6 +29,7 @@ from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations.gate import Gate, Hearing
 from gd2raft.gluster.generations.local_brick import LocalBrick
+from gd2raft.healing import missed_writes
 from gd2raft.steps import brick_compare
 from gd2raft.steps.step import StepFailed
 from gd2raft.tasks import loop_time
@@ -70,7 +71,10 @@ class Comparer:
             await self._compare()
         except brick_compare.Differs as error:
             self._worked_at = loop_time()
-            # A client's write reaches the current bricks a moment before its mark does.
+            # A client's write reaches the current bricks before its mark does, and a client that
+            # never pauses does not set the mark at all.
+            local = self._local
+            await missed_writes.record_while_offline(self._context, local.volume, local.brick)
             if self._suspected != error.difference.path:
                 self._suspected = error.difference.path
                 self._due = loop_time() + AGAIN_S

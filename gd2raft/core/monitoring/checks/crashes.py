@@ -19,7 +19,8 @@ PROCESS_CRASHED = Code(
     "A brick or a service has crashed, and the daemon has restarted it. The finding counts the "
     "crashes until there has been none for 24 hours. It is only a notice for the first two exits "
     "that may have been deliberate, such as by `kill -9`. A stop with SIGTERM and a reboot do not "
-    "count.",
+    "count. A process that hangs after its crash is killed once it has not answered for about half "
+    "a minute. If it still answers, the finding says how to end it.",
     "Read the end of that run in the log, where a backtrace follows `signal received`. Without "
     "one, check `dmesg` for a lack of memory or a disk error. Then run `gd2 health acknowledge "
     "PROCESS_CRASHED`, which ends the finding until the next crash.",

@@ -14,7 +14,7 @@ from gd2raft.core.findings import (
     Severity,
 )
 from gd2raft.core.monitoring import old_files, recovery_advice, redundancy
-from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED, of_peers
+from gd2raft.core.monitoring.conditions import FILES_BUSY, POOL, WRITES_INTERRUPTED, of_peers
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import (
@@ -97,9 +97,11 @@ HEAL_STUCK = Code(
     "HEAL_STUCK",
     Severity.WARNING,
     "Self-heal cannot finish, and waiting will not help. A brick has no free space or inodes, "
-    "it lists a file that no longer exists, or several passes have failed on the same files "
+    "it lists a file that no longer exists, a program keeps changing a file, or several passes "
+    "have failed on the same files "
     "([my heal does not finish](../operate/check.md#my-heal-does-not-finish)).",
-    "Make room on a full brick. For any other cause, repair the volume.",
+    "Make room on a full brick, and pause a program that keeps changing a file. "
+    "For any other cause, repair the volume.",
     "gd2 volume repair {volume} --wait",
     followed=True,
 )
@@ -255,17 +257,21 @@ def _of_split_brains(facts: Facts) -> Iterator[Finding]:
 def _full_or_stuck_bricks(view: model.View) -> set[str]:
     """Return the ids of the bricks that can cause a finding of `_of_stuck_heals`."""
     stored = (each for peer in of_peers(view).values() for each in peer.found)
-    return {each.brick for each in stored if each.code in ("BRICK_FULL", HEAL_STUCK.name)}
+    return {
+        each.brick for each in stored if each.code in ("BRICK_FULL", HEAL_STUCK.name, FILES_BUSY)
+    }
 
 
 def _of_stuck_heals(view: model.View, volume: model.Volume) -> Iterator[Finding]:
     """Yield one finding for the blockers of self-heal that have no code of their own."""
     blockers = heal_blockers.of_volume(view, volume)
-    own = ("brick-full", "orphan", "stalled")
+    own = ("brick-full", "orphan", "stalled", heal_blockers.BUSY_FILE)
     if blockers := [each for each in blockers if each.cause in own][:3]:
         causes = "; ".join(each.what for each in blockers)
         what = f"self-heal of volume {volume.name} cannot finish: {causes}"
         do = " ".join(dict.fromkeys(("Waiting will not help.", *(each.do for each in blockers))))
         found = Finding(HEAL_STUCK.name, what, About.VOLUME, volume.name, volume=volume.name, do=do)
+        if all(each.cause == heal_blockers.BUSY_FILE for each in blockers):
+            found = found._replace(run=f"gd2 volume heal {volume.name} --wait")
         only_full = all(each.cause == "brick-full" for each in blockers)
         yield found._replace(caused_by=("BRICK_FULL",)) if only_full else found
