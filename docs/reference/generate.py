@@ -315,17 +315,20 @@ def glusterfs_faults() -> str:
             f"[{fault['id']}]({fault['upstream']})" if "upstream" in fault else fault["id"],
             fault["symptom"],
             ", ".join(fault["seen"]) or "not recorded",
-            ", ".join(map(link, fault["code"])),
+            fault.get("fixed", "no fix known"),
+            ", ".join(map(link, fault["code"])) or "none",
             f"[yes](../../{fault['test'].partition('::')[0]})" if "test" in fault else "no",
         )
         for fault in tomllib.loads((HERE / "glusterfs-faults.toml").read_text())["fault"]
     ]
     parts = (
-        "# Workarounds for faults of GlusterFS",
+        "# Faults of GlusterFS and their workarounds",
+        "The fixes were read in GlusterFS's source as of January 2027, when 11.2 was its latest "
+        "release. A fix that is only in a branch is in no release yet.",
         "Review this list for each new version of GlusterFS, which can make a workaround "
         "unnecessary or harmful. A test shows its fault without the workaround, so it fails once "
         "GlusterFS is fixed. Add new entries to `docs/reference/glusterfs-faults.toml`.",
-        _table(("fault", "symptom", "seen in", "workaround", "test"), rows),
+        _table(("fault", "symptom", "seen in", "fixed in", "workaround", "test"), rows),
     )
     return "\n\n".join(parts)
 
