@@ -9,7 +9,6 @@
   failed_when: false
   ignore_unreachable: true
   check_mode: false
-  when: gd2raft_client_lists.rc | default(1) != 0
 
 - name: Admit the clients
   ansible.builtin.command:
