@@ -15,7 +15,7 @@ from waiting import until
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Versioned
 from gd2raft.core.plan import Change, make_commit
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import job_damage, jobs, known_damage
 from gd2raft.core.volumes.jobs import How, Job, Kind, Phase, Progress, Status
 from gd2raft.gluster.rebalance import own_part, process, process_log, process_runs, results, tracker
 from gd2raft.gluster.rebalance.notes import Note, Notes
@@ -672,3 +672,35 @@ def test_an_open_directory_counts_as_skipped_in_the_result(
     run_careful_job(peer, monkeypatch, prepare=prepared, move=moved)
     result = jobs.results(KnownPool(ME, peer, peers={ME}).view(), peer.job)[ME]
     assert (result.status, result.skipped, result.directories_in_use) == (Status.COMPLETED, 5, 2)
+
+
+@pytest.mark.parametrize(
+    ("damaged", "job", "stops"),
+    [
+        ("own", {}, True),
+        ("own", {"accepted_damage": ("own",)}, False),
+        ("own", {"accepted_damage": ("replica",)}, True),
+        ("own", {"how": How.FIX_LAYOUT}, False),
+        ("replica", {}, True),
+        ("unread", {}, False),
+    ],
+)
+def test_a_job_stops_for_unaccepted_damage_in_a_set_that_it_reads(
+    peer: Peer, monkeypatch: pytest.MonkeyPatch, damaged: str, job: dict[str, Any], stops: bool
+) -> None:
+    places = {"own": ME, "replica": "third", "unread": "third", "unread too": "fourth"}
+    bricks = [
+        model.Brick(id=name, peer_id=peer_id, path=f"/{index}", index=index)
+        for index, (name, peer_id) in enumerate(places.items())
+    ]
+    sets = tuple(
+        model.Subvolume(type=model.SubvolumeType.REPLICATE, bricks=pair, replica_count=2)
+        for pair in (tuple(bricks[:2]), tuple(bricks[2:]))
+    )
+    peer.put(model.volume_key("v"), msgspec.structs.replace(peer.volume, subvols=sets))
+    damage = known_damage.Damage(damaged, "has a wrong copy", "repair it")
+    source = known_damage.DamageSource(lambda view, volume: [damage])
+    monkeypatch.setattr(known_damage, "_SOURCES", [source])
+    view = KnownPool(ME, peer, peers={ME}).view()
+    reason = job_damage.reason_to_stop(view, msgspec.structs.replace(peer.job, **job))
+    assert ("has a wrong copy" in reason) is stops
