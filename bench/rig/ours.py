@@ -33,8 +33,8 @@ JOIN_SECRET = "the join secret of the labs"
 PROGRAM, LOG = "gd2raft", "gd2raft.log"
 
 Json = Any  # what json.loads gives
-LAB_BRICKS = {"X-Gluster-Accept": "split-brain:two-copies,power-cut"}
-"""The labs have volumes with two copies, and bricks in memory or on btrfs."""
+LAB_BRICKS = {"X-Gluster-Accept": "split-brain:two-copies,power-cut,exposure"}
+"""The labs have volumes with two copies or with the trash, and bricks in memory or on btrfs."""
 
 
 def token(secret: str, method: str, path: str) -> str:

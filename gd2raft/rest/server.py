@@ -20,6 +20,7 @@ from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError, NotFound, OutcomeUnknown, Unavailable
+from gd2raft.core.security import link_proof
 from gd2raft.core.security.connection_shares import TurnedAway
 from gd2raft.rest import auth, plain_http
 from gd2raft.rest.backend import Api, Limits
@@ -79,7 +80,8 @@ class RestServer:
 
     If `auth_required` is False (restauth = false), every client has full access. `heketi_keys`
     holds the keys of heketi's roles. `metrics` supplies the metrics of the daemon's other
-    components. `registered` holds the routes of all commands and features.
+    components. `registered` holds the routes of all commands and features. `pool_key` returns the
+    key that signs the replies to other peers' link tests.
     """
 
     def __init__(
@@ -93,6 +95,7 @@ class RestServer:
         log: Log | None = None,
         metrics: OfDaemon | None = None,
         quorum_lost_at: Callable[[], float] = float,
+        pool_key: Callable[[], bytes] | None = None,
     ) -> None:
         self.api = api
         self.auth_required = auth_required
@@ -102,6 +105,7 @@ class RestServer:
         self._registered = tuple(registered)
         self._heketi_keys = (heketi_keys or Keys()) if auth_required else None
         self._health = health.HealthRoutes(quorum_lost_at)
+        self._pool_key = pool_key
         self._closing = False
         self.turned_away = TurnedAway("the connections to the API")
         self._heketi: HeketiServer
@@ -326,6 +330,10 @@ class RestServer:
 
     async def _send(self, call: HttpCall, reply: Reply) -> web.StreamResponse:
         headers = base_headers(self.api, call.request_id, call.revision) | dict(reply.headers)
+        if self._pool_key and (challenge := call.headers.get(link_proof.CHALLENGE)):
+            # A refusal is signed too, because the link test uses plain HTTP.
+            proof = link_proof.proof(self._pool_key(), self.api.peer_id, challenge)
+            headers[link_proof.PROOF] = proof
         if reply.stream is not None and call.method != "HEAD":
             return await self._send_stream(call, reply, headers)
         body = reply.encoded()

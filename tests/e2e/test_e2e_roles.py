@@ -95,7 +95,9 @@ def test_a_user_of_one_volume_cannot_name_a_program_a_key_or_a_path(site: Site) 
     assert bob.ask("POST", "/v1/volumes/mine/statedump", {"bricks": True})[0] == 200
 
     assert bob.set("features.trash", "on") == 403
-    assert site.peer.gluster("volume", "set", "mine", "features.trash", "on").code == 0
+    refused = site.peer.gd2("volume", "set", "mine", "features.trash", "on")
+    assert refused.code and "anywhere on its peers as root" in refused.prose
+    site.peer.gd2_done("volume", "set", "mine", "features.trash", "on", "accept-exposure")
     assert bob.set("features.trash-dir", "../../other/brick/t") == 403
     refused = site.peer.gluster("volume", "set", "mine", "features.trash-dir", "../../other/t")
     assert refused.code == 1 and "Path is not allowed as option" in refused.err

@@ -77,6 +77,17 @@ def link_to(peer_port: Port, clients_port: Port) -> Link:
     return link
 
 
+def test_a_reply_that_only_repeats_the_ids_does_not_count_for_server_quorum() -> None:
+    async def counts(pool_key: bytes | None) -> bool:
+        async with client_port_of("peer-b") as client:
+            record = peer_record(2, id="peer-b", addresses=(client,), client_addresses=(client,))
+            tester = Probe(ConnectionPool(policy(), {}), Names(), lambda pool_id: pool_id == POOL)
+            return await tester.answers_small_request(record, POOL, pool_key)
+
+    assert run(counts(None)), "the pool still has peers that do not sign"
+    assert not run(counts(b"the pool's key"))
+
+
 def test_a_sound_link_has_no_problem() -> None:
     assert link_to(peer_port_of("peer-b"), client_port_of("peer-b")) == Link(State.WORKS)
 

@@ -35,7 +35,8 @@ MEANINGS = {
     "volume has only two copies, or some clients would write to only a part of the set.",
     Kind.POWER_CUT: "A new brick would be on a file system where a power cut can undo synced "
     "renames and deletions, and with them saved files and the commits of a database.",
-    Kind.EXPOSURE: "A secret would be sent unencrypted.",
+    Kind.EXPOSURE: "A secret would be sent unencrypted, or clients could write outside their "
+    "volume.",
 }
 """The rows of the table in docs/reference/harms.md."""
 

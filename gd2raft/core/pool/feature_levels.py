@@ -42,6 +42,8 @@ FEATURES: Mapping[str, int] = {
     "root-attributes": 12,
     # It would serve the old graph after a job has changed layouts, and forget that one is owed.
     "graph-after-layouts": 12,
+    # It would not sign its replies on the client port, and so not count towards server quorum.
+    "signed-link-tests": 12,
     # It would ignore Volume.safe_defaults, and serve other volfiles than the rest of the pool.
     "safe-defaults": 12,
 }

@@ -251,6 +251,7 @@ class Parts:
                 self.stalls,
             ),
             quorum_lost_at=lambda: self.observer.quorum_lost_at(),
+            pool_key=lambda: pool.identity.key(),
         )
         self.local.context.connect_monitoring(self.rest.pool_health, self.network.clock_offset)
         self.glusterd_files = keeper.GlusterdFiles(

@@ -1,8 +1,8 @@
 """Asks a daemon for its id on its client port, in a small request or in one of the full size.
 
 This needs neither the peer port nor TLS, whose handshake consists of large packets. Every release
-names its peer and its pool in each HTTP reply, even if it refuses the request. The reply is not
-authenticated, so it may only keep a peer from being given up.
+names its peer and its pool in each HTTP reply, even if it refuses the request. Anyone can repeat
+those ids, so without a proof (link_proof.py) a reply may only keep a peer from being given up.
 """
 
 import asyncio
@@ -10,6 +10,7 @@ import re
 import socket
 from typing import NamedTuple
 
+from gd2raft.core.security.link_proof import CHALLENGE
 from gd2raft.rest.server import LINK_TEST_AGENT
 from gd2raft.rpc import sockets, tcp_probes
 
@@ -19,7 +20,7 @@ ANSWER_S, ANSWER_ROUND_TRIPS = 1.5, 3
 """The time for a reply allows for three retransmissions on a local network, and one elsewhere."""
 REPLY_BYTES_MAX = 8192
 IP_MTU, IPV6_MTU = 14, 24
-_HEADER = re.compile(rb"\r\nx-gluster-(peer|cluster)-id: *([\x21-\x7e]+)", re.IGNORECASE)
+_HEADER = re.compile(rb"\r\nx-gluster-(peer-id|cluster-id|proof): *([\x21-\x7e]+)", re.IGNORECASE)
 
 
 class Reply(NamedTuple):
@@ -28,24 +29,26 @@ class Reply(NamedTuple):
     peer_id: str = ""
     pool_id: str = ""
     lost_mtu: int = 0
+    proof: str = ""
 
 
-async def ask(host: str, port: int, resolve: sockets.Resolve, *, full_size: bool) -> Reply:
+async def ask(
+    host: str, port: int, resolve: sockets.Resolve, *, full_size: bool, challenge: str = ""
+) -> Reply:
     """Send one request on a new connection. Network errors are never raised."""
     try:
         async with asyncio.timeout(CONNECT_S):
             sock = await sockets.connect(host, port, resolve)
         with sock:
-            return await _ask(sock, full_size=full_size)
+            return await _ask(sock, challenge, full_size=full_size)
     except OSError:
         return Reply()
 
 
-async def _ask(sock: socket.socket, *, full_size: bool) -> Reply:
+async def _ask(sock: socket.socket, challenge: str, *, full_size: bool) -> Reply:
     padding = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG) if full_size else 0
-    head = (
-        f"GET /ping HTTP/1.0\r\nUser-Agent: {LINK_TEST_AGENT}\r\nContent-Length: {padding}\r\n\r\n"
-    )
+    head = f"GET /ping HTTP/1.0\r\nUser-Agent: {LINK_TEST_AGENT}\r\nContent-Length: {padding}\r\n"
+    head += f"{CHALLENGE}: {challenge}\r\n\r\n" if challenge else "\r\n"
     try:
         async with asyncio.timeout(ANSWER_S + ANSWER_ROUND_TRIPS * tcp_probes.round_trip_s(sock)):
             await asyncio.get_running_loop().sock_sendall(sock, head.encode() + b" " * padding)
@@ -54,7 +57,7 @@ async def _ask(sock: socket.socket, *, full_size: bool) -> Reply:
         # The other kernel acknowledges the first packet however slow its daemon is.
         return Reply() if tcp_probes.has_delivered_data(sock) else Reply(lost_mtu=_mtu(sock))
     ids = {name.lower(): value.decode() for name, value in _HEADER.findall(headers)}
-    return Reply(ids.get(b"peer", ""), ids.get(b"cluster", ""))
+    return Reply(ids.get(b"peer-id", ""), ids.get(b"cluster-id", ""), proof=ids.get(b"proof", ""))
 
 
 async def _read_headers(sock: socket.socket) -> bytes:

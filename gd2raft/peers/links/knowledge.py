@@ -12,6 +12,7 @@ from gd2raft.core.addresses import usual_addresses
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.monitoring.checks.pool import PEER_BEHIND
 from gd2raft.core.monitoring.reachability import GROUP_MAX, peer_checks
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.links import Link, Pair, State, Survey, both_ways, pairs_among
 from gd2raft.core.storage import zones
 from gd2raft.peers.allowance import Allowance
@@ -91,7 +92,9 @@ class Links:
             await asyncio.wait(asks, timeout=PING_LATE_S)
             has_answered = asks[0].done() and asks[0].result()
             if not has_answered and (record := self._pool.view().peer(peer_id)):
-                ask = self._probe.answers_small_request(record, self._pool.pool_id)
+                is_signed = feature_levels.enabled(self._pool.view(), "signed-link-tests")
+                key = self._pool.identity.key() if is_signed else None
+                ask = self._probe.answers_small_request(record, self._pool.pool_id, key)
                 asks.append(self._tasks.spawn(ask))
             for ended in asyncio.as_completed(asks):
                 if await ended:

@@ -1,11 +1,14 @@
 """Tests this peer's link to one other peer, and explains what is wrong with it."""
 
 import asyncio
+import hmac
+import secrets
 from collections.abc import Awaitable, Callable, Sequence
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical_address, host_of, join_address, port_of
 from gd2raft.core.pool.links import Link, State
+from gd2raft.core.security import link_proof
 from gd2raft.peers.links import client_port
 from gd2raft.peers.names import Names
 from gd2raft.peers.reach import why_no_connection
@@ -131,13 +134,26 @@ class Probe:
             f"{lost_mtu} bytes are lost",
         )
 
-    async def answers_small_request(self, record: model.Peer, pool_id: str) -> bool:
-        """Return whether the peer's daemon answers on its client port, as a member of this pool."""
+    async def answers_small_request(
+        self, record: model.Peer, pool_id: str, pool_key: bytes | None
+    ) -> bool:
+        """Return whether the peer's daemon answers on its client port, as a member of this pool.
+
+        It must prove that it has `pool_key`, unless that is None.
+        """
+        challenge = secrets.token_hex(16)
         asks = (
-            client_port.ask(host, port, self._names.last_known, full_size=False)
+            client_port.ask(
+                host, port, self._names.last_known, full_size=False, challenge=challenge
+            )
             for host, port in _client_ports(record)
         )
-        return client_port.Reply(record.id, pool_id) in await asyncio.gather(*asks)
+        replies = await asyncio.gather(*asks)
+        proofs = [r.proof for r in replies if (r.peer_id, r.pool_id) == (record.id, pool_id)]
+        if pool_key is None:
+            return bool(proofs)
+        expected = link_proof.proof(pool_key, record.id, challenge)
+        return any(hmac.compare_digest(proof, expected) for proof in proofs)
 
 
 def _client_ports(record: model.Peer | None) -> list[tuple[str, int]]:
