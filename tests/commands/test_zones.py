@@ -111,7 +111,7 @@ def test_a_request_names_either_peers_or_a_zone() -> None:
 def findings_of(fleet: Fleet, quorum: bool = True) -> list[Finding]:
     seen = health_checks.PoolObservation(quorum=quorum, leader="l", voters=3, online=fleet.online())
     found = health_checks.findings(fleet.view(), seen)
-    return [each for each in found if each.code != "PLAIN_HTTP"]  # Every new pool has that notice.
+    return [each for each in found if each.code != "PLAIN_HTTP"]  # This pool stores no defaults.
 
 
 def causes_of(fleet: Fleet, quorum: bool = True) -> list[tuple[str, str]]:
