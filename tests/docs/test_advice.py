@@ -52,7 +52,7 @@ def advised() -> dict[str, str]:
         for path in (ROOT / package).rglob("*.py")
         if "gd2 " in (source := path.read_text())
         for text in texts(ast.parse(source))
-        for found in COMMAND.findall(text)
+        for found in COMMAND.findall(re.sub(r" \| ssh \S+", ";", text))
         if (words := PROSE.sub("", found).strip())
     }
 

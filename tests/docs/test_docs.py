@@ -68,6 +68,7 @@ def gd2_lines(path: Path) -> list[str]:
     ]
     found = [line.strip().removeprefix("do ") for line in typed]
     found += [command for command in INLINE.findall(path.read_text()) if " " in command.strip()]
+    found = [part for line in found for part in re.split(r" \| ssh \S+ ", line)]
     return sorted({line for line in found if line.startswith("gd2 ") and line != "gd2 --version"})
 
 

@@ -31,7 +31,7 @@ from rest_kit import Rest
 
 from gd2cli import main
 from gd2cli.problems import Problem
-from gd2cli.transport import client
+from gd2cli.transport import client, to_https
 from gd2cli.tree import ALONE, TREE
 from gd2cli.words import WordError
 from gd2raft import commands
@@ -84,7 +84,8 @@ def named_in(hint: str) -> Iterator[str]:
 
     Capitals and dots are wildcards. A command that is only mentioned may have more arguments.
     """
-    for text in NAMED.findall(hint):
+    # What ssh runs on another machine is followed in tests/e2e/test_e2e_join.py.
+    for text in NAMED.findall(hint.partition(" | ssh ")[0]):
         words = PROSE.sub("", text).split()
         assert words[0] in TREE | ALONE, hint
         parts = [".+" if re.fullmatch(r"[][A-Z.:]+", word) else f"(?:{word})" for word in words]
@@ -223,6 +224,7 @@ def player(
         monkeypatch.setattr(family, "__init__", noting(family.__init__))
     monkeypatch.setattr(quotas, "BUCKET_MAX", 1)
     monkeypatch.setattr(client, "look_alive", lambda *_: None)  # it would double the requests
+    monkeypatch.setattr(to_https, "proved_authority", lambda *_: "")  # This server has no TLS.
     monkeypatch.setenv("LANGUAGE", "C")  # or click looks for translations at each command
     monkeypatch.chdir(tmp_path)  # for the files of `gd2 client certificate`
     yield made
