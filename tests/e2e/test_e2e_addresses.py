@@ -66,7 +66,7 @@ def test_a_storage_address_that_is_gone_for_a_while_renames_no_brick(make_pool: 
     for number, peer in enumerate(pool.peers, 1):
         run_well(peer.machine, ["hostname", f"server{number}"])
         run_well(peer.machine, ["sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"])
-    pool.start()
+    pool.start().admit(storage[3], client.address)
     probe(first, "server2")
     probe(first, storage[2])
     pool.whole()

@@ -141,7 +141,7 @@ def test_the_preview_does_not_move_a_dead_brick_that_has_the_only_current_copy(
 def test_the_next_move_waits_for_a_client_that_has_not_reached_the_last_one(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(5, "namespaces", spare=1).start().form()
+    pool = make_pool(5, "namespaces", spare=1).start().admit().form()
     first, (client,) = pool[0], pool.spare
     for peer in pool.peers:
         shell(peer, f"mkdir {DISK}")

@@ -225,7 +225,7 @@ def test_mounts_of_10_and_11_follow_a_pool_of_ipv6_addresses_to_a_backup_server(
     pool.spare[1].install_debian(13)
     for number, machine in enumerate([first.machine, second.machine, *pool.spare], 1):
         ip(machine, f"address add fd00:61::{number}/64 dev eth0 nodad")
-    defaults(pool).start()
+    defaults(pool).start().admit("fd00:61::3", "fd00:61::4")
     probe(first, "fd00:61::2")
     replicated(pool, "v", ("fd00:61::1", "fd00:61::2"))
     family = "xlator-option=*.address-family=inet6"
