@@ -70,6 +70,7 @@ def test_a_storage_address_that_is_gone_for_a_while_renames_no_brick(make_pool: 
     probe(first, "server2")
     probe(first, storage[2])
     pool.whole()
+    pool.admit(storage[3])
     names = ["server1", "server2", storage[2]]
     bricks = [brick(peer, host, "v") for peer, host in zip(pool.peers, names, strict=True)]
     bricks.append(brick(pool[1], storage[1], "by-address"))

@@ -227,6 +227,7 @@ def test_mounts_of_10_and_11_follow_a_pool_of_ipv6_addresses_to_a_backup_server(
         ip(machine, f"address add fd00:61::{number}/64 dev eth0 nodad")
     defaults(pool).start().admit("fd00:61::3", "fd00:61::4")
     probe(first, "fd00:61::2")
+    pool.admit("fd00:61::3", "fd00:61::4")
     replicated(pool, "v", ("fd00:61::1", "fd00:61::2"))
     family = "xlator-option=*.address-family=inet6"
     with (
