@@ -36,6 +36,6 @@ def needs_token(message: str, line: str, code: str) -> Conflict:
 
 def hint_for_all(refusals: Sequence[CommandError]) -> str:
     """Return one hint that joins all machines, or "" if any was refused for another reason."""
-    if not all(refusal.hint.startswith(ADVICE) for refusal in refusals):
+    if not all(refusal.fields.get("kind") == NEEDS_TOKEN for refusal in refusals):
         return ""
     return ADVICE + " && ".join(refusal.hint.removeprefix(ADVICE) for refusal in refusals)

@@ -37,8 +37,8 @@ POOL_OPEN = Code(
     "settings of a new pool. Any machine can mount a volume that has no `auth.allow`, or the API "
     "accepts plain HTTP or serves its metrics without a token.",
     "Run the commands that the finding shows. They admit every address that is in use, and "
-    "[close the pool](../operate/clients.md#close-an-older-pool) for the rest. To keep the pool "
-    "open, run `gd2 health mute POOL_OPEN`.",
+    "close the pool for the rest (see /usr/share/doc/gd2raft/docs/operate/clients.md). To keep the "
+    "pool open, run `gd2 health mute POOL_OPEN`.",
     "gd2 client list",
     is_inherited=True,
     on_request=True,
