@@ -9,7 +9,7 @@ from gd2raft.commands import lookup
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.volumes import jobs, stale_layouts
+from gd2raft.core.volumes import careful_migration, jobs, stale_layouts
 
 
 class VolumeRefreshLayouts(Request, frozen=True, kw_only=True):
@@ -26,6 +26,8 @@ def plan_refresh(view: View, request: VolumeRefreshLayouts, ids: Ids) -> Plan:
             code="not-needed",
         )
     renewed = replace(volume, graph_number=volume.graph_number + 1)
+    if careful_migration.awaits_client_locks(volume, job):
+        renewed = replace(renewed, client_locks=True)
     settled = replace(job, layouts_changed=False, graph_withheld="")
     return Plan(
         locks=(f"volume/{volume.name}",),

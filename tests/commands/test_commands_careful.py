@@ -139,13 +139,17 @@ def test_no_other_volume_pays_for_those_locks(pool: Pool, options, more) -> None
     assert not now(pool).client_locks
 
 
-def test_a_volume_that_has_never_grown_gets_its_locks_for_its_first_move(pool: Pool) -> None:
+def test_a_volume_that_has_never_grown_gets_its_locks_with_its_layouts(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
     pool.do("rebalance-start", volume="v", option="fix-layout")
     ended(pool)
-    assert not now(pool).client_locks
+    assert not careful_migration.awaits_client_locks(now(pool), job(pool))
     pool.do("remove-brick-start", volume="v", bricks=bricks(2))
-    assert job(pool).careful and now(pool).client_locks
+    assert not now(pool).client_locks, "the start gives mounts no graph of its own"
+    assert careful_migration.awaits_client_locks(now(pool), job(pool))
+    pool.do("volume-refresh-layouts", volume="v")
+    assert now(pool).client_locks
+    assert not careful_migration.awaits_client_locks(now(pool), job(pool))
 
 
 def test_a_pool_with_an_old_daemon_keeps_its_graphs_and_glusterfs(pool: Pool) -> None:

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from kit.pool import NO_SPINNING, MakePool, Pool
-from kit.rebalance import JOB_S, data_files, over
+from kit.rebalance import JOB_S, data_files, job_of, over
 from kit.volfile import volfile
 from kit.waiting import until
 
@@ -120,6 +120,30 @@ def test_a_held_lock_and_an_interrupted_write_survive_the_graph_with_locks(pool)
     peer.gd2_done(*removal, "commit")
     root = pool.mount("v").path
     assert [(root / name).read_text() for name in ("dirty", "locked")] == ["data", "one two"]
+
+
+@pytest.mark.long
+def test_no_file_moves_without_redundancy_while_the_graph_with_locks_is_withheld(pool):
+    peer = pool[0]
+    pool.made("v", peers=[0, 0], options=NO_SPINNING)
+    mount = pool.mount("v")
+    for number in range(20):
+        (mount.path / f"file{number}").write_text("data")
+    leaving = data_files(peer.brick_directory("v-1"))
+    database = mount.path / data_files(peer.brick_directory("v"))[0]
+    removal = "volume", "remove-brick", "v", peer.brick("v-1")
+    with database.open("r+b", buffering=0) as file:
+        file.write(b"data")
+        peer.gd2_done(*removal, "start", "accept-open-files")
+
+        def is_waiting() -> bool:
+            return "is withheld" in job_of(peer, "v", "remove-brick")["parts"][0]["note"]
+
+        until(is_waiting, "the job waits for the graph", JOB_S, every=0.5)
+        assert "v-brick-client-0" not in mount.xlators()
+        assert data_files(peer.brick_directory("v-1")) == leaving
+    assert over(peer, "v", "remove-brick")["files"] == len(leaving)
+    assert "v-brick-client-0" in mount.xlators()
 
 
 @pytest.mark.long

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 
 from gd2raft.core import model
-from gd2raft.core.volumes import compressed_migration, jobs
+from gd2raft.core.volumes import careful_migration, compressed_migration, jobs
 from gd2raft.core.volumes.jobs import Job, Kind
 from gd2raft.core.wording import some
 from gd2raft.gluster.rebalance.brick_readiness import BrickReadiness
@@ -37,13 +37,17 @@ class StartGate:
     def observe(self, volume: model.Volume, job: Job | None) -> None:
         emptied = job.bricks if job is not None and job.kind is Kind.REMOVE_BRICK else ()
         bricks = tuple(brick.id for brick in volume.bricks() if brick.id not in emptied)
-        news = (*bricks, volume.job)
+        news = (*bricks, volume.job, "locks" if volume.client_locks else "")
         if self._announced.get(volume.name, NEVER_SEEN)[0] != news:
             self._announced[volume.name] = news, time.monotonic()
 
     def is_open(self, volume: model.Volume, job: Job, *, has_failed: bool) -> bool:
         if compressed_migration.would_destroy_files(volume, job.how):
             return False  # An older release has started this job.
+        if not job.preparing and careful_migration.awaits_client_locks(volume, job):
+            return False
+        if volume.client_locks:  # The reconciler may not have seen their arrival yet.
+            self.observe(volume, job)
         if (left_s := self._left_s(volume.name)) > 0:
             if (timer := self._timers.get(volume.name)) is not None:
                 timer.cancel()
@@ -60,6 +64,9 @@ class StartGate:
         volume = self._membership.view().volume(job.volume)
         if volume and compressed_migration.would_destroy_files(volume, job.how):
             return f"{compressed_migration.DANGER}; stop this job, {compressed_migration.remedy(volume)}, and start the job again"
+        if volume and not job.preparing and careful_migration.awaits_client_locks(volume, job):
+            why = f", which is withheld: {job.graph_withheld}" if job.graph_withheld else ""
+            return f"no file can move safely until the mounts have their new graph{why}"
         if self._left_s(job.volume) > 0:
             return (
                 f"it starts {self._learn_s:.0f} s after the volume changed, so that clients can "
