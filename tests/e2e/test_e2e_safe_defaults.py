@@ -1,5 +1,6 @@
 """A volume that was created without options gives right results, and an older one can be upgraded."""
 
+import itertools
 import json
 import os
 import subprocess
@@ -76,9 +77,9 @@ def test_a_plain_mount_sees_that_its_file_was_overwritten(site, shape):
     until(lambda: stale() == 0, "the writer reads the new bytes", 5)
 
     site.gd2("volume", "set", name, "user.detect-overwrites", "off")
-    switch = writer / f".meta/graphs/active/{name}-lower-md-cache/options/pass-through"
-    until(lambda: switch.name in os.listdir(switch.parent), "the mount has the option")
-    assert stale_files(writer, other, "off")() > 0
+    # A mount does not show when it has received an option, so this tries with new files.
+    prefixes = (f"off{attempt}-" for attempt in itertools.count())
+    until(lambda: stale_files(writer, other, next(prefixes))(), "the fault of GlusterFS shows", 20)
 
 
 def test_a_listing_loses_no_record_of_a_dispersed_file_with_the_printed_line(site):
