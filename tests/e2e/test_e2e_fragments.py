@@ -313,7 +313,7 @@ def test_files_with_acls_are_healed_from_fragments_on_xfs_and_btrfs(tmp_path: Pa
         pool.hosts[0].run(["mkdir", "/var/btrfs"])
         disks.Disk(pool.hosts[0], "/var/btrfs", disks.BTRFS).create()
         bricks = [f"{pool.hosts[0].name}:/var/btrfs/v", pool.brick("v", 1), pool.brick("v", 2)]
-        pool.gd2("volume", "create", "v", "disperse", "3", *bricks)
+        pool.gd2("volume", "create", "v", "disperse", "3", *bricks, "accept-power-cut")
         pool.gd2("volume", "start", "v")
         pool.clients.until_connected(mount := pool.fresh_mount("v"))
         root = pool.client.path(mount)
