@@ -4,6 +4,7 @@ import asyncio
 import os
 import signal
 import socket
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -51,13 +52,12 @@ def test_the_log_alone_decides_nothing(
             assert not done
             await watcher.look()
 
-    mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGBUS] * ("in-handler" in state))
-    try:
-        with socket.socket(socket.AF_UNIX) as listener:
-            listener.bind("socket")
-            if "silent" in state:
-                listener.listen()
-            asyncio.run(watch())
-    finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+    # The mask gets a thread of its own, because the threads that the watch starts would inherit it.
+    with ThreadPoolExecutor(1) as thread, socket.socket(socket.AF_UNIX) as listener:
+        if "in-handler" in state:
+            thread.submit(signal.pthread_sigmask, signal.SIG_BLOCK, [signal.SIGBUS]).result()
+        listener.bind("socket")
+        if "silent" in state:
+            listener.listen()
+        asyncio.run(watch())
     assert done == expected
