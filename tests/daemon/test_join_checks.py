@@ -28,7 +28,7 @@ def test_an_unreachable_new_peer_is_reported_by_health_and_in_a_small_pool_by_th
         members=lambda: online,
         online=lambda: online,
         store=SimpleNamespace(status=lambda: SimpleNamespace(leader=me)),
-        log_traffic=SimpleNamespace(knows_who_is_online=lambda: True, notices=list),
+        log_traffic=SimpleNamespace(knows_who_is_online=lambda: True, notices=list, flapping=list),
     )
     pool = SimpleNamespace(peer_id=me, view=lambda: view, online=lambda: online, member=member)
     peers = AsyncMock()
