@@ -34,7 +34,7 @@ POOL_OPEN = Code(
     "POOL_OPEN",
     Severity.WARNING,
     "The pool was upgraded, taken over or restored from an older export, so it lacks the closed "
-    "settings of a new pool. Any machine can mount a volume that has no `auth.allow`, or the API "
+    "settings of a [new pool](../operate/clients.md). Any machine can mount a volume that has no `auth.allow`, or the API "
     "accepts plain HTTP or serves its metrics without a token.",
     "Run the commands that the finding shows. They admit every address that is in use, and "
     "close the pool for the rest (see /usr/share/doc/gd2raft/docs/operate/clients.md). To keep the "

@@ -143,7 +143,7 @@ TLS_REFUSALS = {
     "not-allowed": (
         "auth.ssl-allow lacks the name in the client's certificate, or the list of clients lacks "
         "its address",
-        "Add the name with `gd2 volume set`, or the address with `gd2 client allow`. Then mount again.",
+        "Add the name with `gd2 volume set`, or the address with `gd2 client allow ADDRESS`. Then mount again.",
     ),
 }
 """The reasons why a brick's TLS rejects a client, each with an explanation and advice."""

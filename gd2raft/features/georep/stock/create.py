@@ -198,6 +198,6 @@ async def _inspect(place: MountPlace, volume: str) -> tuple[int, bool]:
     except (MountFailed, OSError) as error:
         raise Refused(
             f"Unable to mount and fetch the details of volume {volume} from {place.host}: {error}",
-            hint="start that volume, and admit this peer there with `gd2 client allow`. "
+            hint="start that volume, and admit this peer there with `gd2 client allow ADDRESS`. "
             f"If only its ssh port is reachable from here, {OVERRIDE}",
         ) from error
