@@ -42,6 +42,10 @@ OPTIONS = (
 )
 
 NOT_COMPARED = {
+    "an auth.allow for only the root on the bricks of a sharded volume": (
+        "The protection whole-mounts refuses the mounts of subdirectories.",
+        "gd2raft/core/security/whole_mounts.py",
+    ),
     "a replicate xlator above each brick of a distribute volume that has grown or moved files": (
         "Its clients take the locks on which the careful mover relies.",
         "volgen/gd2volgen/graph.py",
