@@ -161,10 +161,18 @@ def test_a_sharded_volume_refuses_subdirectories_from_peers_and_clients(
     until(lambda: all(map(has_ended, early)), "the mounts of the subdirectory have ended")
 
     (root / "image").write_bytes(image := os.urandom(5 << 20))
-    for name, allow in (("listed", f"{client.address}/32"), ("all", "*")):
-        peer.gd2_done("volume", "set", "v", "auth.allow", allow)
+    pool.admit()
+    lists = {
+        "of-pool": ("reset", "v", "auth.allow"),
+        "network": ("set", "v", "auth.allow", f"{client.address}/32"),
+        "all": ("set", "v", "auth.allow", "*"),
+    }
+    for name, change in lists.items():
+        peer.gd2_done("volume", *change)
         for machine in (peer.machine, client):
-            assert mount(machine, "v/dir", f"late-{name}") is None
+            late = mount(machine, "v/dir", f"late-{name}")
+            log = machine.directory / f"late-{name}.log"
+            assert late is None, f"it shows {os.listdir(late)}: {log.read_text()[-2000:]}"
             is_whole = (mount(machine, "v", name) / "image").read_bytes() == image
             assert is_whole
     assert not (peer.brick_directory("v") / "dir/.shard").exists()
