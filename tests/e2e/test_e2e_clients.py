@@ -173,7 +173,10 @@ def test_an_upgraded_pool_is_closed_by_following_its_warning(
     reach_from_second_address(client, second)
     source = f"{first.address}:/v"
     with mounted(client, source) as remote:
-        writers = [Writer(path, every_s=0.2) for path in (remote, pool.mount("v").path)]
+        directories = (remote / "remote", pool.mount("v").path / "local")
+        for directory in directories:
+            directory.mkdir()
+        writers = [Writer(directory, every_s=0.2) for directory in directories]
         for writer in writers:
             writer.start()
         for peer in pool.peers:
