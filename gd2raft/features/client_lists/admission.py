@@ -5,7 +5,7 @@ import asyncio
 from gd2raft.core.security import client_lists
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.clients.commands import (
+from gd2raft.features.client_lists.commands import (
     ClientAllow,
     ClientRemove,
     VolumeClientAllow,

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, PoolSection
 from gd2raft.core.security import client_lists
-from gd2raft.features.clients.commands import ClientAllow, ClientRemove
+from gd2raft.features.client_lists.commands import ClientAllow, ClientRemove
 
 
 def _export(view: View) -> list[str]:
