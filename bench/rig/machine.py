@@ -9,6 +9,7 @@ from pathlib import Path
 
 from bench import debian
 from bench.rig.namespaces import Host
+from bench.rig.ours import JOIN_SECRET
 from bench.rig.sides import as_installed, wait_for
 
 BRICKS = "/var/bricks"
@@ -26,7 +27,7 @@ for lower; do
   mount -t overlay -o "lowerdir=$lower,upperdir=$layer/upper,workdir=$layer/work" overlay "$lower"
 done
 """
-# The arguments are the host's directory and the directory for bricks.
+# The arguments are the host's directory, the directory for bricks and the join secret.
 _FURNISH = """
 mkdir -p "$1/state" "$1/log/gd2raft"
 chmod 700 "$1/state"
@@ -36,6 +37,8 @@ mount --mkdir --bind "$1/state" /var/lib/gd2raft
 mount --mkdir --bind "$1/log/gd2raft" /var/log/gd2raft
 mount --mkdir --bind "$1/bricks" "$2"
 mount --bind "$1/hosts" /etc/hosts
+mkdir -p /etc/gd2raft
+(umask 077 && printf %s "$3" > /etc/gd2raft/join-secret)
 mount --mkdir -t tmpfs -o mode=700 tmpfs /root/.ssh
 mount -t tmpfs -o mode=755 tmpfs /etc/ssh
 mkdir /etc/ssh/sshd_config.d
@@ -60,7 +63,7 @@ def furnish(host: Host, release: int | None = None) -> None:
         _make_private(host, "/etc/glusterfs")
     # The overlay on GlusterFS's programs also uncovers gsyncd, which the tests usually hide.
     _make_private(host, str(libexec()))
-    host.run(["sh", "-ec", _FURNISH, "furnish", host.directory, BRICKS])
+    host.run(["sh", "-ec", _FURNISH, "furnish", host.directory, BRICKS, JOIN_SECRET])
 
 
 def libexec() -> Path:
