@@ -22,7 +22,10 @@ CONFIGURATION = (
 FREED_LATER = ("space/", "copies/")
 """A peer updates and deletes these records when it has dealt with the storage."""
 OWN_FIELDS = {
-    "volumes": ("spreading_top", "rekeyed", "rekeys", "username", "password", "lifted"),
+    "volumes": (
+        *("spreading_top", "rekeyed", "rekeys", "username", "password", "lifted"),
+        *("graph_number", "client_locks"),
+    ),
     "jobs": (
         "preparing",
         "widened",
@@ -31,6 +34,8 @@ OWN_FIELDS = {
         "unprepared",
         "commit_hash",
         "peers",
+        "layouts_changed",
+        "graph_withheld",
     ),
     "devices": ("short", "note"),
     "features": ("check", "checked", "check_error", "hosts", "stand_ins", "position"),

@@ -100,6 +100,8 @@ def mode_in(state: State, volume: model.Volume, without_power: Collection[int]) 
         return Mode.PAUSED
     if lacks_a_brick(state, volume, without_power) and not type_of(volume).redundant:
         return Mode.PAUSED
+    if job and job.graph_withheld:  # The job may move nothing until the files are closed.
+        return Mode.NO_OPEN_FILES
     return Mode.NO_OPEN_FILES if state.is_being_moved(volume) else Mode.WRITING
 
 

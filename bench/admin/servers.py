@@ -91,7 +91,7 @@ class Servers(Pool):
 
     def start_daemon(self, at: int) -> None:
         host = self.hosts[at]
-        host.popen([*self._environment, PROGRAMS / GD2RAFT, ours.join_flag(host)], log=ours.LOG)
+        host.popen([*self._environment, PROGRAMS / GD2RAFT], log=ours.LOG)
 
     def reachable(self) -> list[int]:
         """Return the servers that are in the pool and run their daemon."""

@@ -54,7 +54,7 @@ class Lab(Pool):
             self.probe(at)
 
     def start_daemon(self, at: int) -> None:
-        self.hosts[at].popen([self.programs / GD2RAFT, ours.join_flag(self.hosts[at])])
+        self.hosts[at].popen([self.programs / GD2RAFT])
 
     def note(self, text: str) -> None:
         with (self.rig.directory / "commands.log").open("a") as log:

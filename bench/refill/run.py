@@ -15,7 +15,7 @@ from pathlib import Path
 from bench.common import arguments, report
 from bench.common.proof import proved
 from bench.peers.against import environment_of
-from bench.rig import machine, ours
+from bench.rig import machine
 from bench.rig.namespaces import Rig, why_not
 from bench.rig.pool import GD2RAFT, PROGRAMS, Done, Pool
 
@@ -34,7 +34,7 @@ class ChangingPool(Pool):
 
     def start_daemon(self, at: int) -> None:
         host = self.hosts[at]
-        host.popen([*self._environment(), PROGRAMS / GD2RAFT, ours.join_flag(host)], cwd=Path("/"))
+        host.popen([*self._environment(), PROGRAMS / GD2RAFT], cwd=Path("/"))
 
     def gd2(self, *words: str, at: int = 0, check: bool = True) -> Done:
         return self.run(*self._environment(), PROGRAMS / "gd2", "-y", *words, at=at, check=check)

@@ -101,13 +101,8 @@ def join_secret(directory: Path) -> str:
     return str(file)
 
 
-def join_flag(host: Host) -> str:
-    """Return the daemon's flag with which it can probe, and be probed by, the rig's other hosts."""
-    return f"--joinsecretfile={join_secret(host.directory)}"
-
-
 def join_setting(host: Host) -> str:
-    """Return the line of a configuration file that has the effect of `join_flag`."""
+    """Return the setting with which a daemon can join others on a host that is not furnished."""
     return f'joinsecretfile = "{join_secret(host.directory)}"\n'
 
 

@@ -54,6 +54,7 @@ class ZonedSite:
             machine.furnish(host)
             host.run(["rm", "-rf", "/var/lib/glusterd/hooks"])  # They only cost time.
         self.power_on(self.peers)
+        self.gd2("client", "allow", self.client.address)
         self.gd2("peer", "probe", *(host.name for host in self.peers[1:]))
         for host in self.peers:
             peer_id = self.peer_id(host)
@@ -155,7 +156,7 @@ class ZonedSite:
             self.peer_id(host)
 
     def start_daemon(self, host: Host) -> None:
-        host.popen([PROGRAMS / GD2RAFT, ours.join_flag(host)])
+        host.popen([PROGRAMS / GD2RAFT])
 
     def kill_daemon(self, host: Host) -> None:
         processes = host.processes().items()
