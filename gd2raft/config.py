@@ -26,8 +26,8 @@ CLIENT_PORT = 24007
 LEVELS = ("DEBUG", "INFO", "WARNING", "ERROR")
 LEVELS_OF_GLUSTERD2 = {"TRACE": "DEBUG", "WARN": "WARNING", "FATAL": "ERROR", "PANIC": "ERROR"}
 SERVICE_CONFIG = "/etc/gd2raft/gd2raft.toml"
-JOIN_SECRET = "/etc/gd2raft/join-secret"
 """The configuration file that the systemd service uses."""
+JOIN_SECRET = "/etc/gd2raft/join-secret"
 FROM_GLUSTERD = "from-glusterd.toml"
 """Settings that `gd2 takeover` found in glusterd.vol, saved in the state directory.
 

@@ -5,10 +5,10 @@ The daemon runs this command itself, so that the graph passes the same rules as 
 
 from msgspec.structs import replace
 
-from gd2raft.commands import lookup
+from gd2raft.commands import lookup, refusals
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
-from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.core.volumes import careful_migration, jobs, stale_layouts
 
 
@@ -20,10 +20,8 @@ def plan_refresh(view: View, request: VolumeRefreshLayouts, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
     job = jobs.of_volume(view, volume)
     if job is None or not stale_layouts.is_graph_owed(job):
-        raise Refused(
-            f"the clients of volume {volume.name} do not wait for a new graph",
-            hint="there is nothing to do",
-            code="not-needed",
+        raise refusals.already_so(
+            f"the clients of volume {volume.name} do not wait for a new graph"
         )
     renewed = replace(volume, graph_number=volume.graph_number + 1)
     if careful_migration.awaits_client_locks(volume, job):

@@ -38,7 +38,9 @@ ACTIONS: Mapping[str, Action] = {
     "CHECK_SCHEDULE_SET": Action("the check schedule of volume {volume}", "set"),
     "CHECK_STARTED": Action("a check of volume {volume}", "started"),
     "CHECK_STOPPED": Action("the check or repair of volume {volume}", "stopped"),
+    "CLIENT_ALLOW": Action("clients", "added to the pool's list", plural=True),
     "CLIENT_REKEY": Action("the authority for client certificates", "changed"),
+    "CLIENT_REMOVE": Action("clients", "removed from the pool's list", plural=True),
     "CLUSTER_REKEY": Action("the pool's secret", "rotated"),
     "CLUSTER_RESET": Action("options of the pool", "reset", plural=True),
     "CLUSTER_SET": Action("options of the pool", "set", plural=True),
@@ -120,6 +122,10 @@ ACTIONS: Mapping[str, Action] = {
     "VOLUME_ADD_BRICK": Action("bricks", "added to volume {volume}", plural=True),
     "VOLUME_ADOPT_BRICK": Action("a brick of volume {volume}", "adopted at its new place"),
     "VOLUME_BARRIER": Action("the barrier of volume {volume}", "switched"),
+    "VOLUME_CLIENT_ALLOW": Action("clients", "added to the list of volume {volume}", plural=True),
+    "VOLUME_CLIENT_REMOVE": Action(
+        "clients", "removed from the list of volume {volume}", plural=True
+    ),
     "VOLUME_CLONE": Action(_VOLUME, "created as a clone"),
     "VOLUME_CREATE": Action(_VOLUME, "created"),
     "VOLUME_DELETE": Action(_VOLUME, "deleted"),
@@ -129,6 +135,9 @@ ACTIONS: Mapping[str, Action] = {
     "VOLUME_PROFILE_STOP": Action("profiling", "stopped on volume {volume}"),
     "VOLUME_REBALANCE_START": Action("a rebalance of volume {volume}", "started"),
     "VOLUME_REBALANCE_STOP": Action("the rebalance of volume {volume}", "stopped"),
+    "VOLUME_REFRESH_LAYOUTS": Action(
+        "the clients' layouts of volume {volume}", "refreshed", plural=True
+    ),
     "VOLUME_REKEY": Action("the internal password of volume {volume}", "rotated"),
     "VOLUME_REMOVE_BRICK_COMMIT": Action("bricks", "removed from volume {volume}", plural=True),
     "VOLUME_REMOVE_BRICK_START": Action("the removal of bricks from volume {volume}", "started"),
@@ -141,6 +150,7 @@ ACTIONS: Mapping[str, Action] = {
     "VOLUME_START": Action(_VOLUME, "started"),
     "VOLUME_STOP": Action(_VOLUME, "stopped"),
     "VOLUME_TLS": Action("TLS of volume {volume}", "switched"),
+    "VOLUME_UPGRADE": Action(_VOLUME, "given the safe defaults"),
     "WEBHOOK_ADD": Action("webhook {url}", "added"),
     "WEBHOOK_REMOVE": Action("webhook {url}", "removed"),
     "ZONE_MAINTENANCE_ENTER": Action("zone {zone}", "put into maintenance"),

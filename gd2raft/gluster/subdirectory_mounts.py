@@ -47,7 +47,7 @@ def _arguments_if_subdirectory(connection: ConnectionInfo) -> tuple[str, ...]:
 
 def _subdirectory(arguments: Sequence[str]) -> str:
     """
-    >>> [_subdirectory(["glusterfs", *a]) for a in (["--subdir-mount=/a"], [OPTION, "b"], [OPTION, "/"])]
+    >>> [_subdirectory(a) for a in (["--subdir-mount=/a"], [OPTION, "b"], [OPTION, "/"])]
     ['a', 'b', '']
     """
     for argument, following in itertools.pairwise((*arguments, "")):

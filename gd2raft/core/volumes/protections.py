@@ -52,19 +52,6 @@ CURRENT_READS = Protection(
     "current-reads",
     prevents="A mount that has written a file sees it when another client overwrites that file.",
     cost="The writes to one file are sent one at a time, which is slower on slow disks and networks.",
-    applies=lambda volume: not _is_dispersed(volume),
-    options={
-        DETECT_OVERWRITES: "on",
-        # Parallel writes look like another client's, and would keep emptying the page cache.
-        "performance.strict-write-ordering": "on",
-        # Larger writes make up for that. No window of write-behind can be smaller than this.
-        "performance.aggregate-size": "512KB",
-    },
-)
-CURRENT_READS = Protection(
-    "current-reads",
-    prevents="A mount that has written a file sees it when another client overwrites that file.",
-    cost="The writes to one file are sent one at a time, which is slower on slow disks and networks.",
     # It made some workloads of a dispersed volume 4 to 30 times slower (docs/operate/defaults.md).
     applies=lambda volume: not _is_dispersed(volume),
     options={
