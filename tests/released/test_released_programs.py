@@ -41,6 +41,14 @@ NAMED_IN_THE_GUIDE = (
 CONVERTED = tuple(f"peers: step storage.{name}" for name in ("freeze", "copy", "thaw"))
 """No pool at a supported level plans these steps, and gd2raft/migrations replaces stored ones."""
 
+SUPERSEDED = {
+    "gd2raft --joinneedstoken, and joinneedstoken in its file": "gd2raft --joinneedstoken, passed over",
+}
+"""Deliberate changes that the changelog lists, each with the promise that must hold in its place.
+
+Every join now needs a credential, so the key that asked for one is accepted and has no effect.
+"""
+
 
 @pytest.fixture(scope="module")
 def kept() -> set[str]:
@@ -49,7 +57,8 @@ def kept() -> set[str]:
 
 @pytest.mark.parametrize("release", RELEASES, ids=str)
 def test_what_a_release_promised_to_programs_is_kept(release: Release, kept: set[str]) -> None:
-    gone = sorted(line for line in release.promises() - kept if not line.startswith(CONVERTED))
+    promised = {SUPERSEDED.get(line, line) for line in release.promises()}
+    gone = sorted(line for line in promised - kept if not line.startswith(CONVERTED))
     assert not gone, (
         f"{len(gone)} things that programs written for {release} rely on went, or became something "
         "else. Bring them back beside what is new:\n" + "\n".join(gone)
