@@ -140,9 +140,13 @@ def test_the_administrator_never_consents_to_a_loss(line: str, is_loss: bool) ->
 def test_writers_pause_only_where_the_manual_says_so() -> None:
     lone, replicated = volume("v1", 1, 2), volume("v2")
     state = state_of(lone, replicated)
-    for event in (Event(Kind.POWER_LOSS), gd2("volume rebalance v1 start v2")):
-        assert precautions.mode_during(event, lone, state) is Mode.PAUSED
-        assert precautions.mode_during(event, replicated, state) is Mode.WRITING
+    power_loss, rebalance = Event(Kind.POWER_LOSS), gd2("volume rebalance v1 start")
+    assert precautions.mode_during(power_loss, lone, state) is Mode.PAUSED
+    assert precautions.mode_during(power_loss, replicated, state) is Mode.WRITING
+    for width in (1, 3):
+        careless = volume("v1", width, 2, options={"user.careful-migration": "off"})
+        assert precautions.mode_during(rebalance, careless, state) is Mode.PAUSED
+        assert precautions.mode_during(rebalance, volume("v1", width, 2), state) is Mode.WRITING
     assert precautions.mode_in(state, lone, {0}) is Mode.PAUSED
     assert precautions.mode_in(state, lone, {3}) is Mode.WRITING
 

@@ -24,6 +24,7 @@ from gd2raft.rest.backend import Limits
 from gd2raft.rest.server import HANDLER_GRACE_S
 
 START = "POST /v1/volumes/v1/start"
+MOUNT_LINE = "GET /v1/volumes/v1/mount-line"
 NO_QUORUM = (503, error("no quorum", code="no-quorum", hint="start more voters"))
 RESET = Raw(b"", reset=True)
 
@@ -32,8 +33,13 @@ def start(gd2, peers, *more):
     return gd2("volume", "start", "v1", *more, peers=peers)
 
 
+def attempts(peer):
+    """Return the requests of the command itself. After a start, gd2 also reads the mount line."""
+    return [seen for seen in peer.seen if f"{seen.method} {seen.target}" != MOUNT_LINE]
+
+
 def keys(*peers):
-    return {seen.headers["Idempotency-Key"] for peer in peers for seen in peer.seen}
+    return {seen.headers["Idempotency-Key"] for peer in peers for seen in attempts(peer)}
 
 
 def test_an_endpoint_that_is_down_is_skipped(gd2, peer):
@@ -117,7 +123,7 @@ def test_a_peer_that_is_busy_with_a_long_command_is_waited_for(gd2, make_peer, w
 
     first.answers[START] = first.answers["GET /v1/volumes"] = works
     assert gd2(*words, peers=[first, second]).code == 0
-    assert (len(first.seen), len(second.seen)) == (1, 0)
+    assert (len(attempts(first)), len(second.seen)) == (1, 0)
 
 
 @pytest.mark.usefixtures("impatient")
@@ -221,7 +227,7 @@ def test_a_write_with_a_lost_response_is_retried_elsewhere_as_the_same_command(g
 def test_a_write_with_a_lost_response_is_retried_once_on_the_only_peer(gd2, peer):
     peer.answers[START] = [RESET, (200, volume_info())]
     assert start(gd2, peer).code == 0
-    assert len(peer.seen) == 2
+    assert len(attempts(peer)) == 2
     assert len(keys(peer)) == 1
 
 
@@ -306,7 +312,7 @@ def test_the_server_gets_a_shorter_timeout_than_the_client(gd2, peer):
     start(gd2, peer, "--timeout", "20")
     start(gd2, peer, "--timeout", "3600")
     start(gd2, peer)
-    assert [seen.target.partition("?")[2] for seen in peer.seen] == [
+    assert [seen.target.partition("?")[2] for seen in attempts(peer)] == [
         "timeout=19s",
         "timeout=600s",
         "",

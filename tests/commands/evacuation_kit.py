@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Sequence
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import msgspec
 from devices_kit import GIB, device, spaces
@@ -150,7 +150,8 @@ class Fleet:
         """Return what the daemon's own rules find."""
         context: Any = self
         copies = NewCopies(Mock(), Mock(context=self), Mock())
-        guards = Guards(built_in.rules(copies, context, Mock(), Mock(), registry().rules))
+        no_clients = Mock(reports=AsyncMock(return_value={}))
+        guards = Guards(built_in.rules(copies, context, Mock(), no_clients, registry().rules))
         caller = Caller(
             later=view_after(self.view(), plan),
             consent=consent,

@@ -104,6 +104,9 @@ def test_a_long_run_stores_every_attempt_and_resumes_without_hiding_a_failure(
         "def test_untidy(request): request.addfinalizer(lambda: {}[1])\n"
         "@pytest.mark.skip('no disk')\ndef test_unable(): pass\n"
     )
+    # The real name changes with each edit or commit in the checkout, also between two attempts.
+    with (project / "conftest.py").open("a") as conftest:
+        conftest.write("recording.commit = lambda: 'this commit'\n")
     file, good = project / "record", "test_only_long.py::test_good"
     outcomes.append(file, outcomes.Attempt(good, "passed", "", "another commit", "", ""))
     assert attempt() == (1, ["passed", "failed KeyError: 1", "skipped no disk"])

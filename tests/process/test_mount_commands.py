@@ -15,6 +15,7 @@ pytestmark = pytest.mark.fast
 STARTS_A_MOUNT = re.compile(r'[(\[]\s*"(mount|glusterfs)",\s*("-|\*)|--volfile-server')
 MAY_START_MOUNTS = {
     "process/mount_commands.py",
+    "core/volumes/mount_lines.py",  # It writes the line that users run on their own machines.
     "process/command_line.py",  # Bricks and services have a volfile server too.
     "features/georep/programs/jail.py",  # It builds a private tree, and cannot import the daemon.
 }
