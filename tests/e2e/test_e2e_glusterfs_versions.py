@@ -235,7 +235,8 @@ def test_mounts_of_10_and_11_follow_a_pool_of_ipv6_addresses_to_a_backup_server(
         mounted_as(pool.spare[1], "fd00:61::2:24007:/v", family) as of_11,
     ):
         second.kill()
-        first.gd2_done("volume", "set", "v", "performance.io-cache", "on")
+        # The new graph cannot reach the second brick, which is harmless because nothing writes.
+        first.gd2_done("volume", "set", "v", "performance.io-cache", "on", "accept-split-brain")
         for path in (of_10, of_11):
             graph = path / ".meta/graphs/active"
             until(lambda graph=graph: "v-io-cache" in os.listdir(graph), f"{path} follows")
