@@ -18,12 +18,13 @@ pytestmark = pytest.mark.real
 
 
 def session_on_first_brick(pool: Pool, kind: str) -> Session:
+    username, password = pool[0].credentials("v")
     login = Login(
         host=pool[0].address,
         port=pool.brick_status("v")[0]["port"],
         brick=str(pool[0].brick_directory("v")),
-        username="",
-        password="",
+        username=username,
+        password=password,
         op_version=100000,
         marker="v-marker",
         subvolume=f"v-{kind}-0",

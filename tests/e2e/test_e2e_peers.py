@@ -137,7 +137,7 @@ def test_peers_with_volumes_or_of_another_pool_are_refused_and_keep_their_state(
     pool.made("precious", peers=[3], by=3, started=False)
     status, message = probe(pool[0], precious.address)
     assert status == 409
-    assert "precious" in message
+    assert "it has volumes" in message and "precious" not in message
     assert alone(precious)
 
     other[0].must("POST", "/v1/peers", {"addresses": [other[1].address]})

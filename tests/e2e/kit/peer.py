@@ -7,6 +7,7 @@ import http.client
 import itertools
 import json
 import os
+import re
 import signal
 import socket
 import struct
@@ -320,6 +321,12 @@ class Peer:
         return {v["name"]: v for v in self.get("/v1/volumes")}
 
     # its bricks
+
+    def credentials(self, volume: str) -> tuple[str, str]:
+        """Return the user name and password with which root on this peer logs in to the bricks."""
+        volfile = self.gluster("system", "getspec", volume).out
+        options = dict(re.findall(r"option (username|password) (\S+)", volfile))
+        return options["username"], options["password"]
 
     def brick(self, name: str) -> str:
         """Return `ADDRESS:/path`, as commands expect it."""

@@ -36,6 +36,7 @@ class Counted:
             self.set("features.shard-block-size", "4MB")
         pool[0].must("POST", f"/v1/volumes/{layout}/start")
         pool.online(layout)
+        self._username, self._password = pool[0].credentials(layout)
         self.bricks = [Path(brick.partition(":")[2]) for brick in bricks]
         self.set_size = words.get("replica") or words.get("disperse", 0)
         self.kind = "disperse" if "disperse" in words else "replicate"
@@ -97,8 +98,8 @@ class Counted:
             host=peer.address,
             port=status["port"],
             brick=status["info"]["path"],
-            username="",
-            password="",
+            username=self._username,
+            password=self._password,
             op_version=100000,
             marker=f"{self.name}-marker",
             subvolume=f"{self.name}-{self.kind}-{number // self.set_size}" if self.set_size else "",
