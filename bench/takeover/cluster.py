@@ -239,8 +239,8 @@ class Cluster:
             self.start_gd2raft(peer)
         return str(reported["code"])
 
-    def go_back(self, peer: Host) -> None:
-        self.takeover(peer, "undo")
+    def go_back(self, peer: Host, *words: str) -> None:
+        self.takeover(peer, "undo", *words)
         self.until_answers(peer)
 
     def start_gd2raft(self, peer: Host) -> None:

@@ -195,7 +195,9 @@ def back(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     bricks, before = cluster.processes(), printed(cluster, volumes)
     for peer in cluster.peers:
         began = time.monotonic()
-        cluster.go_back(peer)
+        # The first undo gives the mount of the new volume glusterd's graph, while its log is open.
+        consent = ["accept-open-files"] if peer is cluster.peers[0] else []
+        cluster.go_back(peer, *consent)
         yield from _goes_on(cluster, f"{peer.name} back", began)
     cluster.until_connected()
     cluster.until_adopted(cluster.peers[0], *volumes)
