@@ -146,7 +146,10 @@ def test_a_sharded_volume_refuses_subdirectories_from_peers_and_clients(
         done = machine.run(
             ["mount", "-t", "glusterfs", log, f"{peer.address}:/{source}", str(target)]
         )
-        return None if done.returncode else machine.seen(target)
+        path = machine.seen(target)
+        # `mount` also exits with 0 if a refused client has unmounted before the script looks.
+        is_mounted = not done.returncode and path.stat().st_dev != path.parent.stat().st_dev
+        return path if is_mounted else None
 
     def has_ended(path: Path) -> bool:
         return not os.path.exists(path / "file")
@@ -173,6 +176,7 @@ def test_a_sharded_volume_refuses_subdirectories_from_peers_and_clients(
             late = mount(machine, "v/dir", f"late-{name}")
             log = machine.directory / f"late-{name}.log"
             assert late is None, f"it shows {os.listdir(late)}: {log.read_text()[-2000:]}"
+            assert "AUTH_FAILED" in log.read_text()
             is_whole = (mount(machine, "v", name) / "image").read_bytes() == image
             assert is_whole
     assert not (peer.brick_directory("v") / "dir/.shard").exists()
