@@ -6,7 +6,7 @@ gd2raft_bundle: "{{ lookup('ansible.builtin.fileglob', playbook_dir ~ '/../../di
 
 # The system packages to install, and the maximum age of apt's package lists in seconds.
 gd2raft_packages: "{{ ['glusterfs-server', 'xfsprogs'] + gd2raft_family.client + gd2raft_family.bundle }}"
-gd2raft_client_packages: "{{ gd2raft_family.client + gd2raft_family.routes + ['e2fsprogs'] }}"
+gd2raft_client_packages: "{{ gd2raft_family.client + ([] if gd2raft_is_peer else gd2raft_family.routes) + ['e2fsprogs'] }}"
 gd2raft_packages_age: 86400
 
 # How the other peers, and clients, reach this peer: a name that all of them can look up, or an address.
