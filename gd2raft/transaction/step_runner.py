@@ -16,8 +16,8 @@ from gd2raft.core.transactions.phases import (
     Phase,
     StepOutcome,
     StepProblem,
-    Transaction,
     fence,
+    phase_of,
 )
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
@@ -28,7 +28,8 @@ from gd2raft.transaction.messages import StepCall
 from gd2raft.transaction.step_locks import StepLocks
 
 STATE_WAIT_S = 10.0
-RUNNING_MAX = 512
+RUNNING_MAX = 2048
+"""One command can have a step for each of 1,024 bricks on this peer."""
 
 log = structlog.get_logger("steps")
 
@@ -84,6 +85,7 @@ class StepRunner:
         self._make_way = make_way
         self._persist = persist
         self._tasks: set[asyncio.Task[StepOutcome]] = set()
+        self._starting = asyncio.Lock()
 
     async def run(self, call: StepCall) -> StepOutcome:
         """Run a step to completion, even if the caller disconnects.
@@ -104,6 +106,8 @@ class StepRunner:
 
     async def _logged(self, call: StepCall) -> StepOutcome:
         began = time.monotonic()
+        async with self._starting:  # One step begins in each turn of the loop, so no vote waits.
+            await asyncio.sleep(0)
         outcome = await self._run_fenced(call)
         log.info(
             "step",
@@ -165,9 +169,8 @@ class StepRunner:
 
     def _is_committed(self, call: StepCall) -> bool:
         """Return whether the command's changes are already part of the state."""
-        key = model.TRANSACTIONS + call.transaction
-        record = model.read(self._membership.store, key, Transaction)
-        return record is not None and record.phase is Phase.COMPLETING
+        item = self._membership.store.get(model.TRANSACTIONS + call.transaction)
+        return item is not None and phase_of(item.value) is Phase.COMPLETING
 
     async def _store_state(self) -> bool:
         """Store the state on which this peer's bricks now run. Return False if that has failed.

@@ -11,15 +11,16 @@ from kit.pool import MakePool
 
 from gd2raft.core.list_limits import ITEMS_MAX, SECTION_ITEMS_MAX
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(600)]
 
 Json = dict[str, Any]
 MEMORY_BYTES = 1 << 30
 STALL_S = 0.25
 # This measures the loop's own CPU time between two turns, which other tests do not change.
 WATCH_THE_LOOP = """
-import asyncio, pathlib, time
+import asyncio, pathlib, threading, time
 from gd2raft.rest.server import RestServer
+threading.stack_size(256 << 10)  # The cap on memory also counts the unused part of each stack.
 usual = RestServer.start
 def turn(last):
     if (now := time.thread_time()) - last > {limit_s}:
@@ -109,7 +110,8 @@ def test_no_list_stalls_a_voter_at_its_limit_and_a_longer_one_is_refused(
     problems, sent = [], 0
 
     def send(method: str, path: str, body: object, what: object) -> Any:
-        answer = peer.call(method, path, body)
+        print(method, path, what)
+        answer = peer.call(method, path, body, timeout="5")
         peer.get("/v1/peers")  # The loop has had another turn by now.
         if report.exists():
             problems.append(f"{method} {path} {what} stalled for {report.read_text()} s")

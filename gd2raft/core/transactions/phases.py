@@ -4,6 +4,7 @@ The state machine that moves through the phases is in core/transactions/transact
 """
 
 import enum
+import functools
 import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
@@ -295,6 +296,12 @@ def details_of(problem: StepProblem) -> dict[str, str]:
     return found | {name: value for name, value in optional.items() if value}
 
 
+@functools.lru_cache(maxsize=4)
+def phase_of(record: bytes) -> Phase:
+    """Decode a transaction's record once for all of its steps, whose number is also its size."""
+    return model.load("", record, Transaction).phase
+
+
 def fence(item: Versioned | None, transaction: str, revision: int, *, undo: bool) -> str | None:
     """Return the reason why a peer must not run a step, or None if it may.
 
@@ -308,7 +315,7 @@ def fence(item: Versioned | None, transaction: str, revision: int, *, undo: bool
             f"transaction {transaction} has advanced to revision {item.modified}, so the step from "
             f"revision {revision} is stale"
         )
-    phase = model.load("", item.value, Transaction).phase
+    phase = phase_of(item.value)
     if undo and phase is not Phase.UNDOING:
         return f"cannot undo a step while the transaction is {phase.value}"
     if not undo and phase in (Phase.UNDOING, Phase.STUCK):

@@ -109,7 +109,7 @@ def remount_after_rekey(view: View, request: VolumeRekey, planned: Plan) -> Plan
 
 def _requested(view: View, request: ClusterSet) -> str:
     """Return the value that the request gives the option under any of its names, or ""."""
-    given = {options.find(view.options, name).name: text for name, text in request.options.items()}
+    given = {options.full_name(view.options, name): text for name, text in request.options.items()}
     return given.get(OPTION, "")
 
 

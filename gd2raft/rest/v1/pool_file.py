@@ -112,7 +112,7 @@ async def plan(call: Call) -> Reply:
     document = await _document(simulation)
     actions = []
     try:
-        wanted = document.parse(request.file)
+        wanted = await beside_loop(document.parse, request.file)
         await simulation.look_up(document.hosts(wanted))
         for action in document.actions(simulation.view, wanted, call.access):
             actions.append(await _simulate(call, simulation, action))
