@@ -146,7 +146,7 @@ def test_a_held_lock_needs_no_consent_but_an_awaited_one_does(make_pool: MakePoo
 
 
 @pytest.mark.parametrize("shape", [{"replica": 3}, {"disperse": 3}], ids=str)
-def test_a_file_that_self_heal_has_open_needs_no_consent(
+def test_a_file_that_is_being_healed_needs_consent_only_if_a_program_has_it_open_too(
     make_pool: MakePool, shape: dict[str, int]
 ) -> None:
     pool, mount = mounted(make_pool, **shape)
@@ -160,6 +160,8 @@ def test_a_file_that_self_heal_has_open_needs_no_consent(
         "write",
         "delay-gen.delay-percentage",
         "100",
+        "delay-gen.delay-duration",
+        "300000",
     )
     (mount.path / "large").write_bytes(os.urandom(64 << 20))
     pool[0].gd2_done("volume", "set", "v", smallest_steps, "1", *slow)
@@ -170,6 +172,12 @@ def test_a_file_that_self_heal_has_open_needs_no_consent(
     )
     assert "/large" in pool[1].gd2_done("--dry-run", *NEW_GRAPH).prose
     assert copy.stat().st_blocks * 512 < 32 << 20, "it is still copying"
+    # Like PostgreSQL, or SQLite between two transactions, this program holds no lock.
+    with (mount.path / "large").open("r+b", buffering=0) as database:
+        database.write(b"row")
+        refused = pool[1].gd2("--dry-run", *NEW_GRAPH)
+        assert refused.code == 5 and "/large" in refused.err and ACCEPT in refused.err
+        assert copy.stat().st_blocks * 512 < 32 << 20, "it is still copying"
 
 
 def opens_lazily(mount: Mount) -> bool:

@@ -73,7 +73,10 @@ async def _follow(
         await _locked_by_others(connection, written, "")
     healing = await _locked_by_others(connection, written, HEAL_DOMAIN)
     await asyncio.sleep(began + SECOND_LOOK_S - loop_time())
-    second = await _look(path, pid, max(began + LASTING_S, loop_time() + FIRST_LOOK_S), written)
+    healed_throughout = await _locked_by_others(connection, healing, HEAL_DOMAIN)
+    # Self-heal's descriptor must not end the look before that of a short command has appeared.
+    wanted = None if healed_throughout else written
+    second = await _look(path, pid, max(began + LASTING_S, loop_time() + FIRST_LOOK_S), wanted)
     written &= _read_write(second)
     awaited &= second.keys()
     healing |= await _locked_by_others(connection, written, HEAL_DOMAIN)
@@ -86,9 +89,13 @@ async def _follow(
         direct = [each for each in flags if each & os.O_DIRECT]
         is_healed = gfid in healing
         is_direct = len(direct) == len(flags) or (is_healed and bool(direct))
+        # Self-heal has one descriptor. Another one that lasts can be an idle database without a lock.
+        lasting = _read_write_descriptors(first[gfid]) & _read_write_descriptors(second[gfid])
+        healers = 1 if gfid in healed_throughout else 0
+        is_only_healed = is_healed and len(lasting) <= healers
         if gfid in locks and _is_image(volume, locks[gfid], is_direct=is_direct):
             images.add(gfid)
-        elif not is_healed or direct or gfid in locks:  # Self-heal uses neither of the two.
+        elif not is_only_healed or direct or gfid in locks:  # Self-heal uses neither of the two.
             harmed.add(gfid)
     found = {gfid: frozenset(second[gfid]) for gfid in harmed | images}
     return Lasting(found, frozenset(awaited), frozenset(images))
@@ -117,8 +124,12 @@ def _is_read_write(flags: int) -> bool:
     return flags & os.O_ACCMODE == os.O_RDWR
 
 
+def _read_write_descriptors(flags: Mapping[str, int]) -> set[str]:
+    return {number for number, each in flags.items() if _is_read_write(each)}
+
+
 def _read_write(files: Flags) -> set[str]:
-    return {gfid for gfid, flags in files.items() if any(map(_is_read_write, flags.values()))}
+    return {gfid for gfid, flags in files.items() if _read_write_descriptors(flags)}
 
 
 def _awaited(locks: Mapping[str, ProgramLocks]) -> set[str]:

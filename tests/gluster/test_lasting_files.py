@@ -1,0 +1,62 @@
+"""The narrow rule tells the descriptor of self-heal from those of a database."""
+
+import asyncio
+import errno
+import os
+from types import SimpleNamespace
+
+import pytest
+
+from gd2raft.gluster.evidence import lasting_files
+
+GFID = "0b0e6e1c-5f0c-4a57-9a0e-3f1d2c4b5a69"
+HEALER = {"20": os.O_RDWR}
+DATABASE = {"21": os.O_RDWR}
+LOG = {"21": os.O_WRONLY | os.O_APPEND}
+OTHER_HEALER = {"22": os.O_RDWR}
+
+
+class Brick:
+    """A connection to a brick on which no program holds a lock, and self-heal has the file's."""
+
+    login = SimpleNamespace(subvolume="v-replicate-0")
+
+    def __init__(self, healing: list[bool]) -> None:
+        self._healing = iter(healing)
+
+    async def try_locks(self, locks):
+        is_healing = next(self._healing)
+        return [errno.EAGAIN if is_healing else 0 for _ in locks]
+
+    async def unlock(self, *locks):
+        pass
+
+    async def program_locks(self, gfids):
+        return {}
+
+
+THROUGHOUT, LATER, EARLIER = [True, True, True], [False, True, True], [True, False, False]
+CASES = {
+    "self-heal alone": (HEALER, HEALER, THROUGHOUT, False),
+    "self-heal that ends after the second look": (HEALER, HEALER, [True, True, False], False),
+    "a second healer that gives up": (HEALER | OTHER_HEALER, HEALER, THROUGHOUT, False),
+    "one healer after another": (HEALER, OTHER_HEALER, [True, False, True], False),
+    "a log": (HEALER | LOG, HEALER | LOG, THROUGHOUT, False),
+    "a database": (HEALER | DATABASE, HEALER | DATABASE, THROUGHOUT, True),
+    "a database whose heal begins": (DATABASE, HEALER | DATABASE, LATER, True),
+    "a database whose heal ends": (HEALER | DATABASE, DATABASE, EARLIER, True),
+}
+
+
+@pytest.mark.parametrize(("first", "second", "healing", "is_harmed"), CASES.values(), ids=CASES)
+def test_a_healed_file_counts_only_if_a_program_keeps_it_open_too(
+    monkeypatch, first, second, healing, is_harmed
+):
+    async def look(path, pid, until, wanted=None):
+        return {GFID: second}
+
+    monkeypatch.setattr(lasting_files, "_look", look)
+    volume = SimpleNamespace(kind="replicate", options={})
+    long_ago = -lasting_files.LASTING_S
+    following = lasting_files._follow(Brick(healing), volume, "/brick", 1, {GFID: first}, long_ago)
+    assert (GFID in asyncio.run(following).files) == is_harmed
