@@ -13,6 +13,7 @@ from pathlib import Path
 
 from gd2raft import mount_table
 from gd2raft.brick.tree import Tree
+from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.open_files import unnamed
 from gd2raft.process import procfs
@@ -58,9 +59,11 @@ def _flags(pid: int, number: str) -> int:
 
 
 def _is_being_moved(pid: int, number: str) -> bool:
-    """Recognize the source and the target of a mover, which both have the sticky bit."""
+    """Recognize the source and the target of a mover, by their modes."""
     status = os.stat(link(pid, number))
-    return bool(status.st_mode & stat.S_ISVTX) and status.st_nlink >= 2
+    is_source = status.st_mode & MOVING == MOVING
+    is_target = stat.S_IMODE(status.st_mode) == stat.S_ISVTX
+    return (is_source or is_target) and status.st_nlink >= 2
 
 
 def link(pid: int, number: str) -> str:

@@ -254,7 +254,7 @@ def test_a_removal_pauses_while_a_brick_is_offline_and_is_followed_by_a_check(
         started = peer.gd2_done(
             "volume", "remove-brick", "v", *bricks[2:], "start", "accept-open-files"
         )
-    assert "will not move" in started.err and "/image" in started.err
+    assert "may not move" in started.err and "/image" in started.err
     log = peer.directory / "log" / "v-rebalance.log"
     until(lambda: log.exists() and b"completed migration" in log.read_bytes(), "files move", JOB_S)
     peer.kill_process(pid := rebalance_pids(pool, "v")[peer], signal.SIGSTOP)

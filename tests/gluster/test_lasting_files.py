@@ -3,10 +3,12 @@
 import asyncio
 import errno
 import os
+import uuid
 from types import SimpleNamespace
 
 import pytest
 
+from gd2raft.gluster import descriptors
 from gd2raft.gluster.evidence import lasting_files
 
 GFID = "0b0e6e1c-5f0c-4a57-9a0e-3f1d2c4b5a69"
@@ -60,3 +62,14 @@ def test_a_healed_file_counts_only_if_a_program_keeps_it_open_too(
     long_ago = -lasting_files.LASTING_S
     following = lasting_files._follow(Brick(healing), volume, "/brick", 1, {GFID: first}, long_ago)
     assert (GFID in asyncio.run(following).files) == is_harmed
+
+
+@pytest.mark.parametrize(
+    ("mode", "is_seen"), [(0o644, True), (0o1777, True), (0o3644, False), (0o1000, False)]
+)
+def test_only_the_modes_of_a_mover_hide_an_open_file(tmp_path, monkeypatch, mode, is_seen) -> None:
+    monkeypatch.setattr(os, "getxattr", lambda *_: uuid.UUID(GFID).bytes)  # That needs root.
+    with (tmp_path / "db").open("w+b") as file:
+        (tmp_path / "handle").hardlink_to(tmp_path / "db")
+        os.fchmod(file.fileno(), mode)
+        assert (GFID in descriptors.with_flags(os.getpid(), str(tmp_path))) == is_seen

@@ -186,7 +186,8 @@ async def _check_open_files(
         if (endangered := at_least(found)).files:
             return [_harm(volume, endangered.describe(), endangered.files)]
     if isinstance(found, Late):
-        return [_harm(volume, open_files.files_at_risk(volume, found), ["unknown"])]
+        unknown = _harm(volume, open_files.files_at_risk(volume, found), ["unknown"])
+        return [unknown._replace(advice="repeat the command when the bricks' peers are less busy")]
     if not which:
         return []
     remark = (

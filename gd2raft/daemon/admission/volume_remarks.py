@@ -109,13 +109,9 @@ async def _on_open_files(context: FeatureContext, effect: FilesMigrated, _: Call
     # This is only advice. The commit searches the bricks itself.
     if not (found := at_least(await survey(context, volume))).files:
         return []
-    if truth(volume.options.get(careful_migration.OPTION, "off")):
-        return [
-            f"locked files, and large ones that are being written, will not move; these files are open: {found.describe()}"
-        ]
     return [
-        "files that are being written will not move, and the commit is refused until they have; "
-        f"stop the programs that write to these open files: {found.describe()}"
+        "a file that is locked or being written may not move, and the commit is refused until it "
+        f"has; if the job leaves files behind, stop the programs that use these: {found.describe()}"
     ]
 
 
