@@ -10,7 +10,8 @@ it sees a different address locally because of name resolution or NAT.
 
 A report never changes a host name. It renames only a peer that is known by an IP address, and only
 if another address has clearly replaced that one (`is_replaced`). A machine that merely lacks an
-address keeps its record, and peers/routes.py finds another path to its daemon.
+address keeps its record, and peers/routes.py finds another path to its daemon. If the replacement
+was temporary, such as a floating address, the peer returns to its old address when that one goes.
 """
 
 import asyncio
@@ -248,6 +249,13 @@ class KnownPool(Protocol):
     def leads(self) -> bool: ...
 
 
+class Replacement(NamedTuple):
+    """A change of IP address that this peer has reported by itself."""
+
+    old: str
+    new: str
+
+
 class Mover:
     """Periodically checks this peer's recorded address and has it corrected when it is wrong.
 
@@ -280,6 +288,7 @@ class Mover:
         self._chance = chance
         self._at = ""  # The actual listening address, if it differs from the recorded one.
         self._had: frozenset[str] = frozenset()  # The machine's names when it had that address.
+        self._followed: Replacement | None = None
         self._recorded = asyncio.Event()
         self._looking: asyncio.Task[str] | None = None
 
@@ -358,16 +367,22 @@ class Mover:
         """Report a move if necessary. Return whether the record now appears to be correct."""
         address = await self.where()
         own = self._pool.own_record()
-        if not address or own is None:
+        if own is None:
             return True
         recorded = model.host_of(own.addresses[0])
+        if not address:
+            if self._followed is not None and self._followed.new != recorded:
+                self._followed = None  # The peer is back, or an administrator has renamed it.
+            return True
         is_replacement = False
         if is_any(self._host) and model.host_of(address) != recorded:
             has = frozenset(await asyncio.to_thread(interface_addresses))
-            is_replacement = is_replaced(recorded, model.host_of(address), self._had, has)
-            if not is_replacement:
-                if ip_address(recorded) is None or ip_address(own.hostname) is not None:
-                    return True  # The address may return, and any other one would be a guess.
+            if successor := self._successor(recorded, model.host_of(address), has):
+                is_replacement = True
+                address = join_address(successor, self._port)
+            elif ip_address(recorded) is None or ip_address(own.hostname) is not None:
+                return True  # The address may return, and any other one would be a guess.
+            else:
                 address = join_address(own.hostname, self._port)
         others = self._pool.others()[:ASKED_MAX]
         if not others:
@@ -378,6 +393,19 @@ class Mover:
         if is_replacement and self._pool.leads():
             return await self._tried(self._alone(address), address)
         return False
+
+    def _successor(self, lost: str, source: str, has: AbstractSet[str]) -> str:
+        """Return the IP address that takes the place of `lost`, or "" if there is none.
+
+        `source` is the address from which the machine now reaches the other peers.
+        """
+        followed = self._followed
+        if followed is not None and followed.new == lost and canonical(followed.old) in has:
+            return followed.old
+        if not is_replaced(lost, source, self._had, has):
+            return ""
+        self._followed = Replacement(lost, source)
+        return source
 
     async def _ask(self, other: model.Peer, address: str) -> bool:
         where, request = other.addresses[0], methods.Moved(address)

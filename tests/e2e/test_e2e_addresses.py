@@ -97,6 +97,32 @@ def test_a_storage_address_that_is_gone_for_a_while_renames_no_brick(make_pool: 
         assert sorted(int(file.read_text()) for file in path.glob("f*")) == list(range(30))
 
 
+@pytest.mark.long
+def test_bricks_that_followed_a_floating_address_return_when_it_leaves(make_pool: MakePool) -> None:
+    pool = named_pool(make_pool, 3).start().form()
+    first, third = pool[0], pool[2]
+    pool.made("v")
+    mount = pool.mount("v")
+    for number in range(30):
+        (mount.path / f"f{number}").write_text(str(number))
+    mount.detach()
+    own, floating = third.address, other_address(third, 200)
+
+    def is_named(host: str) -> bool:
+        return hosts(first, "v")[2] == host
+
+    third.machine.move_to(floating)
+    until(lambda: is_named(floating), "the brick follows")
+    ip(third.machine, f"address add {own}/32 dev eth0")
+    pause(5)  # The machine has both addresses for long enough that the pool records them.
+    third.machine.move_to(own)
+    ip(first.machine, f"address add {floating}/32 dev lo")
+    until(lambda: is_named(own), "the brick returns")
+
+    path = pool.mount("v").path
+    assert sorted(int(file.read_text()) for file in path.glob("f*")) == list(range(30))
+
+
 def boots_at(peer: Peer, number: int, pool: Pool, *, is_in_dns: bool = True) -> None:
     peer.kill()
     peer.address = other_address(peer, number)

@@ -7,10 +7,12 @@ import asyncio
 import random
 from typing import Any
 
+import msgspec
 import pytest
 
 from gd2raft.core.model import Peer
 from gd2raft.core.plan import Conflict, Failed
+from gd2raft.peers import address_change
 from gd2raft.peers.address_change import Mover, address_now, is_as_configured, is_local, unseen
 from gd2raft.peers.history.duplicate_identity import RUNS_TWICE
 from gd2raft.rpc.errors import DialFailed, HelloRefused
@@ -159,3 +161,39 @@ def test_a_peer_without_a_record_has_not_moved() -> None:
         assert await mover.where() == "" and not mover.misplaced()
 
     asyncio.run(body())
+
+
+OWN, FLOATING, RENAMED = "192.0.2.3", "192.0.2.200", "192.0.2.9"
+
+
+@pytest.mark.parametrize(
+    ("history", "reports"),
+    [
+        ([(OWN, [FLOATING]), (FLOATING, [FLOATING, OWN]), (FLOATING, [OWN])], [FLOATING, OWN]),
+        ([(OWN, [FLOATING]), (FLOATING, [FLOATING, OWN])], [FLOATING]),
+        ([(OWN, [FLOATING]), (RENAMED, [RENAMED, OWN]), (RENAMED, [OWN])], [FLOATING]),
+        ([(FLOATING, [FLOATING, OWN]), (FLOATING, [OWN])], []),
+    ],
+    ids=["returns", "keeps-both", "renamed-afterwards", "renamed-by-an-administrator"],
+)
+def test_a_peer_returns_only_to_an_address_that_it_left_by_itself(
+    monkeypatch: pytest.MonkeyPatch, history: list[tuple[str, list[str]]], reports: list[str]
+) -> None:
+    """Each step of the history is the recorded address and the addresses of the machine."""
+    pool, reported = Pool(OWN), []
+    mover = pool.mover("")
+
+    async def record(address: str) -> None:
+        reported.append(address)
+
+    async def body() -> None:
+        for recorded, has in [(OWN, [OWN]), *history]:
+            pool.own = msgspec.structs.replace(known(recorded), own_names=tuple(has))
+            source = "" if recorded in has else f"{has[0]}:24008"
+            monkeypatch.setattr(address_change, "address_now", lambda *_, source=source: source)
+            monkeypatch.setattr(address_change, "interface_addresses", has.copy)
+            await mover._look()
+
+    monkeypatch.setattr(mover, "_alone", record)
+    asyncio.run(body())
+    assert reported == [f"{host}:24008" for host in reports]
