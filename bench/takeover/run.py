@@ -17,6 +17,7 @@ from bench.rig.sides import wait_for
 from bench.takeover.cluster import BASE_PORT, BRICKS, MAX_PORT, READY_S, Cluster, alias
 from bench.takeover.kills import at_point
 from bench.volfiles.compare import file_differences
+from gd2raft.core.volumes.protections import CURRENT_READS
 from gd2raft.process import installed
 from gd2raft.takeover import quotad_filter
 
@@ -193,6 +194,8 @@ def back(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     """Undo the takeover. A starting glusterd reorders options and restarts its services."""
     volumes = [*volumes, "new"]
     bricks, before = cluster.processes(), printed(cluster, volumes)
+    taken_over = before[f"volume get {volumes[0]} all"]
+    before["volume get new all"] = _without_safe_defaults(before["volume get new all"], taken_over)
     for peer in cluster.peers:
         began = time.monotonic()
         # The first undo gives the mount of the new volume glusterd's graph, while its log is open.
@@ -208,6 +211,13 @@ def back(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
             for lines in (before[command], text)
         )
         yield from _lines(f"{command}, back", old, new)
+
+
+def _without_safe_defaults(lines: list[str], of_glusterd: list[str]) -> list[str]:
+    """Return a new volume's options as an undo leaves them, given those of an older volume."""
+    protected = tuple(f"{name} " for name in CURRENT_READS.options)
+    defaults = {line.partition(" ")[0]: line for line in of_glusterd if line.startswith(protected)}
+    return [defaults.get(line.partition(" ")[0], line) for line in lines]
 
 
 def kills(cluster: Cluster, victim: int) -> Iterator[str]:

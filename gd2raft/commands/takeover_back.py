@@ -34,10 +34,8 @@ def plan_back(view: View, request: TakeoverBack, ids: Ids) -> Plan:
         )
     others = tuple(p for p in found.glusterds if p != peer.id)
     going = replace(found, back=True, glusterds=(*others, peer.id))
-    # glusterd cannot generate the graphs of the safe defaults and of the careful mover. Mounts change
-    # to its graph now, once, and while the rules can still protect their open files.
-    ours = (volume for volume in view.volumes() if volume.safe_defaults or volume.client_locks)
-    plain = [replace(volume, safe_defaults=False, client_locks=False) for volume in ours]
+    # Mounts change to glusterd's graph now, once, and while the rules can still protect open files.
+    plain = [after for volume in view.volumes() if (after := _with_plain_graph(volume)) != volume]
     return Plan(
         locks=("takeover", *(f"volume/{volume.name}" for volume in plain)),
         changes=(
@@ -46,6 +44,11 @@ def plan_back(view: View, request: TakeoverBack, ids: Ids) -> Plan:
         ),
         result={},
     )
+
+
+def _with_plain_graph(volume: model.Volume) -> model.Volume:
+    """Remove what glusterd cannot generate: safe defaults, client locks and a graph's number."""
+    return replace(volume, safe_defaults=False, client_locks=False, graph_number=0)
 
 
 COMMAND = Command(

@@ -16,8 +16,15 @@ from gd2raft.sunrpc.backend import CLIENT_GROUP
 CATCH_UP_S = 3.0
 BRICKS_S = 5.0
 QUERY_S = BRICKS_S + 1.0
+MOUNTS_QUERY_S = 10.0
 CLIENTS_S = 1.0
 """The wait for mounts and self-heal daemons. It is short, because any client may be suspended."""
+FETCH_LOOKS = 8
+"""Each look waits for about a second. A frozen mount never fetches its volfile."""
+CONNECT_S = 2.0
+"""A mount uses a graph only after it has connected to the bricks."""
+VOLUMES_MAX = 32
+"""The most volumes that one command awaits. The others follow in the same pass of each peer."""
 
 
 class DeliveryQuery(msgspec.Struct, frozen=True):
@@ -81,3 +88,16 @@ async def await_bricks(context: FeatureContext, name: str) -> list[str]:
         "they apply it as soon as they and their daemon respond, and `gd2 health` reports a hung "
         "brick after two minutes"
     ]
+
+
+async def await_mounts(context: FeatureContext, name: str) -> None:
+    """Wait until a volume's mounts have fetched the present graph, and have had time to connect."""
+    wanted = DeliveryQuery(context.store.revision)
+    for _ in range(FETCH_LOOKS):
+        if (volume := context.view().volume(name)) is None:
+            return
+        peers = sorted({context.peer_id, *context.online().intersection(volume.peer_ids())})
+        replies = await QUERY.send(context, volume, wanted, peers=peers, timeout_s=MOUNTS_QUERY_S)
+        if not any(delivered.late_clients for delivered in replies.values.values()):
+            break
+    await asyncio.sleep(CONNECT_S)

@@ -1,10 +1,13 @@
 """A pool during a takeover from glusterd: what is refused meanwhile, and how the takeover ends."""
 
 import pytest
+from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 
+from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import Refused, Unavailable
+from gd2raft.daemon.admission.return_to_glusterd import changed_volumes
 
 pytestmark = pytest.mark.fast
 
@@ -70,3 +73,15 @@ def test_the_return_takes_away_the_graph_that_glusterd_cannot_generate() -> None
     assert pool.volume("v", "node1:/b").safe_defaults
     pool.do("takeover-back", None, peer="node1")
     assert not pool.view().volume("v").safe_defaults
+
+
+def test_the_first_return_renames_a_rebalanced_graph_and_awaits_only_its_mounts() -> None:
+    pool = going()
+    for name, number in ("rebalanced", 2), ("plain", 0):
+        old = replace(pool.volume(name, f"node1:/{name}"), safe_defaults=False, graph_number=number)
+        pool.store(model.volume_key(name), replace(old, state=model.VolumeState.STARTED))
+    pool.do("takeover-back", None, peer="node1")
+    assert pool.view().volume("rebalanced").graph_number == 0
+    assert changed_volumes(pool.view()) == ["rebalanced"]
+    pool.do("takeover-back", None, peer="node2")
+    assert changed_volumes(pool.view()) == []

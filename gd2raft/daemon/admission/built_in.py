@@ -12,6 +12,7 @@ from gd2raft.daemon.admission import (
     data_fit,
     free_space,
     graph_switch,
+    return_to_glusterd,
     trash,
     two_copies,
     undurable_bricks,
@@ -47,6 +48,7 @@ def entries(
         unmounted.ENTRY,
         free_space.ENTRY,
         *applied_options.ENTRIES,
+        return_to_glusterd.ENTRY,
         *Connectivity(network).entries(),
         *command_warnings.ENTRIES,
     ]

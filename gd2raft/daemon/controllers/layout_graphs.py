@@ -28,10 +28,6 @@ COMMAND_S = 60.0
 COMMIT_S = 10.0
 RETRY_S = 0.2
 LOOK_AGAIN_S = 5.0
-FETCH_LOOKS = 8
-"""Each look waits for about a second. A frozen mount never fetches its volfile."""
-CONNECT_S = 2.0
-"""A mount uses a graph only after it has connected to the bricks."""
 
 log = structlog.get_logger("rebalance")
 
@@ -40,7 +36,7 @@ async def meet(context: FeatureContext, job: Job, need: Need) -> None:
     """Do what the job's worker waits for. The caller cancels this when the worker has exited."""
     await _note_change(context, job.id)
     if need is Need.NEW_GRAPH and await _deliver(context, job):
-        await _until_arrived(context, job.volume)
+        await volfile_delivery.await_mounts(context, job.volume)
 
 
 async def _note_change(context: FeatureContext, job_id: str) -> None:
@@ -80,20 +76,6 @@ async def _note_harm(context: FeatureContext, job_id: str, harm: str) -> None:
     job = jobs.find(view, job_id)
     if job is not None and job.graph_withheld != harm and not view.lock(f"volume/{job.volume}"):
         await _store(context, job, replace(job, graph_withheld=harm))
-
-
-async def _until_arrived(context: FeatureContext, name: str) -> None:
-    wanted = volfile_delivery.DeliveryQuery(context.store.revision)
-    for _ in range(FETCH_LOOKS):
-        if (volume := context.view().volume(name)) is None:
-            return
-        peers = sorted(context.online().intersection(volume.peer_ids()))
-        replies = await volfile_delivery.QUERY.send(
-            context, volume, wanted, peers=peers, timeout_s=COMMIT_S
-        )
-        if not any(delivered.late_clients for delivered in replies.values.values()):
-            break
-    await asyncio.sleep(CONNECT_S)
 
 
 def _keys(context: FeatureContext, job_id: str) -> list[Key]:

@@ -13,13 +13,11 @@ from gd2raft.features.client_lists.commands import (
 )
 from gd2raft.gluster import volfile_delivery
 
-VOLUMES_MAX = 32
-"""The most volumes that are awaited. The others get the list in the same pass of each peer."""
-
 
 async def _await_pool(context: FeatureContext, _: ClientAllow | ClientRemove) -> list[str]:
     names = [v.name for v in context.view().volumes() if client_lists.follows_pool(v)]
-    waits = (volfile_delivery.await_bricks(context, name) for name in names[:VOLUMES_MAX])
+    awaited = names[: volfile_delivery.VOLUMES_MAX]
+    waits = (volfile_delivery.await_bricks(context, name) for name in awaited)
     return [warning for warnings in await asyncio.gather(*waits) for warning in warnings]
 
 
