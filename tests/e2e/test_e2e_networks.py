@@ -112,7 +112,7 @@ def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
     gd2("peer", "probe", "node2")
     assert "[fd00::1]:24008" in gd2("peer", "list")
     bricks = [brick(peer, f"node{n}", "v") for n, peer in enumerate(pool.peers, 1)]
-    gd2("volume", "create", "v", "replica", 2, *bricks, "force")
+    gd2("volume", "create", "v", "replica", 2, *bricks, "force", "accept-split-brain")
     assert "replace 127.0.1.1 with the host's IPv6 address" in gd2("volume", "start", "v")
     knows(first.machine, *names)
     until(lambda: gd2("volume", "heal", "v"), "self-heal finds the brick of its peer", every=1)

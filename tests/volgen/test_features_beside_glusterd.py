@@ -176,6 +176,7 @@ def differing(host: Host, pool: Pool, name: str) -> Iterator[str]:
         "id": theirs["volume-id"],
         "username": theirs["username"],
         "password": theirs["password"],
+        "safe_defaults": False,  # test_protections.py compares what the protections add.
     }
     describer = Describer(pool.view(), peer_id(1), "/var/lib/glusterd")
     for file, text in gd2volgen.all_volfiles(
