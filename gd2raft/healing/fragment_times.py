@@ -89,30 +89,33 @@ async def unblock(
     blocked = [each.gfid for each in await _survey(context, volume, subvol, gfids)][:FILES_MAX]
     if not blocked:
         return False
-    aligned = 0
+    aligned: list[Alignment] = []
 
-    async def align(link: BrickLocks, locks: list[Lock]) -> int:
+    async def align(link: BrickLocks, locks: list[Lock]) -> None:
         # A client needs its lock on every brick, so the one on this brick is enough.
         files = await _survey(context, volume, subvol, [lock.gfid for lock in locks])
         peers = sorted({each.peer_id for each in subvol.bricks})
         if files:
+            aligned.extend(files)
             await RAISE.send(context, volume, Alignments(files), peers=peers, timeout_s=QUERY_S)
         await link.unlock(*locks)
-        return len(files)
 
-    with contextlib.suppress(OSError):  # The next round continues.
+    try:
         async with brick_connection.connected(context, volume, brick, CONNECTION_S) as link:
             locks = [Lock(link.login.subvolume, gfid) for gfid in blocked]
             errors = dict(zip(locks, await link.try_locks(locks), strict=True))
-            aligned += await align(link, [lock for lock in locks if not errors[lock]])
+            await align(link, [lock for lock in locks if not errors[lock]])
             # Waiting for one lock while holding another could deadlock with a rename.
             for lock in [lock for lock in locks if errors[lock]][:BUSY_FILES_MAX]:
                 with contextlib.suppress(Rejected):  # It has been deleted.
                     await link.lock(lock)
-                    aligned += await align(link, [lock])
-    if aligned:
-        change = f"aligned the times of the fragments of {counted(aligned, 'file')}"
-        assistance.record(context, volume, brick, change)
+                    await align(link, [lock])
+    except OSError:
+        pass  # The next round continues.
+    finally:  # The bricks have changed even if the connection or the round has timed out since.
+        if aligned:
+            change = f"aligned the times of the fragments of {counted(len(aligned), 'file')}"
+            assistance.record(context, volume, brick, change)
     return bool(aligned)
 
 
