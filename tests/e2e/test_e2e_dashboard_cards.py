@@ -85,7 +85,9 @@ def test_the_overview_charts_the_load_on_all_profiled_volumes() -> None:
     with pools(GD2RAFT, GD2RAFT, peers=(3, 1)) as (site, _):
         create_on_btrfs(site)
         bricks = [f"{host.name}:{DISK}/images" for host in site.peers]
-        site.gd2("volume", "create", "images", "disperse", "3", *bricks, "force")
+        site.gd2(
+            "volume", "create", "images", "disperse", "3", *bricks, "force", "accept-power-cut"
+        )
         site.gd2("volume", "start", "images")
         for name in (NAME, "images"):
             site.gd2("volume", "profile", name, "start")
