@@ -28,6 +28,7 @@ def started(make_pool: MakePool) -> Pool:
 
 def test_what_root_stops_stays_down_and_what_crashes_is_restarted(make_pool: MakePool) -> None:
     pool = started(make_pool)
+    pool.admit(pool[0].address)  # Otherwise its mount would depend on the password that is changed.
     peer = pool[1]
     with tmpfs(peer.machine, peer.bricks, "size=64m"):
         replicated(pool, "v", [each.address for each in pool.peers])
