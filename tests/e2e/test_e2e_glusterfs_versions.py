@@ -195,7 +195,7 @@ def test_a_daemon_that_listens_on_an_ipv6_address_works_across_the_upgrade_to_11
 
     def start_volume(name: str) -> None:
         bricks = " ".join(brick(peer, "six", f"{name}{number}") for number in (1, 2))
-        gd2(f"volume create {name} replica 2 {bricks} force")
+        gd2(f"volume create {name} replica 2 {bricks} force accept-split-brain")
         gd2(f"volume start {name}")
         gd2(f"volume quota {name} enable")
         gd2(f"volume quota {name} limit-usage / 1GB")  # The daemon mounts the volume for this.
