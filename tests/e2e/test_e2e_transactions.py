@@ -13,6 +13,18 @@ from kit.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
+SHORT_DISK_QUERY = (
+    "import functools; from gd2raft.daemon.admission import undurable_bricks as rule; "
+    "rule.of_bricks = functools.partial(rule.of_bricks, timeout_s=0.2)"
+)
+"""A create first asks for each brick's file system. The stopped peer must not be offline by then."""
+
+
+def formed(pool: Pool) -> Pool:
+    for peer in pool.peers:
+        peer.altered(SHORT_DISK_QUERY, after_imports=True)
+    return pool.start().form()
+
 
 class Background:
     """A request in a thread, because it hangs."""
@@ -123,7 +135,7 @@ class Cast:
 @pytest.fixture(scope="module")
 def four(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
     with open_pool(4, tmp_path_factory.mktemp("p")) as made:
-        yield made.start().form()
+        yield formed(made)
 
 
 @pytest.fixture
@@ -262,7 +274,7 @@ def test_a_command_is_undone_when_the_leader_dies_and_idempotency_keys_give_the_
     make_pool: MakePool,
 ) -> None:
     """This test has its own pool, because it changes which peers follow which."""
-    cast = Cast(make_pool(4).start().form())
+    cast = Cast(formed(make_pool(4)))
     done = cast.body("v0", cast.asked, cast.slow)
     made = cast.asked.call("POST", "/v1/volumes", done, key="k0")
     assert made.status == 201
