@@ -118,7 +118,7 @@ def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
     until(lambda: gd2("volume", "heal", "v"), "self-heal finds the brick of its peer", every=1)
     with pytest.raises(AssertionError, match="no client would reach the bricks"):
         gd2("volume", "reset", "v", "transport.address-family")
-    pool.admit("fd00::/64")
+    gd2("client", "allow", "fd00::/64")
     with mounted(pool.spare[0], "node2:/v", "xlator-option=*.address-family=inet6") as path:
         reaches_all(path, "f", [peer.brick_directory("v") for peer in pool.peers])
 
