@@ -109,6 +109,10 @@ def others_get_no_password_and_end_nothing(pool: Pool) -> None:
     brick = f"v.{first.address}.{str(first.brick_directory('v'))[1:].replace('/', '-')}"
     inner = [volfile_ask(key) for key in ("shd/v", "rebalance/v", brick)]
     for by, uid in ((first, NOBODY), (second, 0)):
+        (unlisted,) = asked(by, first, [volfile_ask("v")], uid)
+        assert struct.unpack_from(">ii", unlisted) == (-1, errno.ENOENT)
+    pool.admit(first.address, second.address)
+    for by, uid in ((first, NOBODY), (second, 0)):
         client, *answers = asked(by, first, [volfile_ask("v"), *inner], uid)
         assert b"protocol/client" in client and b"password" not in client
         assert {struct.unpack_from(">ii", answer) for answer in answers} == {(-1, errno.ENOENT)}
