@@ -11,6 +11,7 @@ from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.pool import MakePool
 from kit.waiting import until
 
+from gd2raft.brick import marks
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 
@@ -111,6 +112,9 @@ def test_an_emptied_dispersed_brick_is_filled_although_a_client_heals_its_root_f
     (mount.path / "directory").mkdir()
     (mount.path / "directory/file").write_bytes(os.urandom(5000))
     os.setxattr(mount.path, "user.root", b"1")
+    # A client stores the versions late. Without them, the empty root would look current.
+    roots = [str(brick.root) for brick in vandal.sets[0]]
+    until(lambda: all(all(marks.fragment_version(r)) for r in roots), "the root has its versions")
     settle(vandal, mount)
     good, _, empty = vandal.sets[0]
     flag.touch()
