@@ -68,8 +68,7 @@ def power_cut_in_rebalance(cell: Cell) -> None:
     for _ in range(FILES_TO_MOVE):
         cell.workload.add_file(20_000)
     reshaping.add_bricks(cell)
-    with cell.moving_files():
-        cell.attempt(*command, "start")  # `gluster` can wait until a short rebalance has ended.
+    with cell.job(*command):
         reshaping.until_moving(cell)
         cell.pool.cut_power([cell.victim])
         _work_while_down(cell)

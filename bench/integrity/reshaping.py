@@ -64,8 +64,7 @@ def _move_files(cell: Cell, *command: str, busy: bool = True) -> None:
     """Run a rebalance to its end. It may skip files that the workload renames at that moment."""
     if not busy:
         cell.workload.pause()
-    with cell.moving_files():
-        cell.attempt(*command, "start")
+    with cell.job(*command):
         until_moved(cell, *command, busy=busy)
 
 
