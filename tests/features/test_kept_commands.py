@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 from shapes_kit import shaped
 
+from gd2cli.commands.kept_commands import IDS_AT_ONCE
 from gd2raft.core import model
 from gd2raft.core.amend import Departure
 from gd2raft.core.plan import NotFound, Plan, Refused
@@ -17,7 +18,9 @@ from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.features.check import records as checks
 from gd2raft.features.kept import admission, commands, items, queries, records
 from gd2raft.features.kept.items import Piece
+from gd2raft.features.kept.rest import KeptPurge
 from gd2raft.queries.kind import Answered
+from gd2raft.rest.body import to_request
 
 pytestmark = pytest.mark.fast
 
@@ -154,3 +157,8 @@ def test_the_record_of_a_restore_is_deleted_with_its_volume():
     pool.store(records.RESTORES + "v", pool.planned())
     (change,) = commands.delete_volume(pool.view(), None, deletion).changes
     assert (change.key, change.record) == (records.RESTORES + "v", None)
+
+
+def test_a_purge_takes_as_many_ids_as_gd2_sends_at_once() -> None:
+    ids = [f"{number:012x}" for number in range(IDS_AT_ONCE)]
+    assert to_request(KeptPurge, {"volume": "v", "ids": ids}).ids == tuple(ids)

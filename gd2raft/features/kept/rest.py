@@ -7,7 +7,9 @@ import asyncio
 import time
 from collections.abc import Sequence
 from datetime import datetime
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
+
+from msgspec import Meta
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
@@ -35,6 +37,8 @@ ROUTES = Routes(errors=(404,))
 LIMIT_MAX = 10_000
 OFFSET_MAX = 100_000_000
 NAMED_MAX = 20
+PURGE_IDS_MAX = 50_000
+"""gd2 purges by id even for --all, and sends this many ids in one request."""
 PURGE_S = 25.0
 PAGING = (
     Parameter("offset", "Skip this many items.", "integer", {"minimum": 0, "maximum": OFFSET_MAX}),
@@ -113,7 +117,7 @@ class KeptPurge(Request, frozen=True, kw_only=True):
     """Deletes the items with these `ids`, or `all` items. `keep-last` spares the last copies."""
 
     volume: str
-    ids: tuple[VolumeText, ...] = ()
+    ids: Annotated[tuple[VolumeText, ...], Meta(max_length=PURGE_IDS_MAX)] = ()
     all: bool = False
     keep_last: bool = False
 
