@@ -48,7 +48,7 @@ def digest(file: bytes, status: os.stat_result) -> str:
 
 def recorded_change_time(file: bytes) -> int:
     """Return the change time that clients see with `features.ctime`, or 0. Raises OSError."""
-    return int.from_bytes(attribute(file, RECORDED_TIMES)[17:25], signed=True)
+    return int.from_bytes(attribute(file, RECORDED_TIMES)[9:17], signed=True)
 
 
 def quota_limits(directory: bytes) -> dict[str, str]:

@@ -27,7 +27,7 @@ def test_a_change_time_in_the_future_is_reported_until_the_file_is_replaced(pool
     for peer in pool.peers:
         copy = peer.brick_directory("v") / "wrong"
         times = os.getxattr(copy, RECORDED_TIMES)
-        os.setxattr(copy, RECORDED_TIMES, times[:17] + later.to_bytes(8) + times[25:])
+        os.setxattr(copy, RECORDED_TIMES, times[:9] + later.to_bytes(8) + times[17:])
     pool[0].gd2_done("volume", "start", "v")
     mount = pool.mount("v")
     assert int((mount.path / "wrong").stat().st_ctime) == later
