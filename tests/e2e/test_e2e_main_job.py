@@ -37,6 +37,9 @@ def test_a_pool_keeps_serving_a_volume_through_every_kind_of_failure(
         for peer in pool.peers if LONG else pool.peers[:1]:
             peer.machine.forks = False
     pool.start().form()
+    if setting == "namespaces":
+        # In a closed pool, a mount on a peer stays with its own daemon (see test_e2e_clients.py).
+        pool.admit("*")
     mount = a_volume_is_created_started_and_mounted(pool)
     what_is_written_is_on_every_brick(pool, mount)
     if not pool[0].machine.forks:  # also on loopback, with GD2_E2E_EXEC=1
