@@ -210,7 +210,8 @@ class Fleet:
                 files = {"1": {"path": "/db"}} if volume.name in self.in_use else {}
                 if volume.name in self.logging and not arguments["lasting"]:
                     files = {"2": {"path": "/log"}}
-                found = {"files": files, "mounts": ["app1"] if volume.name in self.mounted else []}
+                is_mounted = bool(files) or volume.name in self.mounted
+                found = {"files": files, "mounts": ["app1"] if is_mounted else []}
                 paths = [brick.path for brick in volume.bricks() if brick.peer_id == peer]
                 answers[peer] = Answered(value={"open": found, "bricks": paths})
             elif name == "brick-copies":
