@@ -19,7 +19,7 @@ SETTLE_S, STANDSTILL_S = 300.0, 45.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5
 ANSWERED = " answered by:"
 OPEN_FILES, OPEN_FILES_WARNING = "OPEN_FILES_AT_RISK", "a new graph"
-GRAPH_WITHHELD, ACCEPT_OPEN_FILES = "LAYOUTS_STALE", "accept-open-files"
+GRAPH_WITHHELD = "LAYOUTS_STALE"
 DAMAGED, STUCK = "VOLUME_DAMAGED", "HEAL_STUCK"
 WITHOUT_HEALS = (
     *(
@@ -394,27 +394,18 @@ class Cell:
     def job(self, *command: str) -> Iterator[None]:
         """Start a rebalance or a shrink, which the block must see to its end.
 
-        The standing consent would let the job's new graph reach an open database. Without it the
-        graph is withheld, and the manual says to close the files until it has arrived.
+        If the job's graph is withheld, the manual says to close the files until it has arrived.
         """
 
         def is_withheld() -> bool:
             return any(found.code == GRAPH_WITHHELD for found in self.pool.problems(self.volume))
 
-        self.pool.gluster("volume", "set", self.volume, "user.accept", "none")
         with self.moving_files():
-            try:  # `gluster` could wait until a short rebalance has ended.
-                self.attempt(*command, "start")
-            except Refused as refusal:
-                if ACCEPT_OPEN_FILES not in str(refusal):
-                    raise
-                self.attempt(*command, "start", ACCEPT_OPEN_FILES)
+            self.attempt(*command, "start")  # `gluster` can wait until a short rebalance has ended.
             yield
-        if was_withheld := is_withheld():
+        if is_withheld():
             self.workload.pause()
             wait_for("the new graph has arrived", lambda: not is_withheld(), SETTLE_S)
-        self.pool.gluster("volume", "set", self.volume, "user.accept", "open-files")
-        if was_withheld:
             self.workload.run()
 
     @contextlib.contextmanager

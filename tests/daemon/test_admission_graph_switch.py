@@ -83,6 +83,23 @@ def test_open_files_refuse_a_new_graph_unless_the_caller_consents(peer):
     assert "/db" in warning
 
 
+def test_a_standing_consent_starts_a_job_but_does_not_release_its_graph(peer):
+    peer.pool.do("volume-create", None, name="v", bricks=[f"{host(n)}:/b" for n in (1, 2)])
+    peer.pool.do("volume-start", None, volume="v")
+    peer.pool.do("volume-set", None, volume="v", options={"user.accept": "open-files,mounts"})
+    peer.in_use.add("v")
+    assert any("/db" in text for text in peer.admit(peer.pool.plan("rebalance-start", volume="v")))
+    peer.pool.do("rebalance-start", None, volume="v")
+    graph = peer.pool.plan("volume-refresh-layouts", volume="v")
+    with pytest.raises(Conflict, match="/db") as raised:
+        peer.admit(graph)
+    assert "user.accept" not in raised.value.hint
+    with pytest.raises(Conflict, match="/db"):
+        peer.run(graph_switch.look_again(peer, graph, NONE, is_final=True))
+    peer.in_use.clear()
+    assert peer.admit(graph) == []
+
+
 def test_a_log_file_is_only_a_remark_unless_the_volume_is_protected(peer):
     peer.create("v", (1, 2, 3), replica=3)
     peer.logging.add("v")

@@ -189,7 +189,7 @@ def test_a_frozen_mount_delays_no_save_for_long_and_gets_its_graph_later(make_po
     idle.finish(pool)
 
 
-def test_the_graph_waits_for_a_database_that_was_opened_after_the_start(make_pool: MakePool):
+def test_the_graph_waits_for_a_database_despite_a_standing_consent(make_pool: MakePool):
     pool = started(make_pool)
     peer = pool[0]
     create(pool, "replica", 0, 1)
@@ -201,7 +201,8 @@ def test_the_graph_waits_for_a_database_that_was_opened_after_the_start(make_poo
         database.write(b"row")
         refused = peer.gd2(*start)
         assert refused.code and "/database" in refused.err and "accept-open-files" in refused.err
-        peer.gd2_done(*start, "accept-open-files")
+        peer.gd2_done("volume", "set", "v", "user.accept", "open-files")
+        peer.gd2_done(*start)
         until(
             lambda: "LAYOUTS_STALE" in peer.gd2("health").out, "health reports it", JOB_S, every=1
         )

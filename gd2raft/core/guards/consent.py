@@ -137,6 +137,11 @@ def covers(consent: Consent, harm: Harm) -> bool:
     return is_named or consent.issuperset(tokens_of(harm))
 
 
+def is_accepted(view: model.View, consent: Consent, harm: Harm) -> bool:
+    """Return whether the caller's consent or a standing one covers the harm."""
+    return covers(consent if harm.can_wait else consent | standing(view, harm.volume), harm)
+
+
 class Verdict(NamedTuple):
     """`warnings` has the texts of all findings. `unaccepted` holds the harms that stop the command."""
 
@@ -153,8 +158,10 @@ def judge(view: model.View, found: Sequence[Concern], consent: Consent) -> Verdi
             verdict.warnings.append(concern)
             continue
         verdict.warnings.append(concern.text)
-        is_accepted = covers(consent | standing(view, concern.volume), concern)
-        (verdict.accepted if is_accepted else verdict.unaccepted).append(concern)
+        if is_accepted(view, consent, concern):
+            verdict.accepted.append(concern)
+        else:
+            verdict.unaccepted.append(concern)
     return verdict
 
 
@@ -206,12 +213,16 @@ def standing_command(view: model.View, name: str, kinds: Iterable[Kind]) -> str:
     return f"`gd2 volume set {name} {VOLUME_OPTION} {value}`"
 
 
+def _can_stand(harm: Harm) -> bool:
+    return harm.kind.can_stand and not harm.can_wait and harm.code != "open-files-protected"
+
+
 def _how_to_accept(view: model.View, harms: Sequence[Harm]) -> str:
     kinds = kinds_of(harms)
     words = " ".join(f"accept-{kind}" for kind in kinds)
     once = f"to accept that, run the command with `gd2` 2.0 or later and add {words}"
     once += f" (REST: `{HEADER}: {','.join(kinds)}`)"
-    if any(not harm.kind.can_stand or harm.code == "open-files-protected" for harm in harms):
+    if not all(map(_can_stand, harms)):
         return once
     names = sorted({harm.volume for harm in harms})
     always = f"{once}. To accept it for all commands and clients, run"

@@ -170,6 +170,11 @@ class NewGraph(msgspec.Struct, frozen=True):
     after: model.Volume
     moved: frozenset[str] = frozenset()
 
+    @property
+    def can_wait(self) -> bool:
+        """Whether this is the graph that a job owes, which the daemon delivers when it is harmless."""
+        return self.after.graph_number > self.volume.graph_number
+
 
 Effect = (
     BricksGivenUp

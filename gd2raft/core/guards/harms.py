@@ -47,7 +47,8 @@ class Harm(NamedTuple):
     `advice` says how to avoid that. `code` is the error code of the refusal, and lets a word with a
     narrower meaning, such as a command's `force`, accept this harm and no other of its kind.
     `subjects` identifies what is harmed, if the text can change while the harm stays the same.
-    `volume` is filled in from the effect.
+    `volume` is filled in from the effect. `can_wait` means that the daemon repeats the command until
+    the harm has gone. Nobody is held up then, so no standing consent applies.
     """
 
     text: str
@@ -56,6 +57,7 @@ class Harm(NamedTuple):
     code: str = "needs-consent"
     subjects: tuple[str, ...] = ()
     volume: str = ""
+    can_wait: bool = False
 
 
 Concern = str | Harm

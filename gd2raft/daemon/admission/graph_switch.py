@@ -12,7 +12,7 @@ from collections.abc import Iterable
 
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
-from gd2raft.core.guards.consent import Consent, covers, settle, standing
+from gd2raft.core.guards.consent import Consent, is_accepted, settle
 from gd2raft.core.guards.effects import BricksGivenUp, NewGraph
 from gd2raft.core.guards.harms import Concern, Harm, Kind
 from gd2raft.core.plan import Plan
@@ -85,7 +85,7 @@ class NeededDaemons:
         if not is_serving or not at_least(await survey(context, volume, among=[])).mounts:
             return [text]
         kind = Kind.SPLIT_BRAIN if can_diverge else Kind.MOUNTS
-        return [Harm(text, f"start the daemon on {hosts} first", kind)]
+        return [Harm(text, f"start the daemon on {hosts} first", kind, can_wait=effect.can_wait)]
 
     async def _before_removal(
         self, context: FeatureContext, effect: BricksGivenUp, caller: Caller
@@ -160,13 +160,21 @@ def _describe(volume: model.Volume, which: str) -> str:
     )
 
 
-def _harm(volume: model.Volume, which: str, subjects: Iterable[str]) -> Harm:
-    text = _describe(volume, which)
-    advice = "stop the programs that use these files, and repeat the command"
+def _harm(effect: NewGraph, which: str, subjects: Iterable[str]) -> Harm:
+    volume = effect.volume
+    harm = Harm(
+        _describe(volume, which),
+        "stop the programs that use these files, and repeat the command",
+        Kind.OPEN_FILES,
+        code="open-files",
+        subjects=tuple(sorted(subjects)),
+        volume=volume.name,
+        can_wait=effect.can_wait,
+    )
     if open_files.is_protected(volume):
-        advice += f"; {open_files.PROTECT} is on"
-        return Harm(text, advice, Kind.OPEN_FILES, code="open-files-protected", subjects=("any",))
-    return Harm(text, advice, Kind.OPEN_FILES, code="open-files", subjects=tuple(sorted(subjects)))
+        advice = f"{harm.advice}; {open_files.PROTECT} is on"
+        return harm._replace(advice=advice, code="open-files-protected", subjects=("any",))
+    return harm
 
 
 async def _check_open_files(
@@ -180,13 +188,13 @@ async def _check_open_files(
     found = await _survey(context, effect, caller, lasting=False)
     which = open_files.files_at_risk(volume, found)
     if open_files.is_protected(volume):
-        return [_harm(volume, which, ())] if which else []
+        return [_harm(effect, which, ())] if which else []
     if at_least(found).mounts:
         found = await _survey(context, effect, caller, lasting=True)
         if (endangered := at_least(found)).files:
-            return [_harm(volume, endangered.describe(), endangered.files)]
+            return [_harm(effect, endangered.describe(), endangered.files)]
     if isinstance(found, Late):
-        unknown = _harm(volume, open_files.files_at_risk(volume, found), ["unknown"])
+        unknown = _harm(effect, open_files.files_at_risk(volume, found), ["unknown"])
         return [unknown._replace(advice="repeat the command when the bricks' peers are less busy")]
     if not which:
         return []
@@ -202,15 +210,11 @@ async def _check_newly_opened(
     context: FeatureContext, effect: NewGraph, caller: Caller
 ) -> list[Harm]:
     """Count only the files that are seen, because the command may have stopped a brick by now."""
-    volume = effect.volume
-    if covers(
-        caller.consent | standing(caller.later, volume.name),
-        _harm(volume, "", ["any file"])._replace(volume=volume.name),
-    ):
+    if is_accepted(caller.later, caller.consent, _harm(effect, "", ["any file"])):
         return []
-    lasting = not open_files.is_protected(volume)
+    lasting = not open_files.is_protected(effect.volume)
     seen = at_least(await _survey(context, effect, caller, lasting=lasting))
-    return [_harm(volume, seen.describe(), seen.files)] if seen.files else []
+    return [_harm(effect, seen.describe(), seen.files)] if seen.files else []
 
 
 OPEN_FILES = Rule(
