@@ -204,10 +204,10 @@ class Cell:
         self.workload.run()
         self.workload.work(3)
 
-    def remount(self, volume: str = "", pool: Pool | None = None) -> None:
+    def remount(self, *options: str, pool: Pool | None = None) -> None:
         """Move the paused workload to a new mount."""
         self.pool.clients.unmount(self.mount)
-        self.mount = (pool or self.pool).fresh_mount(volume or self.volume)
+        self.mount = (pool or self.pool).fresh_mount(self.volume, *options)
         self.workload.move_to(self.mount)
 
     def settle(self, volume: str = "", pool: Pool | None = None, until: str = "") -> list[Finding]:

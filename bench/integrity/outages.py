@@ -80,7 +80,8 @@ def power_cut_in_rebalance(cell: Cell) -> None:
 
 def life_of_a_database(cell: Cell) -> None:
     """Replace a brick, grow the volume, and then cut the power of one peer."""
-    cell.remount()
+    if cell.kind.data_bricks:
+        cell.remount("--use-readdirp=no")  # As `gd2 volume mount-line` says.
     reshaping.exchange_brick(cell)
     cell.settle()
     reshaping.add_set(cell)

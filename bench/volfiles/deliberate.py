@@ -29,11 +29,6 @@ OPTIONS = (
         "The protection current-reads would otherwise keep emptying the page cache.",
     ),
     Added(
-        "cluster/disperse",
-        "eager-lock=off",
-        "The protection dispersed-sizes stores a file's size with each write.",
-    ),
-    Added(
         "cluster/replicate",
         r"quorum-type=none|arbiter-count=0|read-hash-mode=0|(choose-local|\w+-self-heal)=off",
         "Self-heal can remove a deleted directory under quota.",

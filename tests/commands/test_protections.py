@@ -19,6 +19,7 @@ from gd2raft.process.mount_commands import CLIENT_RESTRICTIONS
 
 pytestmark = pytest.mark.fast
 BRICKS = ("node1:/b", "node2:/b", "node3:/b")
+ORDERING = "performance.strict-write-ordering"
 
 
 def volume_of(pool):
@@ -43,34 +44,35 @@ def test_a_volume_gets_no_protections_while_a_peer_would_ignore_them():
     assert protections.of_volume(pool.volume("v", *BRICKS, disperse=3)) == []
 
 
-def test_an_existing_dispersed_volume_keeps_its_eager_lock():
+def test_an_existing_dispersed_volume_gets_its_mount_option_from_the_upgrade():
     pool = with_existing_volume(disperse=3)
-    assert "eager-lock" not in client_volfile(pool)
     assert protections.DISPERSED_SIZES in protections.missing(volume_of(pool))
+    pool.do("volume-upgrade", volume="v")
+    assert "use-readdirp=no" in mount_lines.options_of(volume_of(pool))
 
 
 def test_an_option_overrides_a_protection_until_it_is_reset():
     pool = Pool()
-    pool.volume("v", *BRICKS, disperse=3)
-    assert "option eager-lock off" in client_volfile(pool)
-    pool.do("volume-set", volume="v", options={"disperse.eager-lock": "on"})
-    assert "option eager-lock on" in client_volfile(pool)
+    pool.volume("v", *BRICKS, replica=3)
+    assert "option strict-write-ordering on" in client_volfile(pool)
+    pool.do("volume-set", volume="v", options={ORDERING: "off"})
+    assert "option strict-write-ordering off" in client_volfile(pool)
     pool.do("volume-reset", volume="v", all=True)
-    assert "option eager-lock off" in client_volfile(pool)
+    assert "option strict-write-ordering on" in client_volfile(pool)
 
 
 def test_an_existing_volume_keeps_its_graph_and_mount_options_until_it_is_upgraded():
-    pool = with_existing_volume(disperse=3, options={"disperse.eager-lock": "enable"})
+    pool = with_existing_volume(replica=3, options={ORDERING: "disable"})
     pool.do("volume-start", volume="v")
     assert "lower-md-cache" not in client_volfile(pool)
     assert mount_lines.options_of(volume_of(pool)) == []
-    kept = protections.overriding(volume_of(pool), protections.DISPERSED_SIZES)
-    assert kept == {"disperse.eager-lock": "enable"}
+    kept = protections.overriding(volume_of(pool), protections.CURRENT_READS)
+    assert kept == {ORDERING: "disable"}
 
     assert client_graph.new_graphs(pool.view(), pool.plan("volume-upgrade", volume="v"))
     pool.do("volume-upgrade", volume="v")
-    assert "option eager-lock enable" in client_volfile(pool)
-    assert "use-readdirp=no" in mount_lines.options_of(volume_of(pool))
+    assert "option strict-write-ordering disable" in client_volfile(pool)
+    assert "nosuid" in mount_lines.options_of(volume_of(pool))
     assert protections.missing(volume_of(pool)) == []
 
 

@@ -65,9 +65,9 @@ CURRENT_READS = Protection(
 DISPERSED_SIZES = Protection(
     "dispersed-sizes",
     prevents="Listing a directory no longer makes a program overwrite the end of its file.",
-    cost="Small writes are slower, and mounts need the option use-readdirp=no.",
+    cost="Mounts need the option use-readdirp=no, which slows listings.",
     applies=_is_dispersed,
-    options={"disperse.eager-lock": "off"},
+    # disperse.eager-lock off only makes the loss rarer, and more than halves the speed of reads.
     mount_options={"use-readdirp": "no"},
 )
 RESTRICTED_MOUNTS = Protection(
