@@ -111,18 +111,25 @@ def test_a_log_file_is_only_a_remark_unless_the_volume_is_protected(peer):
     assert raised.value.code == "open-files-protected"
 
 
-def test_a_missing_daemon_is_a_harm_only_while_a_mount_uses_its_brick(peer):
-    peer.create("v", (1, 2), replica=2)
+@pytest.mark.parametrize(
+    ("shape", "kind", "danger"),
+    [({"replica": 2}, "split-brain", SPLIT_BRAIN), ({}, "mounts", ERRORS)],
+    ids=["replica", "distribute"],
+)
+def test_a_missing_daemon_is_a_harm_only_while_a_mount_uses_its_brick(peer, shape, kind, danger):
+    bricks = [f"{host(number)}:/b" for number in (1, 2)]
+    peer.pool.do("volume-create", None, name="v", bricks=bricks, **shape)
+    peer.pool.do("volume-start", None, volume="v")
     plan = peer.new_graph()
     peer.switch_off(2)
     peer.mounted.add("v")
-    assert SPLIT_BRAIN in peer.admit(plan)[0], "the server is dead"
+    assert danger in peer.admit(plan)[0], "the server is dead"
     peer.listening.add(peer_id(2))
     with pytest.raises(Conflict) as raised:
         peer.admit(plan)
-    assert raised.value.fields["harms"] == "split-brain"
+    assert raised.value.fields["harms"] == kind
     peer.mounted.clear()
-    assert SPLIT_BRAIN in peer.admit(plan)[0]
+    assert danger in peer.admit(plan)[0]
 
 
 def test_a_script_may_fail_a_device_of_a_protected_volume(peer):

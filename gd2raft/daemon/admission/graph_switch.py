@@ -81,7 +81,7 @@ class NeededDaemons:
         )
         # Mounts have lost a dead server's bricks already, and it may be what the command replaces.
         asked = (brick_ports.is_listening(context, volume, brick) for brick in lost[:ASKED_MAX])
-        is_serving = volume.kind != "distribute" and any(await asyncio.gather(*asked))
+        is_serving = any(await asyncio.gather(*asked))
         if not is_serving or not at_least(await survey(context, volume, among=[])).mounts:
             return [text]
         kind = Kind.SPLIT_BRAIN if can_diverge else Kind.MOUNTS
