@@ -20,6 +20,7 @@ from gd2raft.process import procfs
 
 PATH_BYTES_MAX = 150
 DELETED = " (deleted)"
+APPENDING = os.O_WRONLY | os.O_APPEND
 
 Descriptors = dict[str, frozenset[str]]
 """The numbers of a brick's descriptors, by the GFID of their file."""
@@ -51,6 +52,15 @@ def with_flags(pid: int, brick: str) -> Flags:
                     flags = _flags(pid, number)
                     found.setdefault(gfid, {})[number] = flags
     return found
+
+
+def only_appended(pid: int, brick: str) -> set[str]:
+    """Return the GFIDs of the files whose descriptors can only append, as those of a log do."""
+    return {
+        gfid
+        for gfid, flags in with_flags(pid, brick).items()
+        if all(each & (os.O_ACCMODE | os.O_APPEND) == APPENDING for each in flags.values())
+    }
 
 
 def _flags(pid: int, number: str) -> int:

@@ -196,10 +196,11 @@ def test_lazy_open_is_off_only_until_the_files_that_a_switch_reveals_are_closed(
         (mount.path / name).write_text("data")
     assert opens_lazily(mount) and pool[0].get(option)["value"] == "yes"
     unused = os.open(mount.path / "unused", os.O_RDWR)
-    with os.fdopen(unused):
+    with os.fdopen(unused), (mount.path / "log").open("ab", buffering=0) as log:
+        log.write(b"Health does not name a file that is only appended to.")
         assert "unknown" not in pool[0].gd2_done(*NEW_GRAPH, ACCEPT).err
         await_switch(mount)
-        with (mount.path / "later").open("a"):
+        with (mount.path / "later").open("w"):
             assert "1 file (/unused)" in until(lambda: at_risk(pool[0]), "health names the file")
         assert not opens_lazily(mount) and pool[0].get(option)["value"] == "off"
     until(lambda: opens_lazily(mount) and not at_risk(pool[0]), "the default is back", 60)

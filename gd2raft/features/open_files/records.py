@@ -21,7 +21,9 @@ CODE = Code(
     "A virtual machine can lose its disk until it is restarted. "
     "See [databases](../operate/guarantees.md#databases).",
     "Stop the programs that use these files, and start them again when this finding has gone. On a "
-    "client, `lsof MOUNTPOINT` lists them. Then run each database's own integrity check.",
+    "client, `lsof MOUNTPOINT` lists them. If a file is a database, run its integrity check "
+    "afterwards. A program that only appends to a log is not harmed, and neither is a virtual "
+    "machine with cache=none that can still write to its disk. Those can keep running.",
     remark="open files at risk",
 )
 
