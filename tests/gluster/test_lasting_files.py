@@ -8,8 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from gd2raft.core.volumes.open_files import OpenFile, OpenFiles
 from gd2raft.gluster import descriptors
-from gd2raft.gluster.evidence import lasting_files
+from gd2raft.gluster.evidence import lasting_files, open_files
 
 GFID = "0b0e6e1c-5f0c-4a57-9a0e-3f1d2c4b5a69"
 HEALER = {"20": os.O_RDWR}
@@ -62,6 +63,28 @@ def test_a_healed_file_counts_only_if_a_program_keeps_it_open_too(
     long_ago = -lasting_files.LASTING_S
     following = lasting_files._follow(Brick(healing), volume, "/brick", 1, {GFID: first}, long_ago)
     assert (GFID in asyncio.run(following).files) == is_harmed
+
+
+@pytest.mark.parametrize(
+    ("on_other_brick", "awaited", "is_harmed"),
+    [
+        (LOG, [], False),
+        (LOG, [GFID], True),
+        (LOG | {"22": os.O_RDWR}, [], True),
+        ({"21": os.O_RDONLY}, [], True),
+    ],
+    ids=["a log", "an awaited lock", "a database too", "a backup of a database"],
+)
+def test_a_replica_without_the_descriptor_of_a_log_does_not_make_it_a_database(
+    on_other_brick, awaited, is_harmed
+):
+    write_only = list(lasting_files._write_only({GFID: on_other_brick}))
+    replies = {
+        "returned": open_files.Found(OpenFiles(files={GFID: OpenFile("/f")}), [], awaited=awaited),
+        "other": open_files.Found(OpenFiles(), [], write_only=write_only),
+    }
+    parts = open_files._without_harmless(SimpleNamespace(bricks=list), replies, ())
+    assert any(GFID in part.files for part in parts) == is_harmed
 
 
 @pytest.mark.parametrize(

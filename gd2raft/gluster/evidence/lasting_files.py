@@ -40,11 +40,17 @@ QEMU_LOCKS = range(100, 300)
 
 
 class Lasting(NamedTuple):
-    """`awaited` and `images` are GFIDs of `files`. The brick knows the locks of the `images`."""
+    """`awaited` and `images` are GFIDs of `files`. The brick knows the locks of the `images`.
+
+    `write_only` holds other files, which programs have open for writing but not for both uses. A
+    replica that was offline when such a file was opened has no descriptor of that program. It opens
+    the file for reading and writing at each write instead, so that a busy log looks like a database.
+    """
 
     files: Descriptors
     awaited: frozenset[str] = frozenset()
     images: frozenset[str] = frozenset()
+    write_only: frozenset[str] = frozenset()
 
 
 async def examine(context: FeatureContext, volume: model.Volume, path: str, pid: int) -> Lasting:
@@ -58,7 +64,8 @@ async def examine(context: FeatureContext, volume: model.Volume, path: str, pid:
         if brick is None:
             return Lasting({})  # It has left the volume, and is being stopped.
         async with brick_connection.connected(context, volume, brick, DEADLINE_S) as connection:
-            return await _follow(connection, volume, path, pid, first, began)
+            found = await _follow(connection, volume, path, pid, first, began)
+        return found._replace(write_only=_write_only(first))
 
 
 async def _follow(
@@ -130,6 +137,13 @@ def _read_write_descriptors(flags: Mapping[str, int]) -> set[str]:
 
 def _read_write(files: Flags) -> set[str]:
     return {gfid for gfid, flags in files.items() if _read_write_descriptors(flags)}
+
+
+def _write_only(files: Flags) -> frozenset[str]:
+    modes = {
+        gfid: {each & os.O_ACCMODE for each in flags.values()} for gfid, flags in files.items()
+    }
+    return frozenset(gfid for gfid in modes if os.O_WRONLY in modes[gfid]) - _read_write(files)
 
 
 def _awaited(locks: Mapping[str, ProgramLocks]) -> set[str]:

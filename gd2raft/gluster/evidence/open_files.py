@@ -73,6 +73,7 @@ class Found(msgspec.Struct, frozen=True):
 
     `images` holds, by the path of a brick, the GFIDs of the disk images whose locks it knows.
     `awaited` holds the GFIDs of the files with a lock for which a program waits.
+    `write_only` holds those of files that no program has open for both uses (lasting_files.py).
     """
 
     open: OpenFiles
@@ -80,6 +81,7 @@ class Found(msgspec.Struct, frozen=True):
     late: list[str] = []
     images: dict[str, list[str]] = {}
     awaited: list[str] = []
+    write_only: list[str] = []
 
 
 class Late(Incomplete[OpenFiles]):
@@ -112,7 +114,7 @@ async def survey(
     replies = answers.values
     seen = {(peer, path) for peer, found in replies.items() for path in found.bricks}
     silent = [brick for brick in volume.bricks() if (brick.peer_id, brick.path) not in seen]
-    files = merged(_without_images(volume, replies, leaving), len(among or ()) or FILES_MAX)
+    files = merged(_without_harmless(volume, replies, leaving), len(among or ()) or FILES_MAX)
     if usable(volume, {brick.id for brick in silent}):
         return files
     names = listed([brick_name(context.view(), brick) for brick in silent], NAMED_MAX)
@@ -127,11 +129,11 @@ async def survey(
     return Late(files, why) if is_late else Incomplete(files, why)
 
 
-def _without_images(
+def _without_harmless(
     volume: model.Volume, replies: Mapping[str, Found], leaving: Container[str]
 ) -> list[OpenFiles]:
-    """Leave out the disk images whose lock a brick that stays can hand over to the new graph."""
-    safe: set[str] = set()
+    """Leave out write-only files, and images whose lock a brick that stays can hand over."""
+    safe = {gfid for found in replies.values() for gfid in found.write_only}
     for brick in volume.bricks():
         if brick.id not in leaving and (found := replies.get(brick.peer_id)):
             safe.update(found.images.get(brick.path, ()))
@@ -230,6 +232,7 @@ async def _answer(context: FeatureContext, volume: model.Volume, wanted: OpenFil
     """A brick that is left out of the answer makes the sender's survey incomplete."""
     images: dict[str, list[str]] = {}
     awaited: list[str] = []
+    write_only: list[str] = []
     if wanted.among is None:
         uses = at_least(await look(context, volume, 0 if wanted.lasting else FILES_MAX))
         if wanted.lasting:
@@ -238,6 +241,7 @@ async def _answer(context: FeatureContext, volume: model.Volume, wanted: OpenFil
             uses = [use._replace(descriptors=each.files) for use, each in seen]
             images = {use.path: sorted(each.images) for use, each in seen}
             awaited = sorted({gfid for _, each in seen for gfid in each.awaited})
+            write_only = sorted({gfid for _, each in seen for gfid in each.write_only})[:FILES_MAX]
         complete = [use for use in uses if not use.connections or len(use.descriptors) < FILES_MAX]
         if not (found := await named(context, volume, uses)).files:  # The first may all be shards.
             uses = complete
@@ -249,7 +253,7 @@ async def _answer(context: FeatureContext, volume: model.Volume, wanted: OpenFil
     examined = [use.path for use in uses]
     running = (b.path for b in context.bricks(volume) if context.processes.status(b.path).online)
     late = [path for path in running if path not in examined]
-    return Found(found, examined, late, images, awaited)
+    return Found(found, examined, late, images, awaited, write_only)
 
 
 async def _lasting(context: FeatureContext, volume: model.Volume, use: BrickUse) -> Lasting | None:

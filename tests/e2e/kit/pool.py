@@ -30,8 +30,8 @@ class Mount:
         self.path = peer.machine.seen(target)
         self.log = target.with_suffix(".log")
 
-    def attach(self, *, acl: bool = False) -> Mount:
-        """Mount the volume.
+    def attach(self, *, acl: bool = False, options: Sequence[str] = ()) -> Mount:
+        """Mount the volume. `options` must have the same names for `mount` and for the client.
 
         A machine that forks its programs skips `mount`, whose script costs six times as much as the
         client that it starts.
@@ -39,14 +39,14 @@ class Mount:
         self.target.mkdir(parents=True)
         machine, server = self.peer.machine, self.peer.address
         words = ["mount", "-t", "glusterfs", f"-olog-file={self.log}", f"{server}:/{self.volume}"]
-        words += ["-oacl"] * acl
+        words += ["-oacl"] * acl + [f"-o{option}" for option in options]
         if machine.forks:
             directory = "" if self.volume.startswith("snaps/") else self.volume.partition("/")[2]
             volume = self.volume.removesuffix(f"/{directory}")
             words = ["glusterfs", f"--log-file={self.log}", "--process-name", "fuse"]
             words += [f"--volfile-server={server}", f"--volfile-id=/{volume}"]
             words += [f"--subdir-mount=/{directory}"] if directory else []
-            words += ["--acl"] * acl
+            words += ["--acl"] * acl + [f"--{option}" for option in options]
         done = machine.run([*words, str(self.target)])
         assert done.returncode == 0 and self.path.stat().st_ino == 1, (
             f"mount of {self.volume} by {server}: {done.stderr or done.stdout}; {self.log_tail()}"
@@ -212,12 +212,14 @@ class Pool:
                 peer.must("POST", f"/v1/volumes/{name}/stop")
             peer.must("DELETE", f"/v1/volumes/{name}")
 
-    def mount(self, volume: str, peer: int = 0, *, acl: bool = False) -> Mount:
+    def mount(
+        self, volume: str, peer: int = 0, *, acl: bool = False, options: Sequence[str] = ()
+    ) -> Mount:
         """`volume` can also be VOLUME/DIRECTORY."""
         name = f"{volume}-{len(self.mounts)}"
         mount = Mount(self[peer], volume, self[peer].directory / "mounts" / name)
         self.mounts.append(mount)
-        return mount.attach(acl=acl)
+        return mount.attach(acl=acl, options=options)
 
     # invariants
 
