@@ -226,7 +226,7 @@ class Row(NamedTuple):
 
 
 LOSSES = tuple(harm for harm in HARMS if harm != CALLS)
-_STOCK, _CAREFUL = ("glusterd", "default"), ("careful",)
+_STOCK, _DEFAULT, _CAREFUL = ("glusterd", "default"), ("default",), ("careful",)
 _CRASHED = "replica2", "distribute"
 ROWS = {
     "fill": Row(fill, ("replica2", "disperse21", "sharded"), _STOCK, HARMS),
@@ -243,15 +243,15 @@ ROWS = {
         forbidden=HARMS,
         flush_ms=15,
     ),
-    "series": Row(series.drawn, ("replica2", "disperse21"), ("default",), HARMS),
+    "series": Row(series.drawn, ("replica2", "disperse21"), _DEFAULT, HARMS),
     "layouts-2-sets": Row(partial(layouts, sets=2), movers=_STOCK, forbidden=HARMS),
     "layouts-12-sets": Row(partial(layouts, sets=12), movers=_STOCK, forbidden=HARMS),
     "saves": Row(saves, ("replica2", "disperse21"), forbidden=LOSSES),
     "saves-shrink": Row(partial(saves, shrinks=True), forbidden=LOSSES),
     "open-directory": Row(partial(saves, held=os.O_RDONLY)),
     "working-directory": Row(working_directory),
-    "working-frozen": Row(with_frozen_mount, movers=("default",), forbidden=LOSSES),
-    "working-kill": Row(with_killed_preparation, movers=("default",), forbidden=HARMS),
+    "working-frozen": Row(with_frozen_mount, movers=_DEFAULT, forbidden=LOSSES),
+    "working-kill": Row(with_killed_preparation, movers=_DEFAULT, forbidden=HARMS),
     "touches": Row(touches, ("replica2", "arbiter", "disperse21", "sharded", "distribute")),
     "renamed-directories": Row(obstacles.renamed_directories, forbidden=LOSSES),
     "root-squashing": Row(obstacles.root_squashing, forbidden=HARMS),
@@ -259,11 +259,11 @@ ROWS = {
     "full-set": Row(obstacles.nearly_full_set, movers=_STOCK, forbidden=HARMS),
     "frozen-brick": Row(obstacles.frozen_brick, ("replica3",)),
     **{
-        name: Row(partial(faults.at_each_step, fault=f), _CRASHED, _CAREFUL)
+        name: Row(partial(faults.at_each_step, fault=f), _CRASHED, _DEFAULT)
         for name, f in faults.FAULTS.items()
     },
     "power-overlap": Row(
-        faults.during_overlapping_moves, _CRASHED, _CAREFUL, forbidden=HARMS, flush_ms=15
+        faults.during_overlapping_moves, _CRASHED, _DEFAULT, forbidden=HARMS, flush_ms=15
     ),
     "full-target": Row(full_target, movers=_CAREFUL),
     "features": Row(features, movers=_CAREFUL, sites=2),

@@ -43,9 +43,9 @@ def test_a_later_pass_does_not_hide_a_failure_and_glusterd_is_the_measure():
 @pytest.mark.real
 @pytest.mark.timeout(900)
 def test_a_file_survives_the_death_of_our_mover_after_each_step():
-    command = [sys.executable, "-m", "bench", "moves", "kill-worker/replica2/careful"]
+    command = [sys.executable, "-m", "bench", "moves", "kill-worker/replica2/default"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
-    assert done.returncode == 0 and "careful: no harm" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 0 and "default: no harm" in done.stdout, done.stdout + done.stderr
 
 
 @pytest.mark.fast
