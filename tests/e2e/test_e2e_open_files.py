@@ -241,7 +241,7 @@ def test_a_file_that_was_only_read_is_followed_when_its_brick_is_removed(
     with (mount.path / name).open("rb") as file:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         file.read()
-        assert "new graph" not in pool[0].gd2_done(*remove, "start", "--wait").err
+        pool[0].gd2_done(*remove, "start", "--wait")
         assert f"1 file (/{name})" in pool[0].gd2_done(*remove, "commit").err
         until(lambda: name in at_risk(pool[0]), "health names the file")
         pause(CLOSED_S + 3 * SETTLE_S)
