@@ -65,6 +65,16 @@ def test_a_healed_file_counts_only_if_a_program_keeps_it_open_too(
     assert (GFID in asyncio.run(following).files) == is_harmed
 
 
+@pytest.mark.parametrize(("later", "is_log"), [(LOG, True), (LOG | HEALER, False), ({}, False)])
+def test_a_log_is_recognized_between_two_short_heals(monkeypatch, later, is_log):
+    async def watch():
+        until = lasting_files.loop_time() + 2 * lasting_files.POLL_S
+        return await lasting_files._watch_writers("/brick", 1, {GFID: LOG | HEALER}, until)
+
+    monkeypatch.setattr(descriptors, "with_flags", lambda *_: {GFID: later})
+    assert (GFID in asyncio.run(watch())) == is_log
+
+
 @pytest.mark.parametrize(
     ("on_other_brick", "awaited", "is_harmed"),
     [

@@ -42,9 +42,9 @@ QEMU_LOCKS = range(100, 300)
 class Lasting(NamedTuple):
     """`awaited` and `images` are GFIDs of `files`. The brick knows the locks of the `images`.
 
-    `write_only` holds other files, which programs have open for writing but not for both uses. A
-    replica that was offline when such a file was opened has no descriptor of that program. It opens
-    the file for reading and writing at each write instead, so that a busy log looks like a database.
+    `write_only` holds the files that were, at some moment, open for writing but not for both uses.
+    Self-heal opens a busy log for both uses every second, too briefly for its lock to be seen. A
+    replica that has returned can lack the program's descriptor, so one brick's evidence counts for all.
     """
 
     files: Descriptors
@@ -64,8 +64,7 @@ async def examine(context: FeatureContext, volume: model.Volume, path: str, pid:
         if brick is None:
             return Lasting({})  # It has left the volume, and is being stopped.
         async with brick_connection.connected(context, volume, brick, DEADLINE_S) as connection:
-            found = await _follow(connection, volume, path, pid, first, began)
-        return found._replace(write_only=_write_only(first))
+            return await _follow(connection, volume, path, pid, first, began)
 
 
 async def _follow(
@@ -74,11 +73,12 @@ async def _follow(
     written = _read_write(first)
     awaited = _awaited(await _program_locks(connection, first))
     if not written and not awaited:
-        return Lasting({})
+        return Lasting({}, write_only=_write_only(first))
     if volume.kind == "disperse":
         # An eager lock keeps its first descriptor for as long as a program keeps saving that file.
         await _locked_by_others(connection, written, "")
     healing = await _locked_by_others(connection, written, HEAL_DOMAIN)
+    write_only = await _watch_writers(path, pid, first, began + SECOND_LOOK_S)
     await asyncio.sleep(began + SECOND_LOOK_S - loop_time())
     healed_throughout = await _locked_by_others(connection, healing, HEAL_DOMAIN)
     # Self-heal's descriptor must not end the look before that of a short command has appeared.
@@ -105,7 +105,16 @@ async def _follow(
         elif not is_only_healed or direct or gfid in locks:  # Self-heal uses neither of the two.
             harmed.add(gfid)
     found = {gfid: frozenset(second[gfid]) for gfid in harmed | images}
-    return Lasting(found, frozenset(awaited), frozenset(images))
+    return Lasting(found, frozenset(awaited), frozenset(images), write_only)
+
+
+async def _watch_writers(path: str, pid: int, first: Flags, until: float) -> frozenset[str]:
+    """Return the files that are open only for writing at any moment up to that time."""
+    found = _write_only(first)
+    while _with_writers(first) - found and loop_time() < until:
+        await asyncio.sleep(POLL_S)
+        found |= _write_only(await DISKS.run(path, descriptors.with_flags, pid, path))
+    return found
 
 
 def _is_image(volume: model.Volume, locks: ProgramLocks, *, is_direct: bool) -> bool:
@@ -139,11 +148,17 @@ def _read_write(files: Flags) -> set[str]:
     return {gfid for gfid, flags in files.items() if _read_write_descriptors(flags)}
 
 
+def _with_writers(files: Flags) -> frozenset[str]:
+    """Return the files that have a descriptor which can only write."""
+    return frozenset(
+        gfid
+        for gfid, flags in files.items()
+        if any(each & os.O_ACCMODE == os.O_WRONLY for each in flags.values())
+    )
+
+
 def _write_only(files: Flags) -> frozenset[str]:
-    modes = {
-        gfid: {each & os.O_ACCMODE for each in flags.values()} for gfid, flags in files.items()
-    }
-    return frozenset(gfid for gfid in modes if os.O_WRONLY in modes[gfid]) - _read_write(files)
+    return _with_writers(files) - _read_write(files)
 
 
 def _awaited(locks: Mapping[str, ProgramLocks]) -> set[str]:

@@ -73,7 +73,7 @@ class Found(msgspec.Struct, frozen=True):
 
     `images` holds, by the path of a brick, the GFIDs of the disk images whose locks it knows.
     `awaited` holds the GFIDs of the files with a lock for which a program waits.
-    `write_only` holds those of files that no program has open for both uses (lasting_files.py).
+    `write_only` holds those of files that were seen open only for writing (lasting_files.py).
     """
 
     open: OpenFiles
