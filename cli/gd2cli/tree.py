@@ -107,6 +107,8 @@ TREE = {
             "isolate-brick": Leaf(
                 "repair_commands:isolate-brick", "Make clients continue without a hung brick."
             ),
+            "resize": Leaf("resize_commands:resize", "Grow a volume that was created by size."),
+            "move": Leaf("resize_commands:move", "Move a volume to devices with other tags."),
             "add-brick": Leaf(
                 "brick_commands:add-brick", "Add bricks or capacity to a volume (also: expand)."
             ),

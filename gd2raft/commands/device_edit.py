@@ -13,7 +13,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
-from gd2raft.core.storage import devices, evacuation
+from gd2raft.core.storage import device_choice, devices, evacuation
 from gd2raft.core.storage.devices import State
 
 WARNINGS_MAX = 5
@@ -46,12 +46,15 @@ def _bricks_that_stay(view: model.View, device: devices.Device) -> list[str]:
 
 def _reasons_to_stay(view: model.View, device: devices.Device) -> Iterator[str]:
     online = conditions.recorded_online(view)
+    successors = device_choice.Successors(view, device_choice.candidates(view, online))
     for volume, brick, target in evacuation.preview(view, device.id, online):
         stays = f"brick {brick_name(view, brick)} of volume {volume.name} stays"
         if volume.kind == "distribute":
             yield f"{stays}, because it has no other copy; `gd2 health` shows how to move its files"
         elif not evacuation.can_move(volume):
             yield f"{stays} until the volume is started"
+        elif target is None and (why := successors.barred_by_tags(volume, brick)):
+            yield f"{stays}: {why}; `gd2 volume move {volume.name} tags TAGS` changes them"
         elif target is None:
             yield f"{stays} until another device has room for it"
         elif others := evacuation.awaited(view, volume, brick, online):

@@ -316,6 +316,13 @@ class MakeStorage(Arguments, frozen=True, kw_only=True):
     arbiter: bool = False
 
 
+class GrowStorage(Arguments, frozen=True, kw_only=True):
+    """Give bricks of a volume the sizes in their allocation records, whose keys are `spaces`."""
+
+    volume: str
+    spaces: list[str]
+
+
 class FreeStorage(Arguments, frozen=True, kw_only=True):
     """Release the storage of bricks that were removed from their volumes.
 
@@ -554,6 +561,13 @@ MAKE_STORAGE = StepKind(
     undoable=True,
     timeout_s=60,
     left="storage for a brick on {device_path} may still be allocated",
+)
+GROW_STORAGE = StepKind(
+    "storage.grow",
+    GrowStorage,
+    timeout_s=60,
+    missed="the bricks of volume {volume} on that peer have not grown yet; its daemon enlarges "
+    "them as soon as it can",
 )
 FREE_STORAGE = StepKind(
     "storage.free",

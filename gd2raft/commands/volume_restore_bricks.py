@@ -150,7 +150,8 @@ def _spaces(
     kept = {brick.id for brick in after.bricks()}
     yield from devices.given_back(view, [b for b in before.bricks() if b.id not in kept])
     for brick in after.bricks():
-        if brick.device and devices.space_of(view, brick) is None:
+        space = devices.space_of(view, brick)
+        if brick.device and (space is None or space.size != brick.size):
             key = devices.space_key(brick.device, brick.id)
             yield plan.put(view, key, found.spaces[brick.id])
 

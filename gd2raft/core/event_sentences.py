@@ -131,6 +131,10 @@ ACTIONS: Mapping[str, Action] = {
     "VOLUME_DELETE": Action(_VOLUME, "deleted"),
     "VOLUME_EDIT": Action("the metadata of volume {volume}", "changed"),
     "VOLUME_ISOLATE_BRICK": Action(_BRICK, "isolated"),
+    "VOLUME_MOVE": Action(
+        "the tags of volume {volume}", "changed from {old-tags} to {tags}", plural=True
+    ),
+    "VOLUME_MOVE_CANCEL": Action("the move of volume {volume}", "cancelled"),
     "VOLUME_PROFILE_START": Action("profiling", "started on volume {volume}"),
     "VOLUME_PROFILE_STOP": Action("profiling", "stopped on volume {volume}"),
     "VOLUME_REBALANCE_START": Action("a rebalance of volume {volume}", "started"),
@@ -145,6 +149,7 @@ ACTIONS: Mapping[str, Action] = {
     "VOLUME_RESET": Action("options of volume {volume}", "reset", plural=True),
     "VOLUME_RESET_BRICK_PURGE": Action(_BRICK, "cleared of its old files"),
     "VOLUME_RESET_BRICK_TRUST": Action(_BRICK, "trusted after a rollback"),
+    "VOLUME_RESIZE": Action(_VOLUME, "resized from {old-size} to {size}"),
     "VOLUME_RESTORE_BRICKS": Action("the later bricks of volume {volume}", "restored", plural=True),
     "VOLUME_SET": Action("options of volume {volume}", "set", plural=True),
     "VOLUME_START": Action(_VOLUME, "started"),

@@ -53,6 +53,17 @@ class Action(msgspec.Struct, frozen=True):
     """A request with the same outcome, if the action cannot be checked until that job has ended."""
 
 
+class Drift(msgspec.Struct, frozen=True):
+    """A difference that no command can remove, usually because the pool was changed by hand.
+
+    Unlike an error in the file, it does not keep the rest of the plan from running.
+    """
+
+    message: str
+    hint: str
+    at: Location = ()
+
+
 class Invalid(Refused):
     """A value in the file is wrong. `at` locates it, relative to the section that raises this."""
 
@@ -63,6 +74,18 @@ class Invalid(Refused):
         self.at = at
 
 
+class Unreachable(Invalid):
+    """The value is valid, but no command leads there from the present state. See `Drift`."""
+
+
+def tolerating_drift(actions: Iterable[Action]) -> Iterator[Action | Drift]:
+    """Yield the actions, and end with a Drift if they find their goal unreachable."""
+    try:
+        yield from actions
+    except Unreachable as error:
+        yield Drift(error.message, error.hint, error.at)
+
+
 @contextmanager
 def located(*at: str | int) -> Iterator[None]:
     """Attribute a refusal that is raised in the block to the value at this location."""
@@ -70,7 +93,8 @@ def located(*at: str | int) -> Iterator[None]:
         yield
     except Refused as error:
         inner = error.at if isinstance(error, Invalid) else ()
-        raise Invalid(error.message, at=(*at, *inner), hint=error.hint) from None
+        kind = Unreachable if isinstance(error, Unreachable) else Invalid
+        raise kind(error.message, at=(*at, *inner), hint=error.hint) from None
 
 
 class PoolSection(msgspec.Struct, frozen=True, kw_only=True):
@@ -81,7 +105,7 @@ class PoolSection(msgspec.Struct, frozen=True, kw_only=True):
     summary: str
     export: Callable[[View], Any]
     """Returns the current state as `type`, without secrets. An empty value omits the key."""
-    actions: Callable[[View, Any], Iterable[Action]]
+    actions: Callable[[View, Any], Iterable[Action | Drift]]
     """Yields the actions that reach the wanted state, and none if it has been reached."""
     last_actions: Callable[[View, Any], Iterable[Action]] | None = None
     """Runs after the `actions` of all sections, in reverse order of the sections. Use it to remove
@@ -104,6 +128,8 @@ class VolumeSection(msgspec.Struct, frozen=True, kw_only=True):
     """Returns the current state as `type`, without secrets. An empty value omits the key."""
     actions: Callable[[View, model.Volume, Any], Iterable[Action]]
     """Yields the actions that reach the wanted state, and none if it has been reached."""
+    before_deletion: Callable[[View, model.Volume], Iterable[Action]] | None = None
+    """Yields the actions without which a stopped volume with `state: absent` cannot be deleted."""
 
 
 Section = PoolSection | VolumeSection

@@ -62,6 +62,10 @@ def loop_mount(part: MakeStorage) -> Words:
     return (*image_mount(image(part)), part.mount)
 
 
+def loop_reread_size(device: str) -> Words:
+    return ("losetup", "--set-capacity", device)
+
+
 def image_mount(path: str) -> Words:
     """Return the mount command without its directory. The unmount releases the loop device."""
     return mount_commands.of_disk("xfs", path, ["loop", *MOUNT_OPTIONS.split(",")])
@@ -157,6 +161,15 @@ def lvm_make(part: MakeStorage) -> tuple[Words, ...]:
         "--virtualsize", f"{part.size // KIB}K", "--name", thin_volume(part),
     )  # fmt: skip
     return create, mkfs(mapped(part), arbiter=part.arbiter)
+
+
+def lvm_extend(device: str, volume: str, size: int) -> Words:
+    return lvm_change("lvextend", "--size", f"{size // KIB}K", f"{group(device)}/{volume}")
+
+
+def lvm_extend_metadata(device: str, pool: str, size: int) -> Words:
+    sizes = ("--poolmetadatasize", f"{size // KIB}K")
+    return lvm_change("lvextend", *sizes, f"{group(device)}/{pool}")
 
 
 def lvm_mount(part: MakeStorage) -> Words:

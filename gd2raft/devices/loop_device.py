@@ -37,7 +37,7 @@ from gd2raft.devices.run_command import (
     run,
 )
 from gd2raft.durable_files import sync_directory
-from gd2raft.mount_table import is_mounted
+from gd2raft.mount_table import Mount, is_mounted
 from gd2raft.process.disk_calls import DISKS
 
 MARK = ".gd2-device.json"
@@ -123,6 +123,13 @@ class Loop:
             raise await DISKS.run(part.device_path, _explain_missing_image, part) from None
         await asyncio.to_thread(make_nodes)
         await mounts.mount(command_lines.loop_mount(part), part.mount)
+
+    async def enlarge(self, part: MakeStorage, mount: Mount) -> None:
+        await DISKS.run(
+            part.device_path, check_mark, part.device_path, Mark(part.device, self._peer_id)
+        )
+        await DISKS.run(part.device_path, extend, command_lines.image(part), part.size)
+        await run(command_lines.loop_reread_size(mount.source))
 
     async def unmake(self, part: MakeStorage) -> None:
         await mounts.unmount(part.mount)
@@ -331,6 +338,21 @@ def make_sparse(path: str, size: int) -> None:
     except OSError as error:
         raise ProvisionFailed(
             f"{path} can't be created: {error.strerror}",
+            hint="check that the disk is not full or read-only",
+        ) from error
+
+
+def extend(path: str, size: int) -> None:
+    """Durably enlarge an image, unless it has this size already."""
+    try:
+        with open(path, "r+b") as file:
+            if os.fstat(file.fileno()).st_size < size:
+                file.truncate(size)
+            # After a power cut, XFS refuses to mount a file system that is larger than its image.
+            os.fsync(file.fileno())
+    except OSError as error:
+        raise ProvisionFailed(
+            f"{path} can't be enlarged: {error.strerror}",
             hint="check that the disk is not full or read-only",
         ) from error
 

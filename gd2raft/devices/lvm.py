@@ -5,9 +5,11 @@ its disk is found by the name of the volume group, which contains the device's i
 the disk itself.
 """
 
+import asyncio
 import contextlib
 import os
 import stat
+from weakref import WeakValueDictionary
 
 from gd2raft.commands.step_kinds import (
     DropDevice,
@@ -25,14 +27,20 @@ from gd2raft.devices.run_command import (
     NotInstalled,
     ProvisionFailed,
     ProvisionRefused,
+    Words,
     run,
     run_all,
 )
-from gd2raft.mount_table import is_mounted
+from gd2raft.mount_table import Mount, is_mounted
 from gd2raft.process.disk_calls import DISKS
 
 SIZE_MIN = 512 << 20
 """LVM's metadata takes 128 MiB, and the smallest brick, an arbiter, needs a little over 320 MiB."""
+METADATA_BYTES_MAX = 16188 << 20
+"""LVM crops the metadata of a thin pool a little above this size."""
+CHANGE_S = 60.0
+_ONE_GROWTH: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+"""The bricks of a device grow in turn, because each needs more than its share for a moment."""
 
 
 class PoolInUse(ProvisionFailed):
@@ -106,6 +114,10 @@ class Lvm:
             await run(command_lines.lvm_activate(part))
         await mounts.mount(command_lines.lvm_mount(part), part.mount)
 
+    async def enlarge(self, part: MakeStorage, mount: Mount) -> None:
+        async with _ONE_GROWTH.setdefault(part.device, asyncio.Lock()):
+            await _enlarge(part)
+
     async def unmake(self, part: MakeStorage) -> None:
         """Remove the brick's volume and pool, except for what other logical volumes depend on."""
         await mounts.unmount(part.mount)
@@ -127,6 +139,32 @@ class Lvm:
     async def undo_make(self, part: MakeStorage) -> None:
         with contextlib.suppress(NotInstalled):  # Without LVM, nothing was created.
             await self.unmake(part)
+
+
+async def _enlarge(part: MakeStorage) -> None:
+    """Enlarge the pool before its volume, so that the brick never outgrows its pool."""
+    pool, name = command_lines.thin_pool(part), command_lines.thin_volume(part)
+    volumes = {each.lv_name: each for each in await lvm_report.volumes([part.device])}
+    if pool not in volumes or name not in volumes:
+        raise ProvisionFailed(
+            f"LVM does not find {command_lines.group(part.device)}/{name} and its thin pool",
+            hint="check that the disk is connected; `lvs` lists the logical volumes",
+        )
+    metadata = min(part.metadata, METADATA_BYTES_MAX)
+    if volumes[pool].lv_metadata_size < metadata:
+        await _change(command_lines.lvm_extend_metadata(part.device, pool, metadata))
+    # lvextend cannot be kept from creating a metadata spare, which takes space that no record has.
+    for spare in await lvm_report.metadata_spares(part.device):
+        await _change(command_lines.lvm_remove(part.device, spare))
+    if volumes[pool].lv_size < part.pool:
+        await _change(command_lines.lvm_extend(part.device, pool, part.pool))
+    if volumes[name].lv_size < part.size:
+        await _change(command_lines.lvm_extend(part.device, name, part.size))
+
+
+async def _change(words: Words) -> None:
+    """Run a command without ever killing it, which could leave a brick's device suspended."""
+    await run(words, CHANGE_S, kill=False)
 
 
 async def _present(device: str, path: str) -> list[Disk]:

@@ -36,6 +36,7 @@ class Volume(msgspec.Struct, frozen=True):
     lv_kernel_major: int = -1
     lv_kernel_minor: int = -1
     lv_uuid: str = ""
+    lv_metadata_size: int = 0
 
     @property
     def device(self) -> str:
@@ -82,6 +83,13 @@ async def volumes(devices: Sequence[str] | None = None) -> list[Volume]:
     report = await run(command_lines.lvm_report("lvs", Volume.__struct_fields__, devices))
     # LVM prints a volume that has several segments once for each.
     return list(dict.fromkeys(parse(report, "lv", Volume)))
+
+
+async def metadata_spares(device: str) -> list[str]:
+    """Return the names of the hidden volumes that LVM keeps for the repair of a pool's metadata."""
+    words = command_lines.lvm_report("lvs", Volume.__struct_fields__, [device])
+    names = {each.lv_name.strip("[]") for each in parse(await run((*words, "-a")), "lv", Volume)}
+    return sorted(name for name in names if name.endswith("_pmspare"))
 
 
 def is_complete(group: Sequence[Disk]) -> bool:

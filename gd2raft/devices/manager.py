@@ -30,6 +30,7 @@ from gd2raft.core.plan import Change, make_commit
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import Device, Space
 from gd2raft.devices import mounts, wrong_disks
+from gd2raft.devices.grower import Grower
 from gd2raft.devices.loop_device import Loop
 from gd2raft.devices.lvm import Lvm, PoolInUse
 from gd2raft.devices.lvm_watch import LvmWatch
@@ -38,7 +39,7 @@ from gd2raft.devices.pause import Pauses
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, ProvisionRefused, WrongDisk
 from gd2raft.devices.snapshots.keeper import Keeper
 from gd2raft.membership import Membership
-from gd2raft.mount_table import is_mounted
+from gd2raft.mount_table import Mount, is_mounted
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks, start_supervised, supervised, wait_event
 
@@ -48,6 +49,8 @@ START_S = 3.0
 GATHER_S = 3.0
 """How long a command gets to free the space that it released, before the manager does it."""
 MOUNT_TASK = "mounting and freeing of device bricks"
+MOUNT_S = 30.0
+"""How long the growth of a brick waits for the first attempt to mount it."""
 RETRY_S = 10.0
 COMMIT_S = 10.0
 AT_ONCE_MAX = 4
@@ -85,6 +88,10 @@ class Provisioner(Protocol):
 
     async def mount(self, part: MakeStorage) -> None: ...
 
+    async def enlarge(self, part: MakeStorage, mount: Mount) -> None:
+        """Durably enlarge the block device of a mounted brick. Nothing is ever made smaller."""
+        ...
+
     async def unmake(self, part: MakeStorage) -> None: ...
 
     async def undo_make(self, part: MakeStorage) -> None:
@@ -120,6 +127,7 @@ class Storage:
         self._mine: dict[str, Device] = {}
         self._mounter = Mounter(self._mount, on_mounted)
         self._lvm = LvmWatch(lambda: [d for d in self._mine.values() if not d.lost], self._in_use)
+        self._grower = Grower(membership, self._spaces, self._enlarge)
         self._unfreed: dict[str, str] = {}  # Why each leaving space, by key, is still there.
         self._busy: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()  # By brick id.
         self._turns: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
@@ -137,6 +145,7 @@ class Storage:
         await asyncio.gather(self._mounter.attempted(START_S), self.copies.start(START_S))
         self._tasks = [
             start_supervised(MOUNT_TASK, self._run),
+            start_supervised("growth of device bricks", self._grower.run),
             start_supervised("device check", self._watch),
             start_supervised("LVM check", self._lvm.run),
         ]
@@ -155,6 +164,7 @@ class Storage:
         return [
             *(("BRICK_NOT_MOUNTED", text) for text in self._mounter.problems()),
             *(("SPACE_NOT_FREED", text) for key, text in self._unfreed.items() if key in leaving),
+            *(("BRICK_NOT_GROWN", text) for text in self._grower.problems()),
             *self._lvm.problems(),
             *self.copies.problems(),
         ]
@@ -204,6 +214,7 @@ class Storage:
         """Return the pause before the next attempt, or None if nothing is left to do."""
         self._wake.clear()
         self._mounter.follow(self._in_use())
+        self._grower.changed()
         if self._leaving():
             await asyncio.sleep(GATHER_S)
         if self._membership.current:
@@ -299,6 +310,14 @@ class Storage:
         self._mounter.forget(path)
         self._wake.set()
 
+    async def grow(self, spaces: Sequence[str]) -> None:
+        """Give these spaces' bricks their recorded sizes. Raise ProvisionFailed for any that fail."""
+        if problems := await self._grower.grow(spaces):
+            raise ProvisionFailed(
+                "; ".join(problems[:5]),
+                hint="the daemon retries automatically, and `gd2 health` reports the brick until then",
+            )
+
     async def free(self, spaces: Sequence[str]) -> None:
         """Free these spaces. Raise ProvisionFailed, listing those that could not be freed yet."""
         leaving = self._leaving()
@@ -368,6 +387,16 @@ class Storage:
             except WrongDisk as error:
                 view = self._membership.view()
                 raise wrong_disks.explain(view, part.device_path, error) from None
+
+    async def _enlarge(self, device: Device, space: Space) -> None:
+        part = storage_of_space(device, space)
+        await self.await_mount(space.path, MOUNT_S)
+        async with self._locked(part):
+            mount = mounts.find(part.mount)
+            await self._provisioner(part.provisioner).enlarge(part, mount)
+            await mounts.grow(mount, part.size)
+        if part.provisioner == "lvm":
+            self._lvm.check_now()  # Its thin pool may have been reported as full.
 
     async def _unmount(self, part: MakeStorage) -> None:
         async with self._locked(part):

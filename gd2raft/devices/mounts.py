@@ -1,9 +1,11 @@
-"""Mounts and unmounts a brick's file system, and creates and removes its mount point."""
+"""Mounts, grows and unmounts a brick's file system, and creates and removes its mount point."""
 
 import asyncio
 import os
 from collections.abc import Iterable
+from pathlib import Path
 
+from gd2raft import mount_table
 from gd2raft.devices import command_lines
 from gd2raft.devices.run_command import ProvisionFailed, Words, run
 from gd2raft.mount_table import Mount, is_mounted
@@ -11,12 +13,35 @@ from gd2raft.process import mount_commands, procfs
 from gd2raft.process.disk_calls import DISKS
 
 UMOUNT_S = 20.0
+GROW_S = 60.0
+SECTOR = 512
 
 
 async def mount(words: Words, directory: str) -> None:
     """Create the mount point and run the mount command. Raises ProvisionFailed."""
     await DISKS.run(directory, make_point, directory)
     await run(words)
+
+
+def find(directory: str) -> Mount:
+    """Return the mount at a brick's mount point. Raises ProvisionFailed if there is none."""
+    if not is_mounted(directory):
+        raise ProvisionFailed(f"nothing is mounted at {directory}")
+    parent, name = os.path.split(directory)
+    return mount_table.holding(mount_table.mounts(), os.path.join(os.path.realpath(parent), name))
+
+
+async def grow(mount: Mount, size: int) -> None:
+    """Durably make a file system fill its block device, which must have at least `size` bytes."""
+    sectors = await asyncio.to_thread(Path(f"/sys/dev/block/{mount.device}/size").read_text)
+    # xfs_growfs succeeds if there is nothing to do, so it would not reveal this.
+    if int(sectors) * SECTOR < size:
+        raise ProvisionFailed(
+            f"the kernel still has the old size of {mount.source}",
+            hint="see dmesg; for a logical volume, run `lvchange --refresh` on it",
+        )
+    await run(command_lines.grow(mount.fstype, mount.source, mount.point), GROW_S)
+    await run(command_lines.flush(mount.point), GROW_S)
 
 
 async def restrict(found: Iterable[Mount]) -> None:

@@ -18,7 +18,7 @@ from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.plan import View
-from gd2raft.core.pool_file import Action, Invalid, located
+from gd2raft.core.pool_file import Action, Invalid, Unreachable, located
 from gd2raft.core.wording import listed
 
 FLAGS = {"create-brick-dir": True}
@@ -66,7 +66,7 @@ def check_same_layout(volume: model.Volume, wanted: layout.Layout) -> None:
     first = volume.subvols[0]
     existing = (first.type, volume.set_size, first.arbiter_count, first.redundancy_count)
     if existing != (wanted.type, wanted.set_size, wanted.arbiter, wanted.redundancy):
-        raise Invalid(
+        raise Unreachable(
             f"volume {volume.name} is a {volume.kind} volume with sets of {volume.set_size}, and "
             "cannot be converted to this layout",
             hint="`gd2 spec` shows the current layout; only the replica count can change, and "
@@ -91,7 +91,7 @@ def changes(
     if shape.set_size != volume.set_size and "disperse" not in (volume.kind, shape.type.value):
         if added or removed:
             message = "the replica count and the sets of a volume cannot change at the same time"
-            raise Invalid(message, at=AT, hint=IN_STEPS)
+            raise Unreachable(message, at=AT, hint=IN_STEPS)
         yield _new_replica_count(request, shape, pairs)
         return
     check_same_layout(volume, shape)
@@ -175,7 +175,7 @@ def _new_replica_count(
     removed = [name for old, new in pairs for name in _only_in(old, new)]
     if added and removed:
         message = "bricks cannot be replaced while the replica count changes"
-        raise Invalid(message, at=AT, hint=IN_STEPS)
+        raise Unreachable(message, at=AT, hint=IN_STEPS)
     if removed:
         return Action(
             RemoveBrickCommit(volume=volume, bricks=removed, replica=count, force=True),
@@ -193,7 +193,7 @@ def _replacement(request: VolumeCreate, old: Set, new: Set) -> Iterator[Action]:
     sources, targets = _only_in(old, new), _only_in(new, old)
     if len(sources) > 1:
         message = f"{listed(sources, 6)} belong to one set, so they must be replaced one at a time"
-        raise Invalid(message, at=AT, hint=IN_STEPS)
+        raise Unreachable(message, at=AT, hint=IN_STEPS)
     for source, target in zip(sources, targets, strict=True):
         src, dst = layout.parse_brick(source), layout.parse_brick(target)
         replacing = VolumeReplaceBrick(

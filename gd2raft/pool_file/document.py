@@ -11,6 +11,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.pool_file import (
     Action,
+    Drift,
     Entry,
     Invalid,
     PoolSection,
@@ -39,7 +40,7 @@ class Document:
                 summary="The volumes, by name.",
                 export=self._export_volumes,
                 actions=self._volume_actions,
-                last_actions=volumes.deletions,
+                last_actions=self._deletions,
             ),
             *(each for each in contributed if isinstance(each, PoolSection)),
             webhooks.SECTION,
@@ -62,7 +63,7 @@ class Document:
         names = (*(wanted.peers or ()), *(brick.partition(":/")[0] for brick in bricks))
         return list(dict.fromkeys(names))
 
-    def actions(self, view: View, wanted: Entry, access: Access) -> Iterator[Action]:
+    def actions(self, view: View, wanted: Entry, access: Access) -> Iterator[Action | Drift]:
         """Yield the plan. The caller must simulate each action before it takes the next one."""
         given = [(s, value) for s in self._sections if (value := _given(wanted, s)) is not None]
         for section, value in given:
@@ -85,13 +86,27 @@ class Document:
             for volume in view.volumes()
         }
 
-    def _volume_actions(self, view: View, wanted: dict[str, Any]) -> Iterator[Action]:
+    def _volume_actions(self, view: View, wanted: dict[str, Any]) -> Iterator[Action | Drift]:
         for name, entry in wanted.items():
             if entry.state != "absent":
                 with located(name):
                     yield from _below(name, self._of_volume(view, name, entry))
 
-    def _of_volume(self, view: View, name: str, entry: volumes.VolumeEntry) -> Iterator[Action]:
+    def _deletions(self, view: View, wanted: dict[str, Any]) -> Iterator[Action]:
+        for name, entry in wanted.items():
+            if entry.state == "absent" and (volume := view.volume(name)):
+                yield from _below(name, _below("state", self._deletion(view, volume)))
+
+    def _deletion(self, view: View, volume: model.Volume) -> Iterator[Action]:
+        yield from volumes.stop(volume)
+        for section in self._of_volumes:
+            if section.before_deletion:
+                yield from section.before_deletion(view, volume)
+        yield volumes.deletion(volume)
+
+    def _of_volume(
+        self, view: View, name: str, entry: volumes.VolumeEntry
+    ) -> Iterator[Action | Drift]:
         def current() -> model.Volume:
             if (volume := view.volume(name)) is None:
                 raise Invalid(
@@ -125,7 +140,7 @@ def _given(entry: Entry, section: Section) -> Any:
     return getattr(entry, _field(section))
 
 
-def _below(key: str, actions: Iterable[Action]) -> Iterator[Action]:
+def _below[T: Action | Drift](key: str, actions: Iterable[T]) -> Iterator[T]:
     return (replace(action, at=(key, *action.at)) for action in actions)
 
 

@@ -21,6 +21,8 @@ from gd2raft.core.volumes.option_effects import SHARD, UNSHARDED
 
 Options = dict[str, str | None]
 """None resets an option to its default."""
+Given = dict[str, str | list[str] | None]
+"""Options as a file gives them. A list stands for its entries with commas between them."""
 
 READERS: dict[str, Callable[[str], object]] = {
     "int": option_values.integer,
@@ -49,6 +51,15 @@ def canonical(option: options.Option | None, text: str) -> object:
     with contextlib.suppress(KeyError, option_values.ValueRefused):
         return READERS[option.type](text)
     return text.lower() if option.values else text
+
+
+def joined(given: Given) -> Options:
+    """Return the options as `gd2 volume set` takes them.
+
+    >>> joined({"auth.allow": ["app1", "192.0.2.0/24"], "a": "b"})
+    {'auth.allow': 'app1,192.0.2.0/24', 'a': 'b'}
+    """
+    return {key: ",".join(each) if isinstance(each, list) else each for key, each in given.items()}
 
 
 def _differences(
@@ -158,9 +169,9 @@ def export_volume(view: View, volume: model.Volume) -> Options:
     }
 
 
-def _of_pool(view: View, wanted: Options) -> Iterator[Action]:
+def _of_pool(view: View, wanted: Given) -> Iterator[Action]:
     stored = {**view.global_options(), OP_VERSION: str(lookup.op_version(view))}
-    differing = _differences(view, stored, wanted, None)
+    differing = _differences(view, stored, joined(wanted), None)
     for key in (key for key, value in differing.items() if value is None):
         yield Action(ClusterReset(options=[key]), ("volume", "reset", "all", key), (key,))
     if values := {key: value for key, value in differing.items() if value is not None}:
@@ -169,7 +180,7 @@ def _of_pool(view: View, wanted: Options) -> Iterator[Action]:
 
 SECTION = PoolSection(
     key="options",
-    type=Options,
+    type=Given,
     summary="Pool-wide options, as in `gd2 cluster set`. The value null resets an option.",
     export=lambda view: dict(sorted(view.global_options().items())),
     actions=_of_pool,

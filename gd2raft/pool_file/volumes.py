@@ -1,6 +1,6 @@
-"""The built-in keys of an entry under `volumes`. Changes to its bricks are in bricks.py."""
+"""The built-in keys of an entry under `volumes`. Changes to bricks are in bricks.py and sizes.py."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from typing import Annotated, Any, Literal
 
 from msgspec.structs import replace
@@ -9,19 +9,26 @@ from gd2raft.commands import sizing
 from gd2raft.commands.create_request import VolumeCreate
 from gd2raft.commands.volume_create import check_name
 from gd2raft.commands.volume_delete import VolumeDelete
-from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_stop import VolumeStop
 from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates
 from gd2raft.core import model
 from gd2raft.core.plan import View
-from gd2raft.core.pool_file import Action, Entry, Invalid, described, located
+from gd2raft.core.pool_file import (
+    Action,
+    Drift,
+    Entry,
+    Invalid,
+    Unreachable,
+    described,
+    located,
+    tolerating_drift,
+)
 from gd2raft.core.storage import devices
-from gd2raft.core.storage.placement import BRICK_BYTES_MIN
 from gd2raft.core.volumes import availability
-from gd2raft.pool_file import bricks, options
+from gd2raft.pool_file import bricks, options, sizes
 from gd2raft.pool_file.devices import tag_pairs
-from gd2raft.pool_file.options import Options
+from gd2raft.pool_file.options import Given
 from gd2raft.pool_file.parsing import format_size, parse_size
 
 Current = Callable[[], model.Volume]
@@ -56,13 +63,15 @@ class VolumeEntry(Entry, frozen=True, kw_only=True):
     provisioner: Annotated[
         devices.Provisioner | None, described("With size: use only devices of this kind.")
     ] = None
-    tags: Annotated[dict[str, str], described("With size: use only devices with these tags.")] = {}
+    tags: Annotated[
+        dict[str, str] | None, described("With size: use only devices with these tags.")
+    ] = None
     force: Annotated[bool, described("Accept new bricks as `volume create ... force` does.")] = (
         False
     )
     tls: Annotated[bool | None, described("Encrypt traffic, as `gd2 volume tls` does.")] = None
     group: Annotated[str, described("An option group. Entries in options override it.")] = ""
-    options: Annotated[Options, described("Volume options. The value null resets an option.")] = {}
+    options: Annotated[Given, described("Volume options. The value null resets an option.")] = {}
     state: Annotated[
         Literal["started", "stopped", "absent"] | None, described("absent deletes the volume.")
     ] = None
@@ -109,7 +118,7 @@ def _create_request(name: str, entry: VolumeEntry) -> VolumeCreate:
         snapshot=bool(entry.snapshot_factor),
         snapshot_reserve_factor=entry.snapshot_factor or 1.0,
         provisioner=entry.provisioner or "",
-        device_tags=entry.tags,
+        device_tags=entry.tags or {},
         options=_quorum(entry),
     )
 
@@ -136,30 +145,36 @@ def _create_arguments(entry: VolumeEntry) -> Iterator[str]:
     yield from ["force"] if entry.force else ()
 
 
-def configuration(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action]:
+def configuration(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action | Drift]:
     """Yield the actions that come before the sections of features."""
-    yield from _tls(current(), entry.tls)
-    wanted = options.with_group(view, current(), entry.group, entry.options)
+    yield from tolerating_drift(_tls(current(), entry.tls))
+    wanted = options.with_group(view, current(), entry.group, options.joined(entry.options))
     yield from options.of_volume(view, current(), wanted, features_ready=False)
     name = current().name
     if entry.state == "started" and current().state is not model.VolumeState.STARTED:
         yield Action(VolumeStart(volume=name), ("volume", "start", name), ("state",))
-    request = _create_request(name, _with_counts(entry, current()))
+    yield from tolerating_drift(_layout(view, current, entry))
+    if entry.size:
+        yield from sizes.move(view, current(), entry.tags)
+
+
+def _layout(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action]:
+    request = _create_request(current().name, _with_counts(entry, current()))
     if entry.bricks is not None:
         yield from bricks.changes(view, current, request)
         return
     if any(getattr(entry, key) for key in COUNTS):
         bricks.check_same_layout(current(), sizing.shape_of(replace(request, thin_arbiter=0)))
     if entry.size:
-        yield from _growth(current(), request.size)
+        yield from sizes.growth(view, current(), request.size, entry.tags)
 
 
 def completion(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action]:
     """Yield the actions that come after the sections of features."""
-    wanted = options.with_group(view, current(), entry.group, entry.options)
+    wanted = options.with_group(view, current(), entry.group, options.joined(entry.options))
     yield from options.of_volume(view, current(), wanted, features_ready=True)
     if entry.state == "stopped":
-        yield from _stop(current(), "state")
+        yield from stop(current(), "state")
 
 
 def _with_counts(entry: VolumeEntry, volume: model.Volume) -> VolumeEntry:
@@ -182,7 +197,7 @@ def _tls(volume: model.Volume, wanted: bool | None) -> Iterator[Action]:
         return
     word: Literal["on", "off"] = "on" if wanted else "off"
     if volume.state is model.VolumeState.STARTED:
-        raise Invalid(
+        raise Unreachable(
             "switching TLS on a started volume needs the clients' cooperation, so a file cannot do it",
             at=("tls",),
             hint=f"run `gd2 volume tls {volume.name} {word}`, and then apply the file again",
@@ -191,49 +206,22 @@ def _tls(volume: model.Volume, wanted: bool | None) -> Iterator[Action]:
     yield Action(request, ("volume", "tls", volume.name, word), ("tls",))
 
 
-def _growth(volume: model.Volume, size: int) -> Iterator[Action]:
-    name, more = volume.name, size - volume.capacity
-    if not volume.capacity:
-        message = f"volume {name} was created from bricks, so its size cannot be set"
-        raise Invalid(message, at=("size",), hint="list its bricks instead, as `gd2 spec` does")
-    if more < 0:
-        raise Invalid(
-            f"volume {name} has {format_size(volume.capacity)}, and a brick cannot be made smaller",
-            at=("size",),
-            hint="to shrink the volume by whole sets, replace size with the bricks to keep; "
-            f"`gd2 volume info {name}` lists them",
-        )
-    if 0 < more < BRICK_BYTES_MIN:
-        raise Invalid(
-            f"volume {name} has {format_size(volume.capacity)}, and cannot grow by less than "
-            f"{format_size(BRICK_BYTES_MIN)}",
-            at=("size",),
-            hint=f"give a size of at least {format_size(volume.capacity + BRICK_BYTES_MIN)}",
-        )
-    if more:
-        arguments = ("volume", "add-brick", name, "size", format_size(more))
-        request = VolumeExpand(volume=name, size=more)
-        yield Action(request, arguments, ("size",), note=bricks.GROWN)
-
-
-def _stop(volume: model.Volume, *at: str) -> Iterator[Action]:
+def stop(volume: model.Volume, *at: str) -> Iterator[Action]:
     if volume.state is model.VolumeState.STARTED:
         yield Action(VolumeStop(volume=volume.name), ("volume", "stop", volume.name), at)
 
 
-def deletions(view: View, wanted: Mapping[str, VolumeEntry]) -> Iterator[Action]:
-    for name, entry in wanted.items():
-        if entry.state == "absent" and (volume := view.volume(name)):
-            yield from _stop(volume, name, "state")
-            request, what = VolumeDelete(volume=name), f"deletes volume {name}"
-            yield Action(request, ("volume", "delete", name), (name, "state"), destructive=what)
+def deletion(volume: model.Volume) -> Action:
+    name = volume.name
+    what = f"deletes volume {name}"
+    return Action(VolumeDelete(volume=name), ("volume", "delete", name), destructive=what)
 
 
 def export(view: View, volume: model.Volume) -> VolumeEntry:
     entry = VolumeEntry(
         **_counts(volume),
         tls=bool(volume.tls) or None,
-        options=options.export_volume(view, volume),
+        options={**options.export_volume(view, volume)},
         state="started" if volume.state is model.VolumeState.STARTED else "stopped",
     )
     rules = volume.sizing
@@ -247,5 +235,5 @@ def export(view: View, volume: model.Volume) -> VolumeEntry:
         zones="strict" if rules.strict_zones else None,
         snapshot_factor=rules.snapshot_factor if rules.snapshot_factor != 1 else 0.0,
         provisioner=rules.provisioner or None,
-        tags=rules.device_tags,
+        tags=rules.device_tags or None,
     )

@@ -16,6 +16,7 @@ _PACKAGES = {
     "glusterfs": _Package("glusterfs-client", "glusterfs-fuse"),
     "glusterfsd": _Package("glusterfs-server", "glusterfs-server"),
     "gsyncd": _Package("glusterfs-server", "glusterfs-geo-replication"),
+    "losetup": _Package("mount", "util-linux"),
     "lvm": _Package("lvm2", "lvm2"),
     "mkfs.xfs": _Package("xfsprogs", "xfsprogs"),
     "mount": _Package("mount", "util-linux"),

@@ -67,7 +67,7 @@ def pools() -> list[State]:
     device = Device(id="d", peer_id="p0", path="/d", provisioner="loop")
     stopped = volume("v2", 1, state=model.VolumeState.STOPPED)
     options = {"features.quota": "on", "features.shard": "on"}
-    found = [state_of(volume(width=2, options=options), stopped)]
+    found = [state_of(volume(width=2, options=options, capacity=1 << 30), stopped)]
     for number, status in enumerate(("Started", "Paused", "Stopped")):
         snapshot = Snapshot(
             id="s", name="s1", volume_id="s", source=first, created=0, copies={}, active=not number

@@ -68,3 +68,19 @@ def test_a_command_that_a_change_of_leader_undid_is_repeated(
     undone = (500, error("interrupted", code="step-failed", step=""))
     peer.answers |= {PLAN: plan("a", "one"), "POST /v1/one": [undone, (200, {})]}
     assert gd2("apply", "-f", file, peers=peer).code == 0
+
+
+@pytest.mark.parametrize("paths", [(), ("one",)])
+@pytest.mark.parametrize("command", ["diff", "apply"])
+def test_a_drift_fails_the_command_after_the_rest_of_the_plan(
+    gd2: Cli, peer: Peer, file: str, command: str, paths: tuple[str, ...]
+) -> None:
+    drift = {"at": ["volumes"], "message": "v is larger", "hint": "edit the file"}
+    peer.answers |= {
+        PLAN: (200, plan("a", *paths)[1] | {"drifts": [drift]}),
+        "POST /v1/one": (200, {}),
+    }
+    result = gd2(command, "-f", file, peers=peer)
+    assert result.code == 1 and "pool.yaml:2: volumes" in result.err and "v is larger" in result.err
+    assert "matches" not in result.out and ("+ gd2 one" in result.out) == bool(paths)
+    assert (peer.seen[-1].target == "/v1/one") == (command == "apply" and bool(paths))

@@ -24,6 +24,7 @@ SAMPLES = {
     word: ["v", "on", "node1:/b"]
     for word in ("...", "BRICK", "BRICK...", "DEVICE", "{}", "{}:{}", "{name}", "{brick}")
 } | {"ROLE": ["viewer"], "PATH": ["/file"], "{path}": ["/file"]}
+SAMPLES |= {"SIZE": ["2GiB"], "TAGS": ["tier=ssd"]}
 """One of these values must fit each placeholder in the advice."""
 
 

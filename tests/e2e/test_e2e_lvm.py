@@ -51,6 +51,15 @@ def test_an_interruption_at_any_point_leaves_nothing_behind(tmp_path: Path, how:
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("boots", ["snapshot_factor", "kill", "first_boot second_boot"])
+def test_volumes_are_resized_despite_a_killed_daemon_or_a_power_cut(
+    tmp_path: Path, boots: str
+) -> None:
+    for chosen in boots.split():
+        run_cases(tmp_path, CASES.with_name("resize_in_guest.py"), chosen, disks=7)
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("release", [12, 13])
 @pytest.mark.parametrize("case", ["handed_back", "same_files", "second_site"])
 def test_snapshots_are_taken_over_from_glusterd_and_handed_back(

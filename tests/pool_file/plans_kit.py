@@ -11,7 +11,7 @@ from gd2cli.commands.pool_file import PoolFile
 from gd2cli.problems import Problem
 from gd2cli.session import to_yaml
 from gd2raft.core.plan import View
-from gd2raft.core.pool_file import Invalid
+from gd2raft.core.pool_file import Drift, Invalid
 from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.users import EVERYTHING
 from gd2raft.daemon.registry import registry
@@ -45,6 +45,9 @@ class Planner:
         try:
             wanted = self.document.parse(source.data)
             for action in self.document.actions(self.view, wanted, EVERYTHING):
+                if isinstance(action, Drift):
+                    lines.append(f"? {source.where(action.at)}: {action.message}; {action.hint}")
+                    continue
                 request = action.simulate_as or action.request
                 (command,) = (c for c in registry().commands.values() if c.request is type(request))
                 self.state.carry_out(command.plan(self.view, request, self.pool.ids()), [{}] * 99)
@@ -54,11 +57,20 @@ class Planner:
             raise Problem(f"{source.where(error.at)}: {error.message}; {error.hint}") from None
         return lines
 
+    def run(self, name: str, **fields: object) -> None:
+        """Run a command that is in no file."""
+        command = registry().commands[name]
+        plan = command.plan(self.view, command.request(**fields), self.pool.ids())
+        self.state.carry_out(plan, [{}] * 99)
+
     def apply(self, text: str, encoding: str = "utf-8") -> list[str]:
-        """Return the commands, and check that neither the file nor the export leaves any work."""
+        """Return the commands, and check that neither the file nor the export leaves any work.
+
+        A line that begins with ? is a drift.
+        """
         data = re.sub(r"\bN(\d)", lambda match: host(int(match[1])), text).encode(encoding)
         lines = self._run(data)
-        assert self._run(data) == []
+        assert self._run(data) == [line for line in lines if line.startswith("? ")]
         assert self._run(self.spec().encode()) == []
         for number in range(1, 5):
             lines = [line.replace(host(number), f"N{number}") for line in lines]

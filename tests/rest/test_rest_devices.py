@@ -124,3 +124,31 @@ def test_a_volume_by_size_shows_its_capacity_and_its_bricks_on_their_devices(res
         True,
         True,
     ]
+
+
+def test_a_volume_is_resized_and_its_move_is_ordered_shown_and_cancelled(rest: Rest) -> None:
+    _, other = equipped(rest)
+    good(
+        rest,
+        "POST",
+        "/v1/volumes",
+        "/v1/volumes",
+        sized(replica=0, **{"limit-peers": [PEER]}),
+        status=201,
+    )
+    resize, move = "/v1/volumes/{volume}/resize", "/v1/volumes/{volume}/move"
+    grown = good(rest, "POST", "/v1/volumes/v1/resize", resize, {"size": 3 * GIB})
+    assert grown["capacity"] == 3 * GIB
+    tags = {"tags": {"tier": "ssd"}}
+    good(
+        rest,
+        "POST",
+        f"/v1/devices/node2/{other}/tags",
+        f"{ONE}/tags",
+        {**tags, "change-type": "set"},
+    )
+    good(rest, "POST", "/v1/volumes/v1/move", move, tags)
+    status = good(rest, "GET", "/v1/volumes/v1/move", move)
+    assert (status["state"], status["left-size"]) == ("blocked", 3 * GIB)
+    good(rest, "DELETE", "/v1/volumes/v1/move", move)
+    assert good(rest, "GET", "/v1/volumes/v1/move", move)["state"] == "none"

@@ -105,6 +105,9 @@ BITROT = ("bitrot-enable", "bitrot-disable", "bitrot-edit", "scrub-status", "scr
 """See test_rest_bitrot.py."""
 DEVICES = (
     "volume-clone",
+    "volume-resize",
+    "volume-move",
+    "volume-move-cancel",
     "device-add",
     "device-edit",
     "device-tags",

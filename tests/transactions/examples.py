@@ -216,6 +216,23 @@ LEAVING = {"volume": "v1", "bricks": ["node3:/b1"]}
 
 DEVICE = {"peer": "node2", "device": device_of(2).id}
 SIZED = ("volume-create", {"name": "v1", "size": 2 << 30})
+MOVABLE = (
+    devices_everywhere,
+    ("volume-create", {**SIZED[1], "replica": 2, "limit-peers": ["node1", "node2"]}),
+    *(
+        (
+            "device-tags",
+            {
+                "peer": peer,
+                "device": device_of(number).id,
+                "change-type": "set",
+                "tags": {"a": "b"},
+            },
+        )
+        for number, peer in ((2, "node2"), (3, "node3"))
+    ),
+)
+MOVING = ("volume-move", {"volume": "v1", "tags": {"a": "b"}})
 
 BITROT = ("bitrot-enable", {"volume": "v1"})
 
@@ -397,6 +414,9 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
         Example({"volume": "v1"}, (CREATED,)),
         Example({"volume": "v1"}, (devices_everywhere, SIZED)),
     ),
+    "volume-resize": (Example({"volume": "v1", "size": 3 << 30}, (devices_everywhere, SIZED)),),
+    "volume-move": (Example(MOVING[1], MOVABLE),),
+    "volume-move-cancel": (Example({"volume": "v1"}, (*MOVABLE, MOVING)),),
     "volume-edit": (Example({"volume": "v1", "metadata": {"a": "b"}}, (CREATED,)),),
     "volume-expand": (
         Example({"volume": "v1", "bricks": ["node1:/b2", "node2:/b2"], "force": True}, (CREATED,)),

@@ -40,6 +40,22 @@ def add_set(dice: Dice) -> list[Event]:
     return [gd2("volume add-brick", volume.name, *added), *moves]
 
 
+@DRAWS.add("volume resize", weight=2)
+def resize(dice: Dice) -> list[Event]:
+    volume = dice.volume(lambda each: each.capacity)
+    return [gd2("volume resize", volume.name, f"{(volume.capacity >> 20) + 256}MiB")]
+
+
+@DRAWS.add("volume move")
+def move(dice: Dice) -> list[Event]:
+    name = dice.started(lambda each: each.capacity and _is_redundant(each)).name
+    # Any device suits the volume again afterwards, as the other draws expect.
+    return [
+        gd2("volume move", name, "tags tier=gold --wait"),
+        gd2("volume move", name, "tags none"),
+    ]
+
+
 @DRAWS.add("volume add-brick", weight=3)
 def add_replica(dice: Dice) -> list[Event]:
     volume = dice.volume(lambda each: each.replicas == 2 or _count(each) == 1)

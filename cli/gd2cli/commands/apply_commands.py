@@ -40,6 +40,7 @@ def diff(session: Session, words: Parsed) -> None:
     source = _read(words)
     plan = _plan(session, source)
     session.show_data(_public(plan), lambda _: plan_text(plan, source.name, session.paint))
+    _check_no_drift(plan, source, "no command can make the pool match")
     if words.flag("check") and plan["actions"]:
         raise click.exceptions.Exit(FAILED)
 
@@ -57,6 +58,7 @@ def apply(session: Session, words: Parsed) -> None:
         _check_harmless(plan, source)
     if session.settings.dry_run or not plan["actions"]:
         session.show_data(_public(plan), lambda _: plan_text(plan, source.name, session.paint))
+        _check_no_drift(plan, source, "no command can make the pool match")
         return
     text, table = plan_text(plan, source.name, session.paint), session.settings.output == "table"
     if table:
@@ -71,7 +73,11 @@ def apply(session: Session, words: Parsed) -> None:
     except Problem:
         session.show_data(done, lambda _: "")  # It may hold the only copy of a user's secret.
         raise
-    session.show_data(done, lambda _: f"apply: success: the pool matches {clean(source.name)}")
+    success = "" if _drifts(plan) else f"apply: success: the pool matches {clean(source.name)}"
+    session.show_data(done, lambda _: success)
+    _check_no_drift(
+        plan, source, "all commands of the plan were run, but the pool still differs from"
+    )
 
 
 def _read(words: Parsed) -> PoolFile:
@@ -102,7 +108,19 @@ def _location(text: str) -> list[str | int]:
 def _public(plan: Json) -> dict[str, Any]:
     """Return the plan without the requests, whose bodies may contain secrets."""
     shown = ("arguments", "at", "effects", "destructive")
-    return {"id": plan["id"], "actions": [{k: each[k] for k in shown} for each in plan["actions"]]}
+    actions = [{key: each[key] for key in shown} for each in plan["actions"]]
+    return {"id": plan["id"], "actions": actions, "drifts": _drifts(plan)}
+
+
+def _drifts(plan: Json) -> list[Json]:
+    return list(plan.get("drifts", ()))  # A daemon of release 1.4 refuses such a file instead.
+
+
+def _check_no_drift(plan: Json, source: PoolFile, outcome: str) -> None:
+    """Fail for the differences that remain after the plan, so that no script overlooks them."""
+    if drifts := _drifts(plan):
+        lines = [(source.where(d["at"]), f"{d['message']}; {d['hint']}") for d in drifts]
+        raise Problem(f"{outcome} these values of {clean(source.name)}", lines=lines)
 
 
 def _check_id(plan: Json, expected: str) -> None:
@@ -149,6 +167,8 @@ def command_line(action: Json) -> str:
 
 def plan_text(plan: Json, name: str, paint: Paint) -> str:
     actions = plan["actions"]
+    if not actions and _drifts(plan):
+        return "No commands are planned."
     if not actions:
         return f"No changes: the pool matches {clean(name)}."
     lines = []

@@ -83,9 +83,11 @@ def _start(session: Session, selection: PeerSelection, words: Parsed) -> bool:
 
 
 def _report(session: Session, selection: PeerSelection, *, wait: bool) -> None:
-    answer = (
-        _until_ended(session, selection) if wait else session.get("drain", query=_query(selection))
-    )
+    query = _query(selection)
+    if wait:
+        answer = until_ended(session, "drain", ("drain",), query)
+    else:
+        answer = session.get("drain", query=query)
     state = answer.data["state"]
 
     def text(status: dict[str, Any]) -> str:
@@ -115,23 +117,25 @@ def _next_step(selection: PeerSelection, status: dict[str, Any]) -> str:
     return f"\nNext: {shlex.join(['gd2', 'peer', 'detach', *named, *force])}"
 
 
-def _until_ended(session: Session, selection: PeerSelection) -> Response:
-    """Return the status once the drain is done, or has stopped making progress."""
+def until_ended(
+    session: Session, what: str, path: tuple[str, ...], query: dict[str, str] | None = None
+) -> Response:
+    """Return the status once a drain or a move is done, or has stopped making progress."""
     poll = Poll(session)
     state, state_at = "", time.monotonic()
     with Bar() as bar:
         for _ in poll.rounds():
-            if (answer := poll.get("drain", query=_query(selection))) is None:
+            if (answer := poll.get(*path, query=query)) is None:
                 continue
             poll.fine()
             status, now = answer.data, time.monotonic()
-            if status["not-drained"]:
+            if status.get("not-drained"):
                 return answer
             if status["state"] != state:
                 state, state_at = status["state"], now
             if state != "moving" and now >= state_at + _patience_s(status):
                 return answer
-            bar.show(f"drain: {drain_text.summary(status)}", _fraction(status))
+            bar.show(f"{what}: {drain_text.summary(status)}", _fraction(status))
     raise AssertionError
 
 

@@ -80,12 +80,29 @@ def status_text(status: dict[str, Any], paint: Paint) -> str:
         return "\n".join(lines) or "No peer is being drained."
     named = _names([peer["name"] for peer in status["peers"]])
     lines.append(f"The drain of {named} {STATES[status['state']]}: {summary(status)}.")
+    return "\n".join([*lines, *_work_lines(status, paint)])
+
+
+def move_text(volume: str, status: dict[str, Any], paint: Paint) -> str:
+    tags = clean(",".join(f"{name}={value}" for name, value in sorted(status["tags"].items())))
+    if status["state"] == "none":
+        return (
+            f"Volume {volume} is not being moved, and has {counted(status['left'], 'brick')} on "
+            f"devices without its tags {tags}."
+        )
+    devices = f"devices with the tags {tags}" if tags else "any devices"
+    head = f"The move of volume {volume} to {devices} {STATES[status['state']]}: {summary(status)}."
+    return "\n".join([head, *_work_lines(status, paint)])
+
+
+def _work_lines(status: dict[str, Any], paint: Paint) -> list[str]:
+    lines = []
     rows = [[w["volume"], _host(w["brick"]), _size(w), _filling(w)] for w in status["refills"]]
     rows += [[w["volume"], _host(w["brick"]), _size(w), _queued(w)] for w in status["queued"]]
     if rows:
         lines += ["", table(["Volume", "Peer", "Size", "State"], rows[:ROWS_MAX], paint)]
         lines += _more(status["left"] + status["filling"] - _staying_bricks(status) - ROWS_MAX)
-    return "\n".join([*lines, *_stay_lines(status)])
+    return [*lines, *_stay_lines(status)]
 
 
 def summary(status: dict[str, Any]) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Set as AbstractSet
 from gd2raft.core import model
 from gd2raft.core.findings import Finding, Serving, brick_name, catalog
 from gd2raft.core.monitoring.conditions import is_expected_of
-from gd2raft.core.storage import drains
+from gd2raft.core.storage import drains, volume_moves
 from gd2raft.core.volumes import heal_blockers
 
 
@@ -20,20 +20,24 @@ def expected(view: model.View, found: Sequence[Finding]) -> set[Finding]:
 
 
 def _planned_refills(view: model.View) -> dict[str, set[str]]:
-    """Return the names of all bricks in the sets that a drain is refilling, by volume."""
+    """Return the names of all bricks in the sets that a drain or a move refills, by volume."""
+    refills = [
+        each for peer in drains.drained_peers(view) for each in drains.refills_of(view, peer)
+    ]
+    for volume in volume_moves.moving_volumes(view):
+        refills += [(volume, brick) for brick in volume_moves.refills_of(view, volume)]
     found: dict[str, set[str]] = {}
-    for peer in drains.drained_peers(view):
-        for volume, successor in drains.refills_of(view, peer):
-            subvol = volume.subvol_of(successor)
-            if heal_blockers.describe_first(view, volume, subvol):
-                continue  # The set lacks a copy until someone acts, so it needs an alert.
-            names = (brick_name(view, brick) for brick in subvol.bricks)
-            found.setdefault(volume.name, set()).update(names)
+    for volume, successor in refills:
+        subvol = volume.subvol_of(successor)
+        if heal_blockers.describe_first(view, volume, subvol):
+            continue  # The set lacks a copy until someone acts, so it needs an alert.
+        names = (brick_name(view, brick) for brick in subvol.bricks)
+        found.setdefault(volume.name, set()).update(names)
     return found
 
 
 def _of_drains(view: model.View, found: Sequence[Finding]) -> set[Finding]:
-    """Return the findings that only show the refill of a brick that has left a drained peer."""
+    """Return the findings that only show the refill of a brick that was ordered to move."""
     refilled = _planned_refills(view) if found else {}
     if not refilled:
         return set()

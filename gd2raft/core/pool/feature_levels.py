@@ -46,6 +46,8 @@ FEATURES: Mapping[str, int] = {
     "signed-link-tests": 12,
     # It would ignore Volume.safe_defaults, and serve other volfiles than the rest of the pool.
     "safe-defaults": 12,
+    # As the leader, it would not move the bricks of a volume whose tags have changed.
+    "volume-move": 12,
 }
 """The gated features, each with the level `OLDEST_LEVEL + 1`.
 

@@ -4,7 +4,7 @@ Commands, the evacuation, its preview and health's advice all choose here, so th
 """
 
 import hashlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from collections.abc import Set as AbstractSet
 
 from msgspec.structs import replace
@@ -18,16 +18,39 @@ def candidates(view: model.View, online: AbstractSet[str]) -> Iterator[Candidate
     """Yield every device with its free space, and any reason why it can get no brick at all."""
     for device in devices.all_devices(view):
         peer = view.peer(device.peer_id)
-        if peer is not None and peer.tags:
-            device = replace(device, tags={**peer.tags, **device.tags})
-        free = devices.free(device, devices.spaces(view, device.id)) - device.short
         yield Candidate(
-            device=device,
+            device=with_peer_tags(view, device),
             host=peer.hostname if peer is not None else device.peer_id,
             zone=zones.zone_of(view, device.peer_id),
-            free=max(0, free),
+            free=devices.available(view, device),
             rejected=out_of_service(peer) or placement.usable(device, device.peer_id in online),
         )
+
+
+def with_peer_tags(view: model.View, device: devices.Device) -> devices.Device:
+    """Return the device with the tags that it inherits from its peer."""
+    peer = view.peer(device.peer_id)
+    if peer is None or not peer.tags:
+        return device
+    return replace(device, tags={**peer.tags, **device.tags})
+
+
+def tags_of(volume: model.Volume) -> dict[str, str]:
+    """Return the tags that a device needs to get bricks of this volume."""
+    return volume.sizing.device_tags if volume.sizing else {}
+
+
+def with_tags(volume: model.Volume, tags: dict[str, str]) -> model.Volume:
+    return replace(volume, sizing=replace(volume.sizing or model.Sizing(), device_tags=tags))
+
+
+def shown_tags(tags: Mapping[str, str]) -> str:
+    """Format tags as `gd2` takes them.
+
+    >>> shown_tags({"tier": "ssd", "room": "a"}), shown_tags({})
+    ('room=a,tier=ssd', 'none')
+    """
+    return ",".join(f"{name}={value}" for name, value in sorted(tags.items())) or "none"
 
 
 def out_of_service(peer: model.Peer | None) -> str:
@@ -85,6 +108,17 @@ class Successors:
     def refusal(self, volume: model.Volume, brick: model.Brick) -> placement.NoSpace:
         """Explain why `find` has found no place."""
         return self._whole_offer(volume, brick).refusal(self._request(volume, brick, ""))
+
+    def barred_by_tags(self, volume: model.Volume, brick: model.Brick) -> str:
+        """Say that only the volume's tags keep this brick from moving, or return ""."""
+        if not (tags := tags_of(volume)) or self.find(volume, brick):
+            return ""
+        if (spot := self.find(with_tags(volume, {}), brick)) is None:
+            return ""
+        return (
+            f"device {self._view.host(spot.device.peer_id)}:{spot.device.path} has room, but "
+            f"volume {volume.name} may use only devices with the tags {shown_tags(tags)}"
+        )
 
     def _request(self, volume: model.Volume, brick: model.Brick, uuid: str) -> OneBrick:
         sizing = volume.sizing or model.Sizing()

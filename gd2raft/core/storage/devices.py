@@ -98,6 +98,7 @@ class Space(Record, frozen=True, kw_only=True, omit_defaults=True):
     leaving: The brick has been removed from its volume.
     filling: The brick replaced another one and self-heal has not filled it yet, so it cannot be a
         source for other bricks.
+    growing: The volume was resized, and the brick's peer has yet to give the brick these sizes.
     kept_for: The leaving brick was replaced, and its files stay on the disk until the brick with
         this index in the volume is full.
     """
@@ -111,6 +112,7 @@ class Space(Record, frozen=True, kw_only=True, omit_defaults=True):
     arbiter: bool = False
     leaving: bool = False
     filling: bool = False
+    growing: bool = False
     kept_for: int | None = None
     hold: Hold | None = None
 
@@ -202,6 +204,11 @@ def used(held: Iterable[Space]) -> int:
 
 def free(device: Device, held: Iterable[Space]) -> int:
     return max(0, device.size - used(held))
+
+
+def available(view: model.View, device: Device) -> int:
+    """Return the bytes that can still be allocated, without those that the disk has lost."""
+    return max(0, free(device, spaces(view, device.id)) - device.short)
 
 
 # changes

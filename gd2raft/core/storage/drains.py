@@ -2,7 +2,7 @@
 
 A drain is the order to move all bricks off a peer (records.Drain). The evacuation carries it out.
 Unlike a failed device, a drained peer is in no danger, so its working bricks move only if that does
-no harm. This module performs no I/O.
+no harm. The move of a volume (volume_moves.py) follows the same rules. This module performs no I/O.
 """
 
 import enum
@@ -13,13 +13,16 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.guards.consent import NONE, UNATTENDED, URGENT, Consent
+from gd2raft.core.guards.consent import NONE, UNATTENDED, URGENT, Consent, standing_command
+from gd2raft.core.guards.harms import Kind
 from gd2raft.core.plan import CommandError
 from gd2raft.core.records import Drain
-from gd2raft.core.storage import devices, disk_copies, zones
+from gd2raft.core.storage import devices, disk_copies, volume_moves, zones
 
 HOLDS = f"{model.FEATURES}drain/holds/"
 """With the id of a brick in a directory, the key of its Hold. Other bricks have it in their Space."""
+
+Order = Drain | volume_moves.MoveOrder
 
 
 class Reason(enum.StrEnum):
@@ -48,6 +51,14 @@ class Cause(NamedTuple):
 def of_peer(view: model.View, peer_id: str) -> Drain | None:
     peer = view.peer(peer_id)
     return peer.drain if peer is not None else None
+
+
+def order_for(view: model.View, volume: model.Volume, brick: model.Brick) -> Order | None:
+    """Return the drain of the brick's peer, or else the move of its volume if it is affected."""
+    if (drain := of_peer(view, brick.peer_id)) is not None:
+        return drain
+    order = volume_moves.order_of(view, volume)
+    return order if order and volume_moves.is_to_move(view, volume, brick) else None
 
 
 def drained_peers(view: model.View) -> list[model.Peer]:
@@ -95,8 +106,17 @@ def cause_of(error: CommandError) -> Cause:
     return Cause(error.message, reason, error.hint)
 
 
-def current_hold(space: devices.Space, drain: Drain) -> devices.Hold | None:
-    return _unless_void(space.hold, drain)
+def way_to_accept(view: model.View, volume: model.Volume, error: CommandError) -> str:
+    """Return the command with which a volume's own move accepts the error's harms, or ""."""
+    named = error.fields.get("harms", "").split(",")
+    kinds = [kind for kind in Kind if kind in named]
+    if error.code == "open-files-protected" or not all(kind.can_stand for kind in kinds):
+        return ""
+    return standing_command(view, volume.name, kinds) if kinds else ""
+
+
+def current_hold(space: devices.Space, order: Order) -> devices.Hold | None:
+    return _unless_void(space.hold, order)
 
 
 def awaits_open_files(space: devices.Space) -> bool:
@@ -104,16 +124,16 @@ def awaits_open_files(space: devices.Space) -> bool:
     return space.hold is not None and space.hold.reason == Reason.OPEN_FILES
 
 
-def hold_of(view: model.View, brick: model.Brick, drain: Drain) -> devices.Hold | None:
+def hold_of(view: model.View, brick: model.Brick, order: Order) -> devices.Hold | None:
     """Return the hold of a brick on a device or in a directory."""
     if (space := devices.space_of(view, brick)) is not None:
-        return current_hold(space, drain)
-    return _unless_void(model.read(view.reader, HOLDS + brick.id, devices.Hold), drain)
+        return current_hold(space, order)
+    return _unless_void(model.read(view.reader, HOLDS + brick.id, devices.Hold), order)
 
 
-def _unless_void(hold: devices.Hold | None, drain: Drain) -> devices.Hold | None:
+def _unless_void(hold: devices.Hold | None, order: Order) -> devices.Hold | None:
     """Return the hold, unless the administrator has repeated the order since."""
-    return hold if hold is not None and hold.ordered == drain.ordered else None
+    return hold if hold is not None and hold.ordered == order.ordered else None
 
 
 def bricks_on(

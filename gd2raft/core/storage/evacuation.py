@@ -13,7 +13,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.storage import device_choice, devices
-from gd2raft.core.storage.placement import Spot
+from gd2raft.core.storage.placement import Spot, cost
 from gd2raft.core.volumes import availability, new_copies
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.option_values import integer
@@ -108,11 +108,15 @@ def kept_predecessor(
     view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
 ) -> Spot | None:
     """Return the place of the old brick that is kept for this one, if a new brick could have it."""
+    rules = volume.sizing or model.Sizing()
     for candidate in device_choice.candidates(view, online):
-        if candidate.rejected:
+        # The volume may have got other tags or a larger size since the old brick was replaced.
+        if candidate.rejected or device_choice.unwanted(candidate.device, rules):
             continue
+        needed = sum(cost(candidate.device, brick.size, rules.snapshot_factor))
         for space in devices.spaces(view, candidate.device.id):
-            if (space.volume, space.kept_for) == (volume.name, brick.index):
+            is_predecessor = (space.volume, space.kept_for) == (volume.name, brick.index)
+            if is_predecessor and candidate.free + space.taken >= needed:
                 sizes = {"size": space.size, "pool": space.pool, "metadata": space.metadata}
                 return Spot(brick=space.brick, device=candidate.device, arbiter=False, **sizes)
     return None

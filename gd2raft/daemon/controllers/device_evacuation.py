@@ -12,7 +12,8 @@ because nothing can be cleaned up on its disk.
 
 The bricks of a drained peer move in the same way, including those in directories if the drain names
 a new peer. They are not in danger, so a working one also waits while its move has a warning, and for
-a suitable zone (core/storage/drains.py). The reason is stored as the brick's hold.
+a suitable zone (core/storage/drains.py). The reason is stored as the brick's hold. The same applies
+to the bricks of a volume that is ordered to move to other devices (core/storage/volume_moves.py).
 """
 
 import asyncio
@@ -31,9 +32,17 @@ from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Event, Expect
 from gd2raft.core.plan import CommandError, Moved, delete, make_commit, put
 from gd2raft.core.records import Drain
-from gd2raft.core.storage import device_choice, devices, disk_copies, drains, evacuation, zones
+from gd2raft.core.storage import (
+    device_choice,
+    devices,
+    disk_copies,
+    drains,
+    evacuation,
+    volume_moves,
+    zones,
+)
 from gd2raft.core.storage.devices import Device, Hold, Space, State
-from gd2raft.core.storage.drains import Cause, Reason
+from gd2raft.core.storage.drains import Cause, Order, Reason
 from gd2raft.core.volumes import heal_blockers, misplaced, new_copies
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.rating import Fault, without_damage
@@ -61,7 +70,7 @@ log = structlog.get_logger("evacuation")
 
 
 class _Item(NamedTuple):
-    """A brick that is to move. `device` is empty for a brick in a directory."""
+    """A brick that is to move. `device` is empty unless all bricks leave that device."""
 
     volume: str
     brick: str
@@ -78,7 +87,7 @@ class Evacuation:
         return Controller(
             name="device evacuation",
             reconcile=self._reconcile,
-            watches=(model.DEVICES, model.SPACES, model.PEERS),
+            watches=(model.DEVICES, model.SPACES, model.PEERS, volume_moves.ORDERS),
             is_relevant=self._starts_work,
             leader_only=True,
         )
@@ -87,7 +96,7 @@ class Evacuation:
         """Ignore changes while polling, so that this controller's own commits do not wake it."""
         if self._polling or event.value is None:
             return False
-        if _is_drained(event.key, event.value):
+        if _is_drained(event.key, event.value) or event.key.startswith(volume_moves.ORDERS):
             return True
         return _is_failed(event.key, event.value) or _awaits_refill(event.key, event.value)
 
@@ -96,12 +105,13 @@ class Evacuation:
             await _follow_refill(context, key)
         for peer in drains.drained_peers(context.view()):
             await _follow_directories(context, peer.id)
+        await _drop_finished_moves(context)
         failed = _failed_devices(context)
         # Devices are often failed in turn, by a script or a pool file. Wait for a round without a
         # new one, so that no brick moves to the device that is failed next.
         is_settled = failed <= self._failed_before
         self._failed_before = failed
-        has_work = bool(failed) or _has_directories(context.view())
+        has_work = bool(failed) or _has_other_work(context.view())
         if has_work and is_settled:
             await _Round(context, failed, self._examined_at).run()
         elif not has_work:
@@ -110,7 +120,7 @@ class Evacuation:
         self._polling = bool(
             _failed_devices(context)
             or _spaces_awaiting_refills(context)
-            or _has_directories(context.view())
+            or _has_other_work(context.view())
         )
         return EVERY_S if self._polling else None
 
@@ -126,7 +136,10 @@ def _failed_devices(context: FeatureContext) -> set[str]:
     return found
 
 
-def _has_directories(view: model.View) -> bool:
+def _has_other_work(view: model.View) -> bool:
+    """Return whether a volume is being moved, or a drain has bricks in directories."""
+    if view.reader.list(volume_moves.ORDERS, limit=1):
+        return True
     return any(peer.drain.directories for peer in drains.drained_peers(view) if peer.drain)
 
 
@@ -203,6 +216,19 @@ async def _follow_directories(context: FeatureContext, peer_id: str) -> None:
         await _update(context, key, item.modified, msgspec.structs.replace(peer, drain=drain))
 
 
+async def _drop_finished_moves(context: FeatureContext) -> None:
+    """Delete the orders of the volumes that have moved completely, or that no longer exist."""
+    view = context.view()
+    unfinished = {
+        volume_moves.key_of(volume)
+        for volume in volume_moves.moving_volumes(view)
+        if volume_moves.bricks_to_move(view, volume) or volume_moves.refills_of(view, volume)
+    }
+    for key, item in context.store.list(volume_moves.ORDERS):
+        if key not in unfinished:
+            await _update(context, key, item.modified, None)
+
+
 async def _is_filled(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> bool:
     if volume.state is not model.VolumeState.STARTED:
         return False
@@ -211,7 +237,7 @@ async def _is_filled(context: FeatureContext, volume: model.Volume, brick: model
 
 
 class _Round:
-    """One attempt to move every brick of the failed devices and the drained peers."""
+    """One attempt to move every brick of the failed devices, drained peers and moving volumes."""
 
     def __init__(
         self, context: FeatureContext, device_ids: set[str], examined_at: dict[str, float]
@@ -244,7 +270,7 @@ class _Round:
             if (found := _find(view, item)) is None:
                 continue
             brick = found[1]
-            if hold := self._slow_hold(brick):
+            if hold := self._slow_hold(*found):
                 held[item] = hold
             else:
                 (dead if evacuation.is_dead(view, brick, online) else working).append(item)
@@ -268,15 +294,19 @@ class _Round:
             for volume, brick in drains.directories_of(view, peer.id):
                 if drains.can_keep_path(view, brick):
                     items.append(_Item(volume.name, brick.id, ""))
+        for volume in volume_moves.moving_volumes(view):
+            for brick in volume_moves.bricks_to_move(view, volume):
+                if brick.device not in self._problems:
+                    items.append(_Item(volume.name, brick.id, ""))
         return items
 
-    def _slow_hold(self, brick: model.Brick) -> Hold | None:
+    def _slow_hold(self, volume: model.Volume, brick: model.Brick) -> Hold | None:
         """Return the brick's hold, if this leader has found that a harm holds its move up."""
         if brick.id not in self._examined_at:
             return None
         view = self._context.view()
-        if (drain := drains.of_peer(view, brick.peer_id)) is not None:
-            hold = drains.hold_of(view, brick, drain)
+        if (order := drains.order_for(view, volume, brick)) is not None:
+            hold = drains.hold_of(view, brick, order)
         else:
             space = devices.space_of(view, brick)
             hold = space.hold if space else None
@@ -294,16 +324,19 @@ class _Round:
         if (found := _find(view, item)) is None:
             return
         volume, brick = found
+        order = drains.order_for(view, volume, brick)
         drain = drains.of_peer(view, brick.peer_id)
-        if not _is_on_failed_device(view, brick) and (
-            drain is None or not evacuation.can_move(volume)
-        ):
-            return  # The state alone shows why it stays.
+        # In these cases, the state alone shows why the brick stays.
+        if not _is_on_failed_device(view, brick):
+            if order is None or not evacuation.can_move(volume):
+                return
+            if drain is None and volume_moves.absence(view, brick, self._context.online()):
+                return
         cause = await self._reason_to_wait(volume, brick, drain) or await self._move(volume, brick)
         if cause is None:
             return
         self._note(item, cause)
-        await _set_hold(self._context, brick, cause, drain)
+        await _set_hold(self._context, brick, cause, order)
 
     async def _reason_to_wait(
         self, volume: model.Volume, brick: model.Brick, drain: Drain | None
@@ -354,8 +387,12 @@ class _Round:
             kept = evacuation.kept_predecessor(view, volume, brick, context.online())
         if kept is None or not await _is_urgent(context, volume, brick):
             # The explanation names every device, which is too costly for all bricks of a zone.
-            is_failed = _is_on_failed_device(view, brick)
-            why = self._placement().refusal(volume, brick).message if is_failed else ""
+            if not _is_on_failed_device(view, brick):
+                return Cause("", Reason.NO_SPACE)
+            placement = self._placement()
+            why = (
+                placement.barred_by_tags(volume, brick) or placement.refusal(volume, brick).message
+            )
             return Cause(why, Reason.NO_SPACE)
         where = f"{view.host(kept.device.peer_id)}:{kept.device.path}"
         faults = await Surveyor.of_daemon(context).faults(volume, {brick.id})
@@ -398,7 +435,7 @@ class _Round:
         return Cause(f"it waits for {counted(refills, 'refill')} on {host} ({evacuation.PER_PEER})")
 
     def _harm_of_drain(self, volume: model.Volume, brick: model.Brick, target: str) -> Cause | None:
-        """Return why a working brick is better off on its drained peer than on the peer `target`."""
+        """Return why a working brick is better off where it is than on the peer `target`."""
         if option := heal_blockers.disabling_option(volume):
             enable = f"`gd2 volume set {volume.name} {option} on`"
             return Cause(f"nothing would fill the new brick until you run {enable}", Reason.REFUSED)
@@ -418,10 +455,15 @@ class _Round:
         view = context.view()
         drain = drains.of_peer(view, brick.peer_id)
         is_failed = _is_on_failed_device(view, brick)
-        if drain is None and not is_failed:
+        if is_failed:
+            key = devices.device_key(brick.device)
+        elif drain is not None:
+            key = model.peer_key(brick.peer_id)
+        elif drains.order_for(view, view.volume(volume.name) or volume, brick) is not None:
+            key = volume_moves.key_of(volume)
+        else:
             return None  # The order was withdrawn while the bricks were being examined.
         # The checks of the command take seconds, in which the order can be withdrawn too.
-        key = devices.device_key(brick.device) if is_failed else model.peer_key(brick.peer_id)
         item = context.store.get(key)
         order = (Expect(key, item.modified if item else ABSENT),)
         try:
@@ -436,8 +478,11 @@ class _Round:
             return None
         except CommandError as error:
             log.info("cannot move a brick yet", why=error.message, **about)
-            return drains.cause_of(error)
-        log.info("moved a brick off a failed device or a drained peer", warnings=warnings, **about)
+            cause = drains.cause_of(error)
+            if drain is None and cause.reason in SLOW_REASONS:
+                return cause._replace(hint=drains.way_to_accept(view, volume, error))
+            return cause
+        log.info("moved a brick", warnings=warnings, **about)
         return None
 
 
@@ -487,19 +532,19 @@ async def _check_directory(
 
 
 async def _set_hold(
-    context: FeatureContext, brick: model.Brick, cause: Cause, drain: Drain | None
+    context: FeatureContext, brick: model.Brick, cause: Cause, order: Order | None
 ) -> None:
     """Store why a brick stays, or that nothing holds it any more.
 
-    Without a drain, only open files make a hold. The device's note has all other reasons.
+    Without an order, only open files make a hold. The device's note has all other reasons.
     """
     hold = None
-    if cause.reason is not None and (drain is not None or cause.reason is Reason.OPEN_FILES):
+    if cause.reason is not None and (order is not None or cause.reason is Reason.OPEN_FILES):
         hold = Hold(
             reason=cause.reason.value,
             why=cause.why[:WHY_CHARS_MAX],
             hint=cause.hint[:WHY_CHARS_MAX],
-            ordered=drain.ordered if drain else 0.0,
+            ordered=order.ordered if order else 0.0,
         )
     key = devices.space_key(brick.device, brick.id) if brick.device else drains.HOLDS + brick.id
     item = context.store.get(key)

@@ -54,6 +54,11 @@ class Images:
         what = f"the file system of its loop device {directory}"
         return await DISKS.run(directory, room_in, what, directory)
 
+    async def extend(self, location: Location, like: Location) -> None:
+        """Make an image as large as another one, if it is smaller."""
+        size = (await self.usage(like)).size
+        await DISKS.run(location.name, loop_device.extend, location.name, size)
+
     async def duplicate(
         self, source: Location, target: Location, mount: str, *, live: bool = False
     ) -> None:

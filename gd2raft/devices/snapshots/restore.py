@@ -6,7 +6,8 @@ of interruption, because the names that exist show how far the exchange got.
 
 A brick that has its subvolume, image or logical volume to itself is exchanged as a whole, which
 takes no time. Otherwise only its directory is, and its files are copied, so that everything else in
-its file system stays as it is. A logical volume that was enlarged since the copy keeps its size.
+its file system stays as it is. An image or a logical volume that was enlarged since the copy keeps
+its size.
 """
 
 import asyncio
@@ -103,6 +104,8 @@ async def apply(exchange: Exchange, parent: DiskCopy) -> None:
         await backends.of(source).settle(exchange.fresh)
     if exchange.live.backend == "lvm":
         await backends.THIN.extend(exchange.fresh, like=exchange.live)
+    elif exchange.live.backend == "loop":
+        await backends.IMAGES.extend(exchange.fresh, like=exchange.live)
     await _unmount(exchange)
     await _rename(exchange.live, exchange.old)
     await _rename(exchange.fresh, exchange.live)
@@ -124,9 +127,9 @@ async def _mounted(reader: DiskCopy) -> AsyncIterator[None]:
 
 
 async def _sizes(exchange: Exchange) -> dict[Mount, int]:
-    """Return the size of a logical volume's file system, with a mount that shows all of it."""
+    """Return the size of an image's or a logical volume's file system, with a mount that shows all of it."""
     whole = next((each for each in exchange.mounts if not each.root), None)
-    if whole is None or exchange.live.backend != "lvm":
+    if whole is None or exchange.live.backend not in ("lvm", "loop"):
         return {}
     return {whole: (await DISKS.run(whole.point, room_in, "", whole.point)).size}
 

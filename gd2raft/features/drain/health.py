@@ -1,4 +1,4 @@
-"""The health findings of drains. All drained peers share one, because a zone has many."""
+"""The health findings of drains and moves. All drained peers share one, because a zone has many."""
 
 from collections.abc import Iterator, Sequence
 
@@ -6,10 +6,10 @@ from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.feature_checks import HealthCheck
-from gd2raft.core.storage import drains, evacuation
+from gd2raft.core.storage import drains, evacuation, volume_moves
 from gd2raft.core.storage.drains import Reason
 from gd2raft.core.wording import counted, listed
-from gd2raft.features.drain import advice
+from gd2raft.features.drain import advice, move_status
 from gd2raft.features.drain.progress import progress
 
 NAMED_MAX = 4
@@ -34,6 +34,15 @@ DRAIN_BLOCKED = Code(
     "`gd2 peer drain status` shows a command for each of them. To keep the peer instead, cancel "
     "its drain.",
     "gd2 peer drain status",
+)
+MOVE_BLOCKED = Code(
+    "MOVE_BLOCKED",
+    Severity.WARNING,
+    "A volume was ordered to [move to other devices](../operate/devices.md#moving-a-volume-to-other-"
+    "devices), and one of its bricks stays until you act. The volume keeps working.",
+    "`gd2 volume move VOLUME status` shows a command for each such brick. To leave the bricks where "
+    "they are, run `gd2 volume move VOLUME cancel`.",
+    "gd2 volume move {volume} status",
 )
 
 
@@ -85,4 +94,18 @@ def _find_blocked(view: model.View) -> Iterator[Finding]:
     yield finding._replace(raised_to=Severity.ERROR) if urgent else finding
 
 
-CHECKS = (HealthCheck(PEER_DRAINING, _find_drains), HealthCheck(DRAIN_BLOCKED, _find_blocked))
+def _find_blocked_moves(view: model.View) -> Iterator[Finding]:
+    for volume in volume_moves.moving_volumes(view):
+        if stays := move_status.status_of(view, volume, conditions.recorded_online(view)).stays:
+            what = f"the move of volume {volume.name} needs you: {stays[0].what}"
+            if len(stays) > 1:
+                what += f" (and {len(stays) - 1} more)"
+            found = Finding(MOVE_BLOCKED.name, what, About.VOLUME, volume.name, volume=volume.name)
+            yield found._replace(do=stays[0].do, run=found.command)
+
+
+CHECKS = (
+    HealthCheck(PEER_DRAINING, _find_drains),
+    HealthCheck(DRAIN_BLOCKED, _find_blocked),
+    HealthCheck(MOVE_BLOCKED, _find_blocked_moves),
+)

@@ -38,54 +38,59 @@ class Progress(NamedTuple):
 
     @property
     def state(self) -> State:
-        work = (*self.queued, *self.filling)
         if not self.peers:
             return "none"
-        if not all(each.obstacle for each in work):
-            return "moving"
-        # The cause of a refusal, such as a lock or a restart, often passes.
-        if work or any(stay.reason is Reason.REFUSED for stay in self.stays):
-            return "waiting"
-        if self.stays:
-            return "blocked"
-        return "waiting" if self.freeing else "done"
+        state = state_of([*self.queued, *self.filling], self.stays)
+        return "waiting" if state == "done" and self.freeing else state
+
+
+def state_of(work: Sequence[Work], staying: Sequence[Stay]) -> State:
+    if not all(each.obstacle for each in work):
+        return "moving"
+    # The cause of a refusal, such as a lock or a restart, often passes.
+    if work or any(stay.reason is Reason.REFUSED for stay in staying):
+        return "waiting"
+    return "blocked" if staying else "done"
 
 
 def progress(view: model.View, peers: Sequence[model.Peer], online: AbstractSet[str]) -> Progress:
     """Return the progress of those of `peers` that have a drain."""
     drained = [peer for peer in peers if peer.drain is not None]
     peer_ids = {peer.id for peer in drained}
-    targets = {peer.id: peer.drain.to for peer in drained if peer.drain}
-    is_paused = not evacuation.refills_per_peer(view)
-    queued = []
-    staying = []
-    for volume, brick in drains.bricks_on(view, peer_ids):
-        if stay := stays.immovable(view, volume, brick, targets[brick.peer_id]) or _held(
-            view, volume, brick
-        ):
-            staying.append(stay)
-        elif is_paused:
-            queued.append(Work(volume, brick, evacuation.PAUSED))
-        elif evacuation.is_dead(view, brick, online):
-            queued.append(Work(volume, brick, ""))
-        else:
-            queued.append(Work(volume, brick, _absent_bricks(view, volume, brick, online)))
+    left = [next_step(view, *found, online) for found in drains.bricks_on(view, peer_ids)]
+    queued = [each for each in left if isinstance(each, Work)]
+    staying = [each for each in left if isinstance(each, Stay)]
     # The copies on a dead peer are given up with it, so they need no work.
     staying += stays.snapshot_copies(view, peer_ids & online)
     filling: list[Work] = []
     freeing = 0
     for peer in drained:
         for volume, brick in drains.refills_of(view, peer):
-            filling.append(Work(volume, brick, _obstacle_to_refill(view, volume, brick, online)))
+            filling.append(Work(volume, brick, obstacle_to_refill(view, volume, brick, online)))
         if peer.id in online:
             freeing += sum(space.leaving for space in drains.spaces_of(view, peer.id))
     return Progress(drained, queued, filling, staying, freeing)
 
 
+def next_step(
+    view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
+) -> Work | Stay:
+    """Return whether a brick that is to move is queued, or stays until an administrator acts."""
+    drain = drains.of_peer(view, brick.peer_id)
+    stay = stays.immovable(view, volume, brick, drain.to if drain else "")
+    if stay := stay or _held(view, volume, brick):
+        return stay
+    if not evacuation.refills_per_peer(view):
+        return Work(volume, brick, evacuation.PAUSED)
+    if evacuation.is_dead(view, brick, online):
+        return Work(volume, brick, "")
+    return Work(volume, brick, _absent_bricks(view, volume, brick, online))
+
+
 def _held(view: model.View, volume: model.Volume, brick: model.Brick) -> Stay | None:
     """Return what the evacuation found when it last tried to move the brick."""
-    drain = drains.of_peer(view, brick.peer_id)
-    if drain is None or (hold := drains.hold_of(view, brick, drain)) is None:
+    order = drains.order_for(view, volume, brick)
+    if order is None or (hold := drains.hold_of(view, brick, order)) is None:
         return None
     is_known = hold.reason in tuple(Reason)  # A newer leader may have further reasons.
     return Stay(
@@ -93,7 +98,7 @@ def _held(view: model.View, volume: model.Volume, brick: model.Brick) -> Stay | 
     )
 
 
-def _obstacle_to_refill(
+def obstacle_to_refill(
     view: model.View, volume: model.Volume, brick: model.Brick, online: AbstractSet[str]
 ) -> str:
     if volume.state is not model.VolumeState.STARTED:

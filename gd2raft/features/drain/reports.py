@@ -201,18 +201,8 @@ class Reporter:
             yield "its set has no redundancy until the new brick is full"
 
     def _work(self, work: list[Work]) -> list[WorkInfo]:
-        found = []
-        for volume, brick, obstacle in sorted(work, key=lambda w: not w.obstacle)[:LISTED_MAX]:
-            refill = refills.stored(self._view, volume.name).of(brick)
-            info = WorkInfo(
-                volume=volume.name,
-                brick=brick_name(self._view, brick),
-                size=brick.size,
-                obstacle=obstacle,
-                fraction=refill.fraction if refill else None,
-            )
-            found.append(info)
-        return found
+        listed = sorted(work, key=lambda each: not each.obstacle)[:LISTED_MAX]
+        return [work_info(self._view, each) for each in listed]
 
     def _stays(self, staying: list[Stay]) -> list[StayInfo]:
         """Describe the first stays. The reasons take turns, so that a rare one is not cut off."""
@@ -234,6 +224,17 @@ class Reporter:
             )
             for _, stay in turns[:LISTED_MAX]
         ]
+
+
+def work_info(view: model.View, work: Work) -> WorkInfo:
+    refill = refills.stored(view, work.volume.name).of(work.brick)
+    return WorkInfo(
+        volume=work.volume.name,
+        brick=brick_name(view, work.brick),
+        size=work.brick.size,
+        obstacle=work.obstacle,
+        fraction=refill.fraction if refill else None,
+    )
 
 
 def _time(epoch_s: float) -> datetime:

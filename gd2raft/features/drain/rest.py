@@ -1,4 +1,4 @@
-"""The routes that preview a drain and show its progress."""
+"""The routes that preview a drain and show its progress, or that of a volume's move."""
 
 from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
@@ -7,6 +7,7 @@ from gd2raft.core import model
 from gd2raft.core.storage import drains
 from gd2raft.features.drain.commands import PeerDrain, accepted_volumes
 from gd2raft.features.drain.forecast import forecast
+from gd2raft.features.drain.move_status import MoveStatus, status_of
 from gd2raft.features.drain.preview import examined
 from gd2raft.features.drain.reports import DrainPreview, DrainStatus, Reporter
 from gd2raft.rest.call import Call
@@ -65,6 +66,20 @@ async def preview(call: Call) -> Reply:
     predicted, unexamined = await examined(call, order, predicted)
     reporter = Reporter(view, peers, online, named)
     return Reply(body=await beside_loop(reporter.preview, predicted, unexamined))
+
+
+@ROUTES.read(
+    "GET /v1/volumes/{volume}/move",
+    "volume-move-status",
+    MoveStatus,
+    parameters=READ,
+    errors=(404,),
+)
+async def move_status(call: Call) -> Reply:
+    """Show which bricks of a volume have yet to move to devices with its tags."""
+    view = call.view()
+    volume = lookup.volume(view, call.fields["volume"])
+    return Reply(body=status_of(view, volume, frozenset(call.api.online())))
 
 
 def _listed(call: Call, parameter: Parameter) -> list[str]:

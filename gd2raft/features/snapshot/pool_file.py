@@ -12,6 +12,7 @@ from gd2raft.core.pool_file import Action, Entry, PoolSection, VolumeSection, de
 from gd2raft.core.volumes.schedules import PERIODS, offset_of, time_of
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands.config import SnapshotConfig
+from gd2raft.features.snapshot.commands.delete import SnapshotDelete
 from gd2raft.features.snapshot.commands.schedule import (
     SnapshotSchedule,
     SnapshotUnschedule,
@@ -107,6 +108,15 @@ def _schedule_actions(view: View, volume: model.Volume, wanted: Schedule) -> Ite
         )
 
 
+def _delete_snapshots(view: View, volume: model.Volume) -> Iterator[Action]:
+    for snapshot in records.of_volume(view, volume.name):
+        yield Action(
+            SnapshotDelete(snapshot=snapshot.name),
+            ("snapshot", "delete", snapshot.name),
+            destructive=f"deletes the snapshots of volume {volume.name}",
+        )
+
+
 SECTIONS = (
     PoolSection(
         key="snapshot-config",
@@ -121,5 +131,6 @@ SECTIONS = (
         summary="Regular snapshots of the volume. An empty mapping removes the schedule.",
         export=_export_schedule,
         actions=_schedule_actions,
+        before_deletion=_delete_snapshots,
     ),
 )

@@ -12,7 +12,7 @@ import msgspec
 from gd2raft import late_imports
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core.plan import Command, CommandError, Request, View
-from gd2raft.core.pool_file import Action, Invalid, Location
+from gd2raft.core.pool_file import Action, Drift, Invalid, Location
 from gd2raft.core.transactions import requests
 from gd2raft.rest import consent
 from gd2raft.rest.backend import Simulation
@@ -58,11 +58,23 @@ class PlannedAction(Shape, frozen=True, kw_only=True):
     accept: list[str]
 
 
+class PlanDrift(Shape, frozen=True, kw_only=True):
+    """A difference between the pool and the value at `at` that no action of the plan removes."""
+
+    at: list[str | int]
+    message: str
+    hint: str
+
+
 class PoolPlan(Shape, frozen=True, kw_only=True):
-    """`id` changes if the actions change, or if an object that they affect has changed."""
+    """`id` changes if the actions change, or if an object that they affect has changed.
+
+    After the actions, the pool matches the file unless there are `drifts`.
+    """
 
     id: str
     actions: list[PlannedAction]
+    drifts: list[PlanDrift]
 
 
 async def _document(simulation: Simulation) -> Document:
@@ -111,16 +123,20 @@ async def plan(call: Call) -> Reply:
     simulation = call.api.simulation()
     document = await _document(simulation)
     actions = []
+    drifts = []
     try:
         wanted = await beside_loop(document.parse, request.file)
         await simulation.look_up(document.hosts(wanted))
-        for action in document.actions(simulation.view, wanted, call.access):
-            actions.append(await _simulate(call, simulation, action))
+        for each in document.actions(simulation.view, wanted, call.access):
+            if isinstance(each, Drift):
+                drifts.append(PlanDrift(at=list(each.at), message=each.message, hint=each.hint))
+            else:
+                actions.append(await _simulate(call, simulation, each))
     except Invalid as error:
         raise _located(error, error.at) from None
     basis = ([each.arguments for each in actions], sorted(simulation.state.replaced.items()))
     digest = hashlib.sha256(msgspec.json.encode((call.api.cluster_id(), basis))).hexdigest()
-    return Reply(body=PoolPlan(id=digest[:PLAN_ID_CHARS], actions=actions))
+    return Reply(body=PoolPlan(id=digest[:PLAN_ID_CHARS], actions=actions, drifts=drifts))
 
 
 async def _simulate(call: Call, simulation: Simulation, action: Action) -> PlannedAction:

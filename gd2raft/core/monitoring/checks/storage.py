@@ -79,6 +79,16 @@ BRICK_NOT_MOUNTED = Code(
     "ssh {peer} dmesg",
     caused_by=("DEVICE_MISPLACED", "DEVICE_MISSING"),
 )
+BRICK_NOT_GROWN = Code(
+    "BRICK_NOT_GROWN",
+    Severity.WARNING,
+    "A volume was [resized](../operate/devices.md#resizing-a-volume), but one of its bricks could "
+    "not be enlarged. That brick fills up before the others of its set.",
+    "Remove the cause that the finding names. The brick's peer tries again every ten seconds. If "
+    "the disk is failing, run `gd2 device set DEVICE failed`, and the new brick gets the new size.",
+    "gd2 device list",
+    caused_by=("BRICK_NOT_MOUNTED", "DEVICE_MISPLACED", "DEVICE_MISSING"),
+)
 DISK_COPY_LOST = Code(
     "DISK_COPY_LOST",
     Severity.INFO,
