@@ -13,6 +13,7 @@ from bench.volfiles import deliberate
 from bench.volfiles.cases import VolumeState, Words
 from bench.volfiles.volfile_sides import Outcome
 from gd2raft.core.security.secret_options import shown_options
+from gd2raft.core.volumes import availability, stored_format
 from gd2raft.core.volumes.option_conflicts import IO_CACHE, ORDERED, implied
 from gd2raft.core.volumes.option_values import in_seconds, truth
 from gd2raft.core.volumes.own_options import protections
@@ -245,6 +246,22 @@ def respells(words: Words) -> bool:
     )
 
 
+KEPT_BY_RESET = (
+    "a reset of all options keeps the limits on access, the quorum of two copies and the options "
+    "that stored files depend on; glusterd removes them"
+)
+
+
+def kept_by_reset(words: Words, before: VolumeState) -> dict[str, str]:
+    """Return the options that must survive this command on our side. See KEPT_BY_RESET."""
+    if words[0] != "reset" or words[2:] not in ((), ("force",), ("all",), ("all", "force")):
+        return {}
+    names = protections(before.options) | stored_format.kept_by_reset(before.options)
+    if before.replica == 2 and before.options.get(availability.TYPE) == "auto":
+        names.add(availability.TYPE)
+    return {name: before.options[name] for name in names}
+
+
 def _is_nfs(name: str) -> bool:
     return f"nfs.{name.removeprefix('nfs.')}" in option_table().options
 
@@ -336,15 +353,6 @@ INTENDED: tuple[Deviation, ...] = (
     Deviation(
         "the option accept exists only in gd2raft",
         lambda words, theirs, ours, before: ours.accepted and "option : accept" in theirs.text,
-    ),
-    Deviation(
-        "a reset of all options keeps the limits on access; glusterd removes them",
-        lambda words, theirs, ours, before: (
-            words[0] == "reset"
-            and words[2:] in ((), ("force",), ("all",), ("all", "force"))
-            and bool(protections(before.options))
-        ),
-        parts=True,
     ),
     Deviation(
         "the evacuation.* options exist only in gd2raft",

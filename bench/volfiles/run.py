@@ -26,12 +26,14 @@ from bench.volfiles.cases import VOLUME, Case, VolumeState, Words
 from bench.volfiles.compare import (
     IMPLIED,
     IN_SECONDS,
+    KEPT_BY_RESET,
     NOT_COMPLETE,
     RESPELLED,
     Before,
     asked_xlators,
     drops_unit,
     intended,
+    kept_by_reset,
     respells,
     seen_differences,
     sets_more,
@@ -160,7 +162,12 @@ class Pair:
             self.tally.deviations[IMPLIED] += 1
             self.their.run(("set", name, ORDERED, "on"))
             seen = self.their.seen(name)
-        found = list(seen_differences(seen, self.our.seen(name)))
+        kept = kept_by_reset(words, self._before)
+        expected = replace(seen, options={**seen.options, **kept})
+        found = list(seen_differences(expected, self.our.seen(name)))
+        if not found and expected != seen:
+            self.tally.deviations[KEPT_BY_RESET] += 1
+            raise Parted(words)
         if found and first.accepted != second.accepted:
             raise Parted(words)
         if not found and seen.state:

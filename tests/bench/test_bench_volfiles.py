@@ -17,6 +17,7 @@ from bench.volfiles.compare import (
     asked_xlators,
     file_differences,
     intended,
+    kept_by_reset,
     seen_differences,
     volfile_differences,
     volfiles_meant_to_differ,
@@ -100,6 +101,14 @@ def test_glusterd_validates_with_brick_and_client_xlators_but_not_with_leftover_
         "bitd-server.vol": VOLFILE.replace("posix", "bit-rot"),
     }
     assert asked_xlators(files | left) == {"storage/posix", "storage/client", "debug/io-stats"}
+
+
+@pytest.mark.fast
+def test_only_a_reset_of_all_options_must_keep_sharding_and_the_limits_on_access() -> None:
+    kept = {"features.shard": "on", "auth.allow": "10.0.0.1"}
+    before = VolumeState("Created", "distribute", options=kept | {"performance.io-cache": "on"})
+    assert kept_by_reset(("reset", "v", "force"), before) == kept
+    assert kept_by_reset(("reset", "v", "auth.allow"), before) == {}
 
 
 @pytest.mark.fast
