@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from cli_kit import SECRET, Cli, Peer
+from cli_kit import SECRET, Cli, Peer, error
 
 from gd2cli.main import main as run_gd2
 
@@ -25,6 +25,23 @@ def test_a_command_that_would_change_this_machine_is_stopped(
 def test_the_counters_of_a_profile_are_not_reset(gd2: Cli, peer: Peer) -> None:
     result = gd2("volume", "profile", "v", "info", "clear", "--dry-run", peers=peer)
     assert (result.code, peer.seen) == (2, [])
+
+
+def test_the_upgrade_of_all_volumes_checks_each_of_them(gd2: Cli, peer: Peer) -> None:
+    lacked = [{"name": "whole-mounts", "prevents": "Zeros.", "cost": "None.", "kept": {}}]
+    passed = {"checked": True, "steps": [], "changes": [], "effects": []}
+    peer.answers["GET /v1/volumes"] = (200, [{"name": name} for name in "abc"])
+    for name in "abc":
+        peer.answers[f"GET /v1/volumes/{name}/upgrade"] = (200, lacked)
+        peer.answers[f"POST /v1/volumes/{name}/upgrade"] = (200, passed)
+    result = gd2("volume", "upgrade", "all", "--dry-run", peers=peer)
+    assert result.code == 0 and "new graph" in result.err
+    sent = sorted(seen.target for seen in peer.seen if seen.method == "POST")
+    assert sent == [f"/v1/volumes/{name}/upgrade?dry-run=true" for name in "abc"]
+
+    peer.answers["POST /v1/volumes/b/upgrade"] = (409, error("volume b has an open database"))
+    result = gd2("volume", "upgrade", "all", "--dry-run", peers=peer)
+    assert result.code and "open database" in result.err and "passed" not in result.out
 
 
 @pytest.mark.parametrize(("flags", "consent"), [((), "ask"), (("-y",), None)])

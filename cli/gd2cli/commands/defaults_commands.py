@@ -34,8 +34,11 @@ def upgrade(session: Session, words: Parsed) -> None:
     missing: Missing = {name: lacked for name, lacked in found.items() if lacked}
     if missing:
         print(_changes_text(missing), file=sys.stderr)
-        if not session.settings.dry_run:
-            session.confirm("Mounts get a new graph, and an upgrade cannot be undone.")
+        session.confirm("An upgrade cannot be undone.")
+    if session.settings.dry_run:
+        # A dry run ends with its first write, so that would check only the first volume.
+        for name in list(missing)[1:]:
+            session.warn(session.client.preview("POST", "volumes", name, "upgrade").warnings)
     for name in missing:
         session.write("POST", "volumes", name, "upgrade")
         if session.settings.output == "table":
@@ -53,6 +56,7 @@ def _changes_text(missing: Missing) -> str:
         for volume, each in own.items():
             kept = each["kept"].items()
             lines += [f"  {volume} keeps its option {key} {value}." for key, value in kept]
+    lines.append("Running mounts get a new graph, which unmounts what is mounted inside them.")
     return "\n".join(map(clean, lines))
 
 
