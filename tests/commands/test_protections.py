@@ -1,5 +1,6 @@
 """The defaults of a new volume, and how an existing volume gets them."""
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -9,10 +10,12 @@ from pool_kit import Pool
 import gd2volgen
 from bench.volfiles import compare, deliberate
 from gd2raft.core import model
+from gd2raft.core.guards.effects import DefaultsUpgraded, OptionsChanged
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
 from gd2raft.core.volumes import mount_lines, protections
 from gd2raft.features.share import files as share_files
+from gd2raft.features.subdirectories import rules as subdirectory_rules
 from gd2raft.gluster import client_graph
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.process.mount_commands import CLIENT_RESTRICTIONS
@@ -81,6 +84,26 @@ def test_a_volume_is_not_upgraded_before_its_pool():
     pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=OLDEST_LEVEL))
     with pytest.raises(Refused, match="until all peers are upgraded"):
         pool.plan("volume-upgrade", volume="v")
+
+
+def test_a_change_after_which_certificates_bypass_whole_mounts_warns_once():
+    def warnings(effect):
+        rules = (rule for rule in subdirectory_rules.RULES if isinstance(effect, rule.effect))
+        return [text for rule in rules for text in asyncio.run(rule.check(None, effect, None))]
+
+    names = {"auth.ssl-allow": "app1"}
+    both = Pool().volume("v", *BRICKS, replica=3, options={"features.shard": "on", **names})
+    sharded = replace(both, options={"features.shard": "on"})
+    unsharded = replace(both, options=names)
+    for effect in (
+        OptionsChanged(sharded, both, frozenset(names)),
+        OptionsChanged(unsharded, both, frozenset({"features.shard"})),
+        DefaultsUpgraded(replace(both, safe_defaults=False), both),
+    ):
+        (warning,) = warnings(effect)
+        assert "cannot refuse the mount of a subdirectory" in warning
+    assert warnings(OptionsChanged(both, both, frozenset({ORDERING}))) == []
+    assert warnings(OptionsChanged(None, unsharded, frozenset(names))) == []
 
 
 def test_the_lines_have_the_options_of_the_protections_and_of_the_group():

@@ -12,11 +12,16 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.security.client_lists import NOBODY
 from gd2raft.core.volumes import client_addresses, protections
-from gd2raft.core.volumes.client_addresses import ALLOW
+from gd2raft.core.volumes.client_addresses import ALLOW, SSL_ALLOW
 
 
 def are_required(volume: model.Volume) -> bool:
     return protections.has(volume, protections.WHOLE_MOUNTS)
+
+
+def are_bypassed(volume: model.Volume) -> bool:
+    """Return whether the bricks admit a subdirectory nevertheless, by the name in a certificate."""
+    return are_required(volume) and SSL_ALLOW in volume.options
 
 
 def for_brick(volume: model.Volume) -> model.Volume:

@@ -1,4 +1,4 @@
-"""Finds the mounts of subdirectories that would end because a volume begins to refuse them."""
+"""Checks a change after which a volume should refuse the mounts of subdirectories."""
 
 import msgspec
 
@@ -53,6 +53,19 @@ async def _check(
     return [Harm(text, ADVICE, Kind.MOUNTS, subjects=tuple(paths))]
 
 
+async def _check_certificates(
+    _context: FeatureContext, effect: OptionsChanged | DefaultsUpgraded, _: Caller
+) -> list[Concern]:
+    was_bypassed = effect.volume is not None and whole_mounts.are_bypassed(effect.volume)
+    if was_bypassed or not whole_mounts.are_bypassed(effect.after):
+        return []
+    return [
+        f"the sharded volume {effect.after.name} cannot refuse the mount of a subdirectory while "
+        "auth.ssl-allow is set, and one such mount makes large files read as zeros; mount it only "
+        "as a whole, or admit its clients by address, reset that option and restart the volume"
+    ]
+
+
 QUERY = Query("mounted-subdirectories", _answer, Subdirectories, members_only=True)
 RULES = (
     Rule(
@@ -64,5 +77,15 @@ RULES = (
         effect=DefaultsUpgraded,
         summary="The protection of a sharded volume ends no mount of a subdirectory.",
         check=_check,
+    ),
+    Rule(
+        effect=OptionsChanged,
+        summary="Options with which a sharded volume admits subdirectories are named.",
+        check=_check_certificates,
+    ),
+    Rule(
+        effect=DefaultsUpgraded,
+        summary="A sharded volume that would still admit subdirectories is named.",
+        check=_check_certificates,
     ),
 )
