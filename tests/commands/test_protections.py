@@ -14,6 +14,7 @@ from gd2raft.core.guards.effects import DefaultsUpgraded, OptionsChanged
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
 from gd2raft.core.volumes import mount_lines, protections
+from gd2raft.core.volumes.own_options import OWN_OPTIONS
 from gd2raft.features.share import files as share_files
 from gd2raft.features.subdirectories import rules as subdirectory_rules
 from gd2raft.gluster import client_graph
@@ -77,6 +78,17 @@ def test_an_existing_volume_keeps_its_graph_and_mount_options_until_it_is_upgrad
     assert "option strict-write-ordering disable" in client_volfile(pool)
     assert "nosuid" in mount_lines.options_of(volume_of(pool))
     assert protections.missing(volume_of(pool)) == []
+
+
+def test_an_existing_volume_does_not_claim_the_protections_that_it_lacks():
+    names, overwrites = protections.SYNC_NAMES, protections.DETECT_OVERWRITES
+    pool = with_existing_volume(replica=3, options={overwrites: "on"})
+    assert OWN_OPTIONS[names].default == "off"
+    assert names not in protections.default_options(volume_of(pool))
+    assert "has no effect" in protections.awaiting_upgrade(volume_of(pool), {overwrites})[0]
+    pool.do("volume-upgrade", volume="v")
+    assert protections.default_options(volume_of(pool))[names] == "on"
+    assert protections.awaiting_upgrade(volume_of(pool), {overwrites}) == []
 
 
 def test_a_volume_is_not_upgraded_before_its_pool():

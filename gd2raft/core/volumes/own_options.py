@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from gd2raft.core.guards import consent
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.options import Option, OptionRefused, validate
-from gd2raft.core.volumes.protections import DETECT_OVERWRITES
+from gd2raft.core.volumes.protections import DETECT_OVERWRITES, SYNC_NAMES
 from gd2raft.core.wording import closest
 
 PREFIX = "user."
@@ -54,11 +54,12 @@ _ROWS = (
         "written. This applies only to a volume with safe defaults.",
     ),
     Option(
-        name="user.durable-names",
+        name=SYNC_NAMES,
         type="bool",
-        default="on",
+        default="off",
         help="Give the directories of bricks on ext4 the attribute D, so that a power cut does not "
-        "undo renames and deletions. With off, the attribute is removed, which makes them faster.",
+        "undo renames and deletions. Safe defaults turn this on. Setting it to off removes the "
+        "attribute, which makes them faster.",
     ),
     Option(
         name="user.isolate-hung-bricks",
@@ -86,7 +87,7 @@ OWN_OPTIONS = {option.name: option for option in _ROWS}
 
 _WAIVERS = (
     consent.VOLUME_OPTION,
-    "user.durable-names",
+    SYNC_NAMES,
     "user.await-comparison",
     "user.watch-speed",
 )

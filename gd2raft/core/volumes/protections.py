@@ -8,7 +8,7 @@ A protection's options are defaults, and are not stored. An option that the admi
 therefore wins, and resetting it restores the protection.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
 from gd2raft.core.records import Volume
@@ -19,6 +19,7 @@ from gd2raft.core.volumes.stored_format import is_on
 
 FEATURE = "safe-defaults"
 DETECT_OVERWRITES = "user.detect-overwrites"
+SYNC_NAMES = "user.durable-names"
 HIDE_META = "xlator-option=meta-autoload.meta-dir-name=./"
 """Hides `.meta`, which shows the volfile to every user. No name can contain a slash."""
 
@@ -81,6 +82,7 @@ DURABLE_NAMES = Protection(
     prevents="On bricks with ext4, a power cut no longer undoes synced renames and deletions.",
     cost="Creating, renaming and deleting files on ext4 take several times as long.",
     applies=_has_own_disks,
+    options={SYNC_NAMES: "on"},
 )
 WHOLE_MOUNTS = Protection(
     "whole-mounts",
@@ -115,6 +117,14 @@ def missing(volume: Volume) -> list[Protection]:
 def default_options(volume: Volume) -> dict[str, str]:
     """Return the values that the volume's protections give to options while these are not set."""
     return {name: value for each in of_volume(volume) for name, value in each.options.items()}
+
+
+def awaiting_upgrade(volume: Volume, given: Collection[str]) -> list[str]:
+    """Return a warning if a `given` option needs an xlator that the volume's graph lacks."""
+    is_asked_for = DETECT_OVERWRITES in given and truth(volume.options.get(DETECT_OVERWRITES, ""))
+    if volume.safe_defaults or not is_asked_for:
+        return []
+    return [f"{DETECT_OVERWRITES} has no effect until you run `gd2 volume upgrade {volume.name}`"]
 
 
 def overriding(volume: Volume, protection: Protection) -> dict[str, str]:

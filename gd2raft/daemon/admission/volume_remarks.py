@@ -7,7 +7,13 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.guards.effects import BricksChanged, FilesMigrated, OptionsChanged
 from gd2raft.core.security import client_lists, removed_acls, volume_tls
 from gd2raft.core.unknown import at_least
-from gd2raft.core.volumes import availability, careful_migration, read_mostly, tcp_timeouts
+from gd2raft.core.volumes import (
+    availability,
+    careful_migration,
+    protections,
+    read_mostly,
+    tcp_timeouts,
+)
 from gd2raft.core.volumes.option_effects import awaiting_restart, moving_bricks, without_effect
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
@@ -24,6 +30,7 @@ async def _on_delays(context: FeatureContext, effect: OptionsChanged, caller: Ca
     after = effect.after
     names = sorted(effect.names)
     found = without_effect(option_table(), names, after.options)
+    found += protections.awaiting_upgrade(after, effect.names)
     if effect.running is None:
         return found
     if bricks_per_process(context.view().global_options()) != 1:

@@ -10,25 +10,30 @@ from collections.abc import Iterator
 
 import structlog
 
+from gd2raft.core import model
 from gd2raft.core.volumes import own_options, protections
+from gd2raft.core.volumes.protections import SYNC_NAMES
 from gd2raft.devices import durable_names
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 
-OPTION = "user.durable-names"
 DIRECTORIES_AT_ONCE = 500
 RETRY_S = 60.0
 
 log = structlog.get_logger("bricks")
 
 
+def _is_wanted(volume: model.Volume) -> bool:
+    return own_options.is_on(protections.default_options(volume) | volume.options, SYNC_NAMES)
+
+
 def _keys(context: FeatureContext, name: str) -> list[Key]:
     volume = context.view().volume(name)
     if volume is None:
         return []
-    if OPTION not in volume.options and not protections.has(volume, protections.DURABLE_NAMES):
+    if SYNC_NAMES not in volume.options and not protections.has(volume, protections.DURABLE_NAMES):
         return []
-    is_wanted = own_options.is_on(volume.options, OPTION)
+    is_wanted = _is_wanted(volume)
     own = (brick for brick in context.bricks(volume) if not brick.device and not brick.reset)
     return [Key(name, brick.path, (brick.id, is_wanted, volume.state)) for brick in own]
 
@@ -37,7 +42,7 @@ async def _reconcile(context: FeatureContext, key: Key) -> float | None:
     volume = context.view().volume(key.subject)
     assert volume is not None
     path = key.part
-    is_wanted = own_options.is_on(volume.options, OPTION)
+    is_wanted = _is_wanted(volume)
     try:
         if not await context.disks.run(path, durable_names.needs_walk, path, is_wanted):
             return None
