@@ -34,8 +34,9 @@ def test_the_upgrade_of_all_volumes_checks_each_of_them(gd2: Cli, peer: Peer) ->
     for name in "abc":
         peer.answers[f"GET /v1/volumes/{name}/upgrade"] = (200, lacked)
         peer.answers[f"POST /v1/volumes/{name}/upgrade"] = (200, passed)
+    peer.answers["POST /v1/volumes/c/upgrade"] = (200, passed | {"effects": ["warning: c is busy"]})
     result = gd2("volume", "upgrade", "all", "--dry-run", peers=peer)
-    assert result.code == 0 and "new graph" in result.err
+    assert result.code == 0 and "new graph" in result.err and "c is busy" in result.out
     sent = sorted(seen.target for seen in peer.seen if seen.method == "POST")
     assert sent == [f"/v1/volumes/{name}/upgrade?dry-run=true" for name in "abc"]
 

@@ -6,6 +6,7 @@ from typing import Any
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed
+lazy from gd2cli.dry_run import preview_text
 lazy from gd2cli.session import Session
 
 Missing = dict[str, list[dict[str, Any]]]
@@ -35,15 +36,26 @@ def upgrade(session: Session, words: Parsed) -> None:
     if missing:
         print(_changes_text(missing), file=sys.stderr)
         session.confirm("An upgrade cannot be undone.")
-    if session.settings.dry_run:
-        # A dry run ends with its first write, so that would check only the first volume.
-        for name in list(missing)[1:]:
-            session.warn(session.client.preview("POST", "volumes", name, "upgrade").warnings)
+    if missing and session.settings.dry_run and words.name(0) == "all":
+        _preview_each(session, missing)
+        return
     for name in missing:
         session.write("POST", "volumes", name, "upgrade")
         if session.settings.output == "table":
             print(f"volume upgrade: {name}: success", flush=True)
     session.show_data(missing, _next_step_text)
+
+
+def _preview_each(session: Session, missing: Missing) -> None:
+    """Check every volume. An ordinary dry run would end with the first one's request."""
+    previews = {v: session.client.preview("POST", "volumes", v, "upgrade").data for v in missing}
+    session.show_data(previews, _previews_text)
+
+
+def _previews_text(previews: dict[str, Any]) -> str:
+    return "\n".join(
+        preview_text(f"volume upgrade {clean(name)}", preview) for name, preview in previews.items()
+    )
 
 
 def _changes_text(missing: Missing) -> str:
