@@ -186,3 +186,11 @@ def test_health_says_that_tags_keep_the_bricks_on_a_failed_device(fleet):
     move(fleet, {})
     fleet.rounds()
     assert fleet.moved == ["v"]
+
+
+def test_a_drain_advises_a_new_device_with_the_tags_of_the_volume(fleet):
+    fleet.fail(4)
+    fleet.drain(3)
+    fleet.rounds()
+    (finding,) = health._find_blocked(fleet.view())
+    assert "provisioner loop tags tier=hdd`" in finding.do

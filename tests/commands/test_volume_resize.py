@@ -88,6 +88,21 @@ def test_the_clone_of_a_brick_that_has_not_grown_grows_too():
     assert [(space.size, space.growing) for space in spaces(pool)] == [(3 * GIB, True)] * 2
 
 
+def test_the_clone_of_a_snapshot_has_its_size_and_grows_only_if_it_was_taken_amid_a_resize():
+    pool = created(equipped(1, size=20 * GIB))
+    pool.do("volume-start", None, volume="v")
+    pool.do("snapshot-create", None, volname="v", snapname="before")
+    resize(pool, 3 * GIB)
+    pool.do("snapshot-create", None, volname="v", snapname="amid")
+    for name in ("before", "amid"):
+        assert (
+            pool.do("snapshot-clone", None, snapshot=name, clonename=f"{name}2").outcome == "done"
+        )
+    devices.check(pool.view().glance)
+    clones = {s.volume: (s.size, s.pool, s.growing) for s in spaces(pool) if s.volume != "v"}
+    assert clones == {"before2": (2 * GIB, 2 * GIB, False), "amid2": (3 * GIB, 3 * GIB, True)}
+
+
 def test_two_bricks_on_one_device_must_fit_together_without_its_missing_space():
     pool = created(equipped(1, short=GIB), distribute=2)
     error = refused(pool, "volume-resize", volume="v", size=9 * GIB + 8192)

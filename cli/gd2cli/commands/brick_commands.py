@@ -338,7 +338,8 @@ COMMANDS = {
         "higher replica count, they become additional copies in every set, and self-heal fills "
         "them.\n\n"
         "With size instead of bricks, new sets are placed automatically on devices (see `gd2 "
-        "device`).",
+        "device`). If the present devices have room, prefer `gd2 volume resize`, which also gives "
+        "existing files more space and keeps snapshots restorable.",
         add_brick,
         examples=(
             "gd2 volume add-brick data node4:/bricks/data node5:/bricks/data node6:/bricks/data",

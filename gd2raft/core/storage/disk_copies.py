@@ -54,6 +54,7 @@ class DiskCopy(Record, frozen=True, kw_only=True, omit_defaults=True):
     mount, path: The directory that the copy's mounts use, and the brick directory at or below it.
     mark: The volume id that the brick directory is given when it is mounted.
     space: The key of the space on a device (devices.Space) whose disk holds the copy, if any.
+    undersized: The brick had yet to grow to its recorded size when it was copied.
     is_brick: The copy is a brick of the volume `owner`, and is deleted together with that brick.
     keep_data: Deleting the record only unmounts the copy, because gd2raft did not create it.
     leaving: The peer is to delete the copy and then this record.
@@ -70,6 +71,7 @@ class DiskCopy(Record, frozen=True, kw_only=True, omit_defaults=True):
     path: str = ""
     mark: str = ""
     space: str = ""
+    undersized: bool = False
     mounted: bool = False
     is_brick: bool = False
     keep_data: bool = False

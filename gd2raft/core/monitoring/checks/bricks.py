@@ -92,6 +92,7 @@ BRICK_FULL = Code(
     "([a full set beside one with room](../operate/full.md#one-set-is-full-and-another-has-room)).",
     "First look for files on that disk that are outside the brick's directory, and move them "
     "away. Otherwise enlarge the file system, or add a set with `gd2 volume add-brick`. "
+    "A volume that was created by size grows with `gd2 volume resize VOLUME SIZE`. "
     "Delete the volume's own files only through a mount. "
     "If `rm` fails for lack of space, run `truncate -s 0` on the file first. On a sharded volume, "
     "`gd2 volume repair VOLUME --wait` finds the shards that deleted files have left. "
