@@ -67,6 +67,7 @@ ONLY_LOOK = {
     ("brick_paths.py", "_overlapped"),
     ("brick_leave.py", "_listed"),
     ("replica_mark.py", "_begun"),
+    ("storage_steps.py", "os.statvfs"),
     ("notes.py", "work"),  # of finished transactions
 }
 
