@@ -305,8 +305,8 @@ class Api(Protocol):
         """Write one record without running a command, or delete it if `record` is None.
 
         The write succeeds only if the key was last changed at `revision` (0 means that the key must
-        not exist). Use it only for records that REST alone reads (core.heketi) and for the pool's
-        own record. Raises Moved, Unavailable or OutcomeUnknown.
+        not exist). Use it only for records that REST alone reads (heketi, logouts) and for the
+        pool's own record. Raises Moved, Unavailable or OutcomeUnknown.
         """
         ...
 

@@ -1,10 +1,15 @@
 """The dashboard: who gets a session, what a session permits, and what a browser may do."""
 
+import posixpath
 import re
 
 import pytest
 from rest_kit import SECRET, HttpAnswer, Rest
 
+from gd2raft.core import model
+from gd2raft.core.findings import catalog
+from gd2raft.core.plan import Unavailable
+from gd2raft.core.security import logouts
 from gd2raft.rest.ui import files, manual
 
 pytestmark = pytest.mark.fast
@@ -53,6 +58,44 @@ def test_a_session_ends_when_its_secret_changes(rest):
     assert rest.get("/v1/volumes", token=None, headers=session).status == 401
 
 
+def test_a_logout_ends_that_session_and_no_other(rest):
+    ended, other = cookie(rest), cookie(rest)
+    answer = rest.ask("DELETE", SESSION, token=None, headers=ended)
+    assert answer.status == 204 and "x-gluster-warning" not in answer.headers
+    assert rest.ask("POST", "/v1/volumes", {}, token=None, headers=ended).status == 401
+    assert rest.get(SESSION, token=None, headers=ended).json["user"] == ""
+    for session in (other, cookie(rest)):
+        assert rest.get("/v1/volumes", token=None, headers=session).status == 200
+
+
+def test_a_logout_that_cannot_be_stored_removes_the_cookie_and_says_so(rest):
+    async def without_quorum(*_):
+        raise Unavailable("there is no quorum")
+
+    rest.api.keep = without_quorum
+    answer = rest.ask("DELETE", SESSION, token=None, headers=cookie(rest))
+    assert answer.status == 204 and "Max-Age=0" in answer.headers["set-cookie"]
+    assert re.search("stays valid for up to 12 h.*no quorum", answer.headers["x-gluster-warning"])
+
+
+def test_a_logout_during_an_upgrade_says_that_old_peers_ignore_it(rest):
+    rest.api.put(model.CLUSTER, model.Cluster(id=rest.api.cluster_id(), feature_level=11))
+    session = cookie(rest)
+    answer = rest.ask("DELETE", SESSION, token=None, headers=session)
+    assert "upgrade is not finished" in answer.headers["x-gluster-warning"]
+    assert rest.get("/v1/volumes", token=None, headers=session).status == 401
+
+
+def test_the_record_of_logouts_is_bounded_and_revives_no_session():
+    record, ended = logouts.Logouts(), [(1000 + number, f"id{number}") for number in range(250)]
+    for expires, session_id in ended:
+        record = record.including(expires, session_id, now=0)
+    assert len(record.sessions) == logouts.REMEMBERED_MAX
+    assert all(record.has_ended(*each) for each in ended)
+    assert not record.has_ended(1249, "another")
+    assert record.including(900_000, "late", now=800_000).sessions == ((900_000, "late"),)
+
+
 def test_cookies_and_tokens_are_not_interchangeable(rest):
     value = cookie(rest)["Cookie"].partition("=")[2]
     assert rest.get("/v1/volumes", token=value).status == 401
@@ -70,13 +113,39 @@ def test_pages_load_nothing_from_elsewhere(rest):
     assert rest.get("/ui/auth.py", token=None).status == 404
 
 
-def test_every_page_of_the_manual_that_the_dashboard_links_to_is_served(rest):
+def test_every_link_into_the_manual_and_within_it_leads_to_a_page(rest):
     scripts = b"".join(file.body for file in files.files().values()).decode()
-    pages = set(re.findall(r'"(docs/[\w/-]+\.md)', scripts))
-    assert len(pages) > 5
-    for page in pages:
-        answer = rest.get(f"/ui/manual?page={page}")
-        assert answer.status == 200 and b"# " in answer.body, page
+    links = [("a script", link) for link in re.findall(r'"(docs/[\w/-]+\.md[\w#-]*)"', scripts)]
+    assert len(links) > 5
+    links += [("a finding", f"docs/reference/health/{code}.md") for code in catalog()]
+    anchors, broken = {}, []
+    for source, link in links:  # The list grows during the loop.
+        page, _, anchor = link.partition("#")
+        if page not in anchors:
+            answer = rest.get(f"/ui/manual?page={page}")
+            text = answer.body.decode() if page.endswith(".md") else ""
+            anchors[page] = anchors_in(text) if answer.status == 200 else set()
+            links += [(page, target) for target in targets_in(page, text)]
+        if anchor not in anchors[page]:
+            broken.append((source, link))
+    assert broken == [] and len(anchors) > 200
+
+
+def anchors_in(text: str) -> set[str]:
+    """Return the anchors that markdown.js gives a page, and "" for its top."""
+    headings = re.findall(r"^#{1,6} (.+)", text, re.MULTILINE)
+    return {"", *(re.sub(r"[^\w\- ]", "", each.lower()).replace(" ", "-") for each in headings)}
+
+
+def targets_in(page: str, text: str) -> list[str]:
+    """Return the pages and pictures that manual.js links to. It shows other targets as text."""
+    found = []
+    for picture, target in re.findall(r"(!?)\[[^]]*\]\((?!https?:)([^)\s]+)\)", text):
+        file, _, anchor = target.partition("#")
+        path = posixpath.normpath(posixpath.join(posixpath.dirname(page), file)) if file else page
+        if picture or path.endswith(".md"):
+            found.append(f"{path}#{anchor}")
+    return found
 
 
 @pytest.mark.parametrize(

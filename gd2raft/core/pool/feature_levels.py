@@ -48,6 +48,8 @@ FEATURES: Mapping[str, int] = {
     "safe-defaults": 12,
     # As the leader, it would not move the bricks of a volume whose tags have changed.
     "volume-move": 12,
+    # It would still accept a dashboard session after its logout.
+    "logouts": 12,
 }
 """The gated features, each with the level `OLDEST_LEVEL + 1`.
 

@@ -19,7 +19,9 @@ ROOTS = (
 """Where the manual is in a checkout, in an installed wheel, and in the packages."""
 INDEX = str(Path("docs", "README.md"))
 TYPES = {".md": "text/markdown; charset=utf-8", ".png": "image/png", ".svg": "image/svg+xml"}
-NAMES = re.compile(r"(README|CHANGELOG|bench/RESULTS)\.md|docs(/\w[\w-]{0,99}){1,6}\.(md|png|svg)")
+NAMES = re.compile(
+    r"(README|CHANGELOG|bench/RESULTS[\w-]{0,99})\.md|docs(/\w[\w-]{0,99}){1,6}\.(md|png|svg)"
+)
 """The files that may be read. No part of such a name can be `..`."""
 HEADERS = {
     "Content-Security-Policy": "default-src 'none'; style-src 'unsafe-inline'",

@@ -1,8 +1,8 @@
 """Dashboard sessions, kept in a cookie that scripts cannot read and other sites cannot use.
 
 The cookie is a JWT signed with the user's secret. Any peer can verify it, no daemon has to store
-it, and it expires when the secret changes. It is not valid as a bearer token, because it lacks the
-`qsh` claim that auth.py requires.
+it, and it expires when the secret changes or the user logs out (core/security/logouts.py). It is not
+valid as a bearer token, because it lacks the `qsh` claim that auth.py requires.
 
 A request that changes anything must come from one of our own pages (see `check_same_origin`),
 because a browser also sends the cookie from pages served on other ports of the same host.
@@ -10,12 +10,17 @@ because a browser also sends the cookie from pages served on other ports of the 
 
 import contextlib
 import math
+import secrets
 import time
 from collections.abc import Mapping
+from typing import NamedTuple
 
 import jwt
 import msgspec
 
+from gd2raft.core.plan import CommandError, Moved
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.security import logouts
 from gd2raft.core.security.login_limit import LoginLimit
 from gd2raft.core.users import NOTHING, Access
 from gd2raft.rest import auth
@@ -31,6 +36,7 @@ COOKIES_MAX = 8
 """Only this many cookies with our name are verified, which bounds the cost of a request."""
 AUDIENCE = "dashboard"
 SESSION_S = 12 * 3600
+LOGOUT_ATTEMPTS = 3
 HINT = "log in at /ui"
 ROUTES = Routes()
 
@@ -60,6 +66,15 @@ class SessionInfo(Shape, frozen=True, kw_only=True):
     needed: bool = True
     role: str = ""
     volume: str = ""
+
+
+class Session(NamedTuple):
+    """A valid session. `expires` is in epoch seconds, and a cookie from release 1.4 has no `id`."""
+
+    user: str
+    access: Access
+    expires: int
+    id: str
 
 
 class Sessions:
@@ -107,9 +122,12 @@ class Sessions:
 
     @ROUTES.read("DELETE /ui/session", "log-out", status=204, role="viewer", scope="any")
     async def log_out(self, call: Call) -> Reply:
-        """Log out of the dashboard."""
+        """Log out of the dashboard. A warning says if some peer may still accept the cookie."""
+        warnings = [await _end_everywhere(call, session) for session in _sessions(call)]
         gone = f"{COOKIE}=; Path=/; Max-Age=0; HttpOnly; SameSite=Strict"
-        return Reply(status=204, headers={"Set-Cookie": gone})
+        return Reply(
+            status=204, headers={"Set-Cookie": gone}, warnings=tuple(filter(None, warnings))
+        )
 
     def _check_rate(self, call: Call) -> None:
         if wait_s := math.ceil(self._limit.wait_s(call.remote or "", loop_time())):
@@ -141,31 +159,76 @@ def authenticate(call: Call) -> bool:
     """
     headers = call.headers
     bearer = headers.get("Authorization", "").lower().startswith("bearer")
-    if bearer or not (tokens := _tokens(headers.get("Cookie", ""))):
+    if bearer or not _tokens(headers.get("Cookie", "")):
         return False
-    sessions = (_session(call, token) for token in tokens[:COOKIES_MAX])
-    if (session := next(filter(None, sessions), None)) is None:
+    if not (sessions := _sessions(call)):
         raise auth.Unauthorized(
-            "the session is over, because it has expired or the user's secret has changed",
+            "the session is over, because it has expired, the user has logged out or the user's "
+            "secret has changed",
             hint=HINT,
             fields={"reason": "the session is over"},
         )
     if call.method not in ("GET", "HEAD"):
         check_same_origin(headers)
-    call.user, call.access = session
+    call.user, call.access = sessions[0].user, sessions[0].access
     return True
 
 
-def _session(call: Call, token: str) -> tuple[str, Access] | None:
-    """Return the session's user and access rights, or None if the token is not valid."""
+def _sessions(call: Call) -> list[Session]:
+    """Return the valid sessions among the request's cookies."""
+    tokens = _tokens(call.headers.get("Cookie", ""))[:COOKIES_MAX]
+    return [session for token in tokens if (session := _session(call, token))]
+
+
+def _session(call: Call, token: str) -> Session | None:
+    """Return the token's session, or None if it is not valid."""
     name = auth.claimed_user(token)
     if (account := accounts.account_of(call.api, name)) is None:
         return None
     try:
-        jwt.decode(token, jwt.Key.from_secret(account.secret), audience=AUDIENCE, issuer=name)
+        key = jwt.Key.from_secret(account.secret)
+        claims = jwt.decode(token, key, audience=AUDIENCE, issuer=name)
+        session = Session(name, account.access, int(claims["exp"]), str(claims.get("jti", "")))
     except Exception:  # PyJWT raises many kinds of error on malformed input, as in auth.py.
         return None
-    return name, account.access
+    has_ended = logouts.of_user(call.api.view(), name).has_ended(session.expires, session.id)
+    return None if has_ended else session
+
+
+async def _end_everywhere(call: Call, session: Session) -> str:
+    """Store a logout. Return a warning if some peer may still accept the session's cookie.
+
+    A failure is no error, because the browser must forget the cookie even without a quorum.
+    """
+    try:
+        await _store_logout(call, session)
+    except CommandError as error:
+        why = f"the pool could not store the logout ({error.message})"
+    else:
+        if feature_levels.enabled(call.api.view(), logouts.FEATURE):
+            return ""
+        why = "the pool's upgrade is not finished, and peers with release 1.4 ignore a logout"
+    hours = math.ceil((session.expires - time.time()) / 3600)
+    return (
+        f"this browser is logged out, but a copy of its cookie stays valid for up to {hours} h, "
+        f"because {why}"
+    )
+
+
+async def _store_logout(call: Call, session: Session) -> None:
+    key = logouts.key_of(session.user)
+    for attempts_left in reversed(range(LOGOUT_ATTEMPTS)):
+        await call.api.linearizable(call.limits.catch_up_s)
+        view = call.api.view()
+        old = view.reader.get(key)
+        ended = logouts.of_user(view, session.user)
+        ended = ended.including(session.expires, session.id, time.time())
+        try:
+            await call.api.keep(key, ended, old.modified if old else 0)
+            return
+        except Moved:  # The user has logged out of another session at the same time.
+            if not attempts_left:
+                raise
 
 
 def check_same_origin(headers: Mapping[str, str]) -> None:
@@ -204,6 +267,7 @@ def _tokens(cookies: str) -> list[str]:
 
 
 def _cookie(user: str, secret: bytes) -> str:
-    claims = {"iss": user, "aud": AUDIENCE, "exp": int(time.time()) + SESSION_S}
+    expires = int(time.time()) + SESSION_S
+    claims = {"iss": user, "aud": AUDIENCE, "exp": expires, "jti": secrets.token_urlsafe(12)}
     token = jwt.encode(claims, jwt.Key.from_secret(secret))
     return f"{COOKIE}={token}; Path=/; Max-Age={SESSION_S}; HttpOnly; SameSite=Strict"
