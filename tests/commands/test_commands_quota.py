@@ -72,6 +72,20 @@ def test_each_enable_starts_a_new_count_and_restores_no_old_limits() -> None:
     assert "features.soft-timeout" not in now(pool).options
 
 
+def test_a_limit_keeps_its_soft_percentage_until_another_is_given() -> None:
+    pool = pool_with("quota-enable")
+    limit(pool, size="1GB", soft_percent=50)
+    limit(pool, size="2GB")
+    limit(pool, objects=10)
+    (known,) = quotas.limits(pool.view(), "v")
+    assert (known.usage, known.objects) == (
+        quotas.Bound(hard=2 << 30, soft=50),
+        quotas.Bound(hard=10),
+    )
+    limit(pool, size="2GB", soft_percent=70)
+    assert quotas.limits(pool.view(), "v")[0].usage.soft == 70
+
+
 def test_a_directory_may_have_both_limits_and_loses_them_one_by_one() -> None:
     pool = pool_with("quota-enable")
     limit(pool, size="1GB")

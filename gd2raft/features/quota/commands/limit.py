@@ -21,9 +21,10 @@ class QuotaSetLimit(Request, frozen=True, kw_only=True):
     """Exactly one of `size` and `objects` must be set.
 
     `size` is a text such as "10GB", or a number of bytes. `objects` is a number of files and
-    directories, including the directory itself. `soft_percent` is the soft limit as a percentage
-    (see `default-soft-limit`). `create_directory` first creates the directory and its parents
-    if they are missing. The initiator fills in `gfid`.
+    directories, including the directory itself. `soft_percent` is the soft limit as a percentage.
+    Without it, an existing limit keeps its percentage, and a new one follows `default-soft-limit`.
+    `create_directory` first creates the directory and its parents if they are missing. The
+    initiator fills in `gfid`.
     """
 
     volume: str
@@ -62,7 +63,10 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
     old = quotas.find(view, volume.name, request.gfid)
     check_count(view, volume.name, request.gfid, old)
     limit = msgspec.structs.replace(old or QuotaLimit(id=request.gfid, path=path), path=path)
-    limit = msgspec.structs.replace(limit, **{"usage" if name == quota.USAGE else "objects": value})
+    field = "usage" if name == quota.USAGE else "objects"
+    if (before := getattr(limit, field)) and value.soft == quotas.SOFT_DEFAULT:
+        value = msgspec.structs.replace(value, soft=before.soft)
+    limit = msgspec.structs.replace(limit, **{field: value})
     remark = quota.defeated_by_sharding(volume, [path] if limit.usage else [])
     step = SetLimit(
         volume=volume.name, gfid=request.gfid, path=path, name=name, value=quota.encoded(value)
