@@ -29,3 +29,10 @@ def test_copies_shared_disks_and_shared_storage_add_no_space(
         disks |= {brick.id: (brick.peer_id, disk) for brick in volume.bricks()}
     sizes = dict.fromkeys(disks, SizeInfo(capacity=1000, used=590, free=410))
     assert usable_space(volumes, sizes, disks).free == free
+
+
+def test_blocks_that_are_reserved_for_root_are_not_used_space() -> None:
+    volume = Pool(3).volume("v", *(f"node{n}:/v" for n in (1, 2, 3)), replica=3)
+    volume = replace(volume, options={"storage.reserve": "0"})
+    disk = SizeInfo(capacity=1000, used=20, free=800)
+    assert usable_space([volume], {brick.id: disk for brick in volume.bricks()}, {}).used == 20

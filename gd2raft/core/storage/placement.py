@@ -116,6 +116,7 @@ def place(
 ) -> Sets:
     """Return the placed bricks by set, or raise NoSpace or Refused. `new_id` makes brick UUIDs."""
     tried: list[tuple[int, int]] = []
+    first = None  # It has the fewest bricks, so it explains a refusal best.
     for sets, brick_bytes in sizes(wanted):
         attempt = _Attempt(Offer(candidates), wanted, brick_bytes, new_id, False)
         if (
@@ -124,7 +125,9 @@ def place(
         ) is not None:
             return found
         tried.append((sets, brick_bytes))
-    raise _refusal(wanted, tried, attempt)
+        first = first or attempt
+    assert first is not None, "internal error: no layout was tried"
+    raise _refusal(wanted, tried, first)
 
 
 class OneBrick(NamedTuple):
@@ -465,7 +468,7 @@ def _tag_says_no(device: Device, arbiter: bool) -> str:
 def _refusal(
     wanted: PlacementRequest, tried: Sequence[tuple[int, int]], attempt: _Attempt, what: str = ""
 ) -> NoSpace:
-    sets, brick_bytes = tried[-1]
+    sets, brick_bytes = tried[0]
     named = attempt.candidates[:REASONS_MAX]
     reasons = {c.name: c.rejected or attempt.reasons[c.device.id] for c in named}
     rejections = [
@@ -478,12 +481,8 @@ def _refusal(
         or f"{counted(sets * wanted.set_size, 'brick')} of {shown(brick_bytes)} ({sets} x "
         f"{wanted.set_size})"
     )
-    before = (
-        f"; larger bricks did not fit either ({counted(len(tried) - 1, 'other layout')} tried)"
-        if len(tried) > 1
-        else ""
-    )
-    message = f"No space: {bricks} can't be placed, only {attempt.placed} of them can{before}"
+    smaller = "; more and smaller bricks do not fit either" if len(tried) > 1 else ""
+    message = f"No space: {bricks} can't be placed, only {attempt.placed} of them can{smaller}"
     if what:
         message = f"No space: {what} can't be placed"
     elif not count:

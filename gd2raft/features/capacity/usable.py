@@ -27,7 +27,9 @@ def usable_space(
                 }
     capacity = _fill(sets, {disk: size.capacity for disk, size in of_disk.items()})
     free = _fill(sets, {disk: size.free for disk, size in of_disk.items()})
-    return SizeInfo(capacity=capacity, used=max(0, capacity - free), free=free)
+    # As in df, the blocks that a file system reserves for root are neither used nor free.
+    fillable = _fill(sets, {disk: size.used + size.free for disk, size in of_disk.items()})
+    return SizeInfo(capacity=capacity, used=max(0, fillable - free), free=free)
 
 
 def _fill(sets: Sequence[tuple[list[Hashable], int]], room: dict[Hashable, int]) -> int:
