@@ -3,18 +3,17 @@
 GD2_PICTURES=DIRECTORY saves every scene there: wide and on a phone, light and dark.
 """
 
-import os
 import signal
 import time
-from pathlib import Path
 
 import pytest
+from kit.forms import scene
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 from searches import long_only
 
 import gd2raft
-from bench.common.browser import PHONE, WIDE, Page, open_page
+from bench.common.browser import Page, open_page
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -95,18 +94,6 @@ def test_a_volume_gets_a_group_at_its_creation_and_later(make_pool: MakePool) ->
         page.click("[name=group] option", "multi-client-locking")
         submit(page)
         page.find(".command", "direct-io-mode=enable")
-
-
-def scene(page: Page, name: str) -> None:
-    """Check that users' text created no elements, and that the page fits a phone."""
-    if directory := os.environ.get("GD2_PICTURES"):
-        for file, width in ((f"{name}-phone", PHONE), (name, WIDE)):
-            page.picture(Path(directory, f"{file}-dark.png"), width, "dark")
-            page.picture(Path(directory, f"{file}.png"), width)
-    page.resize(PHONE)
-    found = page.run("return [document.querySelector('b'), document.documentElement.scrollWidth]")
-    assert found == [None, PHONE], name
-    page.resize(WIDE)
 
 
 def log_in(page: Page, pool: Pool) -> None:

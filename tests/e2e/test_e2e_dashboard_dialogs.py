@@ -10,10 +10,12 @@ from pathlib import Path
 
 import pytest
 from kit.disks import LoopDevices
+from kit.forms import page_without_script_errors
 from kit.peer import Peer
 from kit.pool import MakePool
+from kit.waiting import until
 
-from bench.common.browser import PHONE, WIDE, Page, open_page
+from bench.common.browser import PHONE, WIDE, Page
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -26,14 +28,6 @@ SUBMIT_AND_CANCEL = """document.querySelector("dialog form").requestSubmit();
   document.querySelector(arguments[0]).click()"""
 # The function `tick` of live.js, which returns to the login form, runs once a second.
 AFTER_THREE_TICKS = "setTimeout(arguments[0], 3000)"
-
-
-@contextlib.contextmanager
-def page_without_script_errors() -> Iterator[Page]:
-    with open_page() as opened:
-        yield opened
-        log = opened.browser.get_log("browser")
-        assert [line for line in log if line["source"] != "network"] == []
 
 
 @pytest.fixture
@@ -278,3 +272,34 @@ def test_the_end_of_the_session_leaves_an_open_dialog_and_its_warning(
     assert page.find("dialog[open] .warned").text == warning
     page.click(SUBMIT, "Close")
     page.find("h1", "Log in")
+
+
+@pytest.mark.long
+def test_a_page_follows_its_users_role_and_a_logout_holds_on_every_peer(
+    make_pool: MakePool, page: Page
+) -> None:
+    first, second = make_pool(2).start().form().peers
+    secret = first.must("POST", "/v1/users", {"name": "ann", "role": "admin"})["secret"]
+    page.log_in(second.address, secret, "ann")
+    page.click("nav a", "Access")
+    first.must("POST", "/v1/users/ann", {"role": "operator"})
+    page.find("#app:not(:has(nav [href='#/access'])) .verdict")
+
+    second.kill()
+    page.click("header button", "Log out")
+    page.find("dialog h2", "You are still logged in")
+    page.click(SUBMIT, "Close")
+    second.start().ready()
+    until(lambda: second.status["quorum"], "the pool has its quorum again")
+
+    cookie = {"Cookie": f"gd2raft={page.browser.get_cookie('gd2raft')['value']}"}
+
+    def status_of_change(peer: Peer) -> int:
+        with contextlib.closing(peer.connection()) as connection:
+            connection.request("POST", "/v1/health/mutes/BRICK_FULL", headers=cookie)
+            return connection.getresponse().status
+
+    assert status_of_change(first) == 204
+    page.click("header button", "Log out")
+    page.find("h1", "Log in")
+    assert [status_of_change(peer) for peer in (second, first)] == [401, 401]

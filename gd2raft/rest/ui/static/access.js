@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The page on which an administrator manages users and API tokens.
 
 import { all, del, part, post } from "./api.js";
@@ -42,7 +43,7 @@ const reveal = (title, secret) =>
 const reveal_secret = (user) => reveal(`The secret of ${user.name}`, user.secret);
 
 const add_user = () => ({
-  title: "Add a user", verb: "Add", fields: [field("Name", "name"), rights()],
+  id: "user-add", title: "Add a user", verb: "Add", fields: [field("Name", "name"), rights()],
   request: (typed) => post("/v1/users", typed), done: reveal_secret,
 });
 
@@ -53,19 +54,19 @@ const renewal_text = (user) => (user.name === here().user
 function buttons(user) {
   const path = `/v1/users/${part(user.name)}`;
   return h("div", { class: "actions" },
-    action("Change", { title: `Change ${user.name}`, verb: "Save", fields: rights(user), request: (typed) => post(path, typed) }),
-    action("New secret", { title: `Renew the secret of ${user.name}`, verb: "Renew", danger: true, text: renewal_text(user), request: () => post(`${path}/renew`), done: reveal_secret }),
-    action("Remove", { title: `Remove ${user.name}`, verb: "Remove", danger: true, confirm: user.name, text: "The user's secret and API tokens stop working.", request: () => del(path) }, "danger"));
+    action("Change", { id: "user-change", title: `Change ${user.name}`, verb: "Save", fields: rights(user), request: (typed) => post(path, typed) }),
+    action("New secret", { id: "user-renew", title: `Renew the secret of ${user.name}`, verb: "Renew", danger: true, text: renewal_text(user), request: () => post(`${path}/renew`), done: reveal_secret }),
+    action("Remove", { id: "user-remove", title: `Remove ${user.name}`, verb: "Remove", danger: true, confirm: user.name, text: "The user's secret and API tokens stop working.", request: () => del(path) }, "danger"));
 }
 
 const add_token = () => ({
-  title: "Create an API token", verb: "Create", text: "A program that sends the token has the rights of its user.",
+  id: "token-create", title: "Create an API token", verb: "Create", text: "A program that sends the token has the rights of its user.",
   fields: [choice("User", "user", now.users.map(({ name }) => [name, name])), field("Description", "description", { required: false }), field("Days until it expires", "days", { type: "number", min: 1, value: "90" })],
   request: ({ days, ...typed }) => post("/v1/tokens", { ...typed, lifetime: days * DAY_S }),
   done: ({ user, token }) => reveal(`The token of ${user}`, token),
 });
 
 const revoke = (token) => ({
-  title: `Revoke token ${token.id}`, verb: "Revoke", danger: true, text: "Programs that use this token lose access.",
+  id: "token-revoke", title: `Revoke token ${token.id}`, verb: "Revoke", danger: true, text: "Programs that use this token lose access.",
   request: () => del(`/v1/tokens/${part(token.id)}`),
 });

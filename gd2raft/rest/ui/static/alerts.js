@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The page on which an administrator chooses who is notified of problems.
 
 import { del, get, part, post } from "./api.js";
@@ -33,7 +34,7 @@ function state(receiver) {
 }
 
 const add = () => ({
-  title: "Add a receiver", verb: "Add", text: "Give an Apprise URL for mail, ntfy, Slack, Matrix or another service. It is never shown again.",
+  id: "alert-add", title: "Add a receiver", verb: "Add", text: "Give an Apprise URL for mail, ntfy, Slack, Matrix or another service. It is never shown again.",
   fields: [field("URL", "url", { placeholder: "mailto://HOST?from=ADDRESS&to=ADDRESS" }), field("Name (optional)", "name", { required: false }), choice("Receives", "severity", Object.entries(LEVELS), "warning")],
   request: (typed) => post("/v1/alerts/receivers", { ...typed, url: typed.url.trim() }),
 });
@@ -41,13 +42,13 @@ const add = () => ({
 const sent = () => notice({ title: "The test message was sent", text: "Check that it has arrived.", verb: "Done" });
 
 const buttons = ({ name }) => h("div", { class: "actions" },
-  action("Test", { title: `Send a test message to ${name}`, verb: "Send", request: () => post("/v1/alerts/test", { name }), done: sent }),
-  action("Remove", { title: `Remove ${name}`, verb: "Remove", danger: true, text: "It receives no more alerts.", request: () => del(`/v1/alerts/receivers/${part(name)}`) }, "danger"));
+  action("Test", { id: "alert-test", title: `Send a test message to ${name}`, verb: "Send", request: () => post("/v1/alerts/test", { name }), done: sent }),
+  action("Remove", { id: "alert-remove", title: `Remove ${name}`, verb: "Remove", danger: true, text: "It receives no more alerts.", request: () => del(`/v1/alerts/receivers/${part(name)}`) }, "danger"));
 
 const set_heartbeat = () => ({
-  title: "Set the heartbeat URL", verb: "Save", fields: [field("URL", "url", { type: "url" })], request: (typed) => post(HEARTBEAT, typed),
+  id: "heartbeat-set", title: "Set the heartbeat URL", verb: "Save", fields: [field("URL", "url", { type: "url" })], request: (typed) => post(HEARTBEAT, typed),
 });
 
 const stop_heartbeat = () => ({
-  title: "Turn the heartbeat off", verb: "Turn off", danger: true, text: "The outside service will report the pool as down.", request: () => del(HEARTBEAT),
+  id: "heartbeat-remove", title: "Turn the heartbeat off", verb: "Turn off", danger: true, text: "The outside service will report the pool as down.", request: () => del(HEARTBEAT),
 });

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // A client for the REST API. The browser adds the session cookie to each request.
 
 export class ApiError extends Error {

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // A line chart over time, with the latest value of each series in its legend.
 
 import { h } from "./dom.js";

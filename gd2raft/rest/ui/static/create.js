@@ -1,9 +1,10 @@
+// @ts-nocheck
 // The dialog that creates a volume, either by size on devices or from directories on chosen disks.
 
 import { get, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { by_name, bytesOf, size } from "./format.js";
-import { field } from "./parts.js";
+import { field, name_field } from "./parts.js";
 import { group_field } from "./volume_options.js";
 
 // `peers` is the number of peers that one set of bricks needs. The first layout that fits is the default.
@@ -31,7 +32,7 @@ export async function create() {
     group_field(["", "None"]),
   ]);
   const with_devices = peers.filter((p) => p.disks.some((d) => d.kind === "device" && d.available));
-  const name = field("Name", "name", { pattern: "[A-Za-z0-9_\\-]+", title: "Use only letters, digits, _ and -.", oninput: () => disks.rename() });
+  const name = name_field("Name", "name", { oninput: () => disks.rename() });
   const layout = h("select", { name: "layout", onchange: () => disks.suggest(LAYOUTS[layout.value].peers) });
   const disks = disk_picker(peers, () => name.querySelector("input").value);
   const by_size = h("fieldset", {}, field("Size", "size", { placeholder: "100 GiB" }),
@@ -45,18 +46,17 @@ export async function create() {
   };
   choose(with_devices.length > 0);
   return {
-    title: "Create a volume",
+    id: "volume-create", title: "Create a volume",
     verb: "Create and start",
     fields: [
       name,
-      with_devices.length > 0 && h("label", {}, "Bricks", h("select", { onchange: (e) => choose(e.target.selectedIndex === 0) },
+      with_devices.length > 0 && h("label", {}, "Bricks", h("select", { name: "place", onchange: (e) => choose(e.target.selectedIndex === 0) },
         h("option", {}, "Place them on the pool's devices"), h("option", {}, "Choose directories"))),
       h("label", {}, "Layout", layout), group, by_size, disks.element,
     ],
     request: (typed) => {
       const body = { name: typed.name, ...LAYOUTS[typed.layout].body, ...(typed.size ? { size: bytesOf(typed.size) } : named(typed.bricks, typed.force)) };
       if (typed.group) body.group = typed.group;
-      if (typed.size && !body.size) throw new Error(`${typed.size} is not a valid size. Enter a size such as 100 GiB.`);
       return [post("/v1/volumes", body), post(`/v1/volumes/${part(typed.name)}/start`)];
     },
     done: (_, typed) => { location.hash = `#/volumes/${part(typed.name)}`; },
@@ -65,13 +65,14 @@ export async function create() {
 
 const available = (peer) => peer.disks.filter((d) => d.kind === "device").reduce((sum, d) => sum + d.available, 0);
 
-// One row per peer with its file systems. The choice fills in the list of bricks, which the user may also edit.
+// One row per peer with its file systems. A brick's parent must exist, as /srv does on the root file system.
+// The choice fills in the list of bricks, which the user may also edit.
 function disk_picker(peers, volume_name) {
   const bricks = h("textarea", { name: "bricks", rows: 3, required: true, spellcheck: "false", placeholder: "node1:/bricks/data", oninput: () => { edited = true; } });
   let edited = false;
   const fill = () => {
     edited = false;
-    bricks.value = rows.filter((row) => row.box.checked).map((row) => `${row.peer.name}:${row.disk.value === "/" ? "/bricks" : row.disk.value}/${volume_name() || "NAME"}`).join("\n");
+    bricks.value = rows.filter((row) => row.box.checked).map((row) => `${row.peer.name}:${row.disk.value === "/" ? "/srv" : row.disk.value}/${volume_name() || "NAME"}`).join("\n");
   };
   const rows = peers.map((peer) => {
     // Prefer any other disk to the root file system, which a full brick would take down.

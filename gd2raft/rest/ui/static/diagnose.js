@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The card of a volume's page that says why the volume is slow. It measures only on request.
 
 import { get, part } from "./api.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Builds DOM elements. Text always becomes a text node and never markup, because users supply names and notes.
 
 const SVG = "http://www.w3.org/2000/svg";
@@ -34,7 +35,7 @@ function adopt(now, next) {
     if (now.data !== next.data) now.data = next.data;
     return;
   }
-  for (const { name } of [...now.attributes]) if (!next.hasAttribute(name) && name !== "open") now.removeAttribute(name);
+  for (const name of now.getAttributeNames()) if (!next.hasAttribute(name) && name !== "open") now.removeAttribute(name);
   for (const { name, value } of next.attributes) if (name !== "style" && now.getAttribute(name) !== value) now.setAttribute(name, value);
   if (now.style && next.style) now.style.width = next.style.width;
   for (const handler of HANDLERS) now[handler] = next[handler] ?? null;

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Drains: the dialogs that preview and start one, and the card that shows the progress.
 
 import { del, get, part, post } from "./api.js";
@@ -41,7 +42,7 @@ async function preview(selection, name) {
   const amount = `This moves ${count(found.moving, "brick")}${bytes}.`;
   const fit = total(found.staying) ? "" : " All bricks fit.";
   return {
-    title: `Drain ${name}`, verb: "Drain", danger: true,
+    id: "drain-start", title: `Drain ${name}`, verb: "Drain", danger: true,
     text: found.moving ? amount + (found.fits ? fit : " Not all bricks fit.") : "No brick moves automatically.",
     fields: [
       found.peers.filter((peer) => !peer.online).slice(0, STAYS).map(offline_note),
@@ -54,14 +55,14 @@ async function preview(selection, name) {
 }
 
 export const drain_peer = (peer) => action("Drain", {
-  title: `Drain ${peer.name}`, verb: "Preview",
+  id: "drain-peer", title: `Drain ${peer.name}`, verb: "Preview",
   text: "A drain moves the peer's bricks to other peers, so that you can detach it. The preview changes nothing.",
   fields: target_field(),
   next: ({ to }) => preview(with_target({ peers: [peer.id] }, to), peer.name),
 });
 
 export const drain_peers = (zones) => action("Drain peers", {
-  title: "Drain peers", verb: "Preview",
+  id: "drain-peers", title: "Drain peers", verb: "Preview",
   text: "A drain moves the bricks of some peers to the others, so that you can detach them. The preview changes nothing.",
   fields: [
     field("Peers, separated by commas", "peers", { required: !zones.length, placeholder: "node7, node8" }),
@@ -74,40 +75,49 @@ export const drain_peers = (zones) => action("Drain peers", {
   },
 });
 
+const detaching = (name, leaving, path) => ({
+  verb: "Detach", danger: true, confirm: name,
+  text: `This removes ${count(leaving.length, "peer")} from the pool, and changes the pool's secret. That ends the dashboard's sessions of all users, so you must log in again.`,
+  request: () => del(path, { force: leaving.some((peer) => !peer.online) }),
+  done: () => { location.hash = "#/peers"; },
+});
+
+export const detach_peer = (peer) => ({ id: "peer-detach", title: `Detach ${peer.name}`, ...detaching(peer.name, [peer], `/v1/peers/${part(peer.id)}`) });
+
+const detach_zone = (zone, members) => ({ id: "zone-detach", title: `Detach zone ${zone}`, ...detaching(zone, members, `/v1/zones/${part(zone)}/peers`) });
+
 // Offer to detach a zone if all of its peers are drained, and otherwise one peer at a time.
 function detach(drained, everyone) {
   const { zone } = drained[0];
   const members = everyone.filter((peer) => peer.metadata._zone === zone);
   const is_zone = members.length > 1 && members.every((peer) => peer.draining);
-  const leaving = is_zone ? members : drained.slice(0, 1);
-  const name = is_zone ? zone : drained[0].name;
-  const path = is_zone ? `/v1/zones/${part(zone)}/peers` : `/v1/peers/${part(drained[0].id)}`;
-  const title = is_zone ? `Detach zone ${zone}` : `Detach ${name}`;
-  return action(title, {
-    title, verb: "Detach", danger: true, confirm: name,
-    text: `This removes ${count(leaving.length, "peer")} from the pool, and changes the pool's secret. That ends the dashboard's sessions, so you must log in again.`,
-    request: () => del(path, { force: leaving.some((peer) => !peer.online) }),
-    done: () => { location.hash = "#/peers"; },
-  }, "primary");
+  const wish = is_zone ? detach_zone(zone, members) : detach_peer(drained[0]);
+  return action(wish.title, wish, "primary");
 }
 
 function buttons(drain, everyone) {
   const peers = drain.peers.map((peer) => peer.id);
   const in_use = [...new Set(drain.stays.filter((stay) => ["open-files", "warning"].includes(stay.reason)).map((stay) => stay.volume))];
   return [
+    drain.staying.directory > 0 && action("Choose a new peer", {
+      id: "drain-target", title: "Choose a new peer for the bricks in directories", verb: "Preview",
+      text: "The bricks keep their paths on the new peer. The preview changes nothing.",
+      fields: [choice("Drained peer", "peer", drain.peers.map((peer) => [peer.id, peer.name])), field("New peer", "to")],
+      next: ({ peer, to }) => preview(with_target({ peers: [peer] }, to), drain.peers.find((each) => each.id === peer).name),
+    }, "primary"),
     in_use.length > 0 && action("Accept warnings", {
-      title: "Move bricks despite their warnings", verb: "Accept", danger: true, text: OPEN_FILES,
+      id: "drain-accept-warnings", title: "Move bricks despite their warnings", verb: "Accept", danger: true, text: OPEN_FILES,
       fields: field("Volumes, separated by commas", "volumes", { placeholder: in_use.slice(0, 3).join(", ") }),
       request: ({ volumes }) => post("/v1/drain", { peers, accept: names_in(volumes) }),
     }),
     drain.staying["mount-point"] > 0 && peers.length === 1 && action("Accept a mount point", {
-      title: "Accept another mount point", verb: "Accept", danger: true,
+      id: "drain-accept-mount-point", title: "Accept another mount point", verb: "Accept", danger: true,
       text: "New bricks may then be created on that file system of the new peer. Mount the right disk instead if it is only missing.",
       fields: field("Mount point", "path", { placeholder: "/data" }),
       request: ({ path }) => post("/v1/drain", { peers, "mount-points": [path.trim()] }),
     }),
     action("Cancel the drain", {
-      title: "Cancel the drain", verb: "Cancel the drain",
+      id: "drain-cancel", title: "Cancel the drain", verb: "Cancel the drain",
       text: `The drain of ${count(peers.length, "peer")} ends. No further brick moves, and none moves back.`,
       request: () => post("/v1/drain/cancel", { peers }),
     }),

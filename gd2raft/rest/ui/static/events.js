@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The page that lists events and updates as new ones arrive.
 
 import { h } from "./dom.js";

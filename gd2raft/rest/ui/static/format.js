@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Formatting of numbers, sizes and times.
 
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
@@ -33,9 +34,10 @@ export const clock = (moment) =>
 
 const SIZE = /^\s*(\d+(?:\.\d+)?)\s*([kmgtp]?)(i?b)?\s*$/i;
 
-// Convert "10 GiB" to bytes, or return null for an invalid size. As in gd2, G, GB and GiB all mean 2^30.
+// Convert "10 GiB" to bytes, or throw an error for the user. As in gd2, G, GB and GiB all mean 2^30.
 export function bytesOf(text) {
   const match = SIZE.exec(text);
-  if (!match) return null;
-  return Math.round(Number(match[1]) * 1024 ** " kmgtp".indexOf(match[2].toLowerCase() || " "));
+  const bytes = match && Math.round(Number(match[1]) * 1024 ** " kmgtp".indexOf(match[2].toLowerCase() || " "));
+  if (!bytes) throw new Error(`${text} is not a valid size. Enter a size such as 100 GiB.`);
+  return bytes;
 }

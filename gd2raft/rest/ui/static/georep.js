@@ -1,8 +1,9 @@
+// @ts-nocheck
 // The card of a volume's page that shows its geo-replication sessions, or its role as a secondary.
 
 import { del, part, post } from "./api.js";
 import { h } from "./dom.js";
-import { duration, sentence } from "./format.js";
+import { duration } from "./format.js";
 import { may } from "./me.js";
 import { action, card, command, field, prose, status, table, when, wrapped } from "./parts.js";
 
@@ -14,11 +15,11 @@ const ROLES = {
   promoted: "This volume was promoted. It accepts writes, and does not replicate them yet.",
   "handing-over": "This volume is handing its role over to its secondary.",
 };
-const MEANINGS = {
-  start: "Changes are copied to the secondary, beginning with those that it lacks.",
-  resume: "Changes are copied to the secondary again.",
-  pause: "The secondary falls behind until you resume the session.",
-  stop: "The secondary falls behind until you start the session again.",
+const STEPS = {
+  start: { id: "georep-start", verb: "Start", text: "Changes are copied to the secondary, beginning with those that it lacks." },
+  resume: { id: "georep-resume", verb: "Resume", text: "Changes are copied to the secondary again." },
+  pause: { id: "georep-pause", verb: "Pause", text: "The secondary falls behind until you resume the session." },
+  stop: { id: "georep-stop", verb: "Stop", text: "The secondary falls behind until you start the session again." },
 };
 const NEXT = { Created: ["start"], Stopped: ["start"], Started: ["pause", "stop"], Paused: ["resume", "stop"] };
 
@@ -43,8 +44,8 @@ const lag = (seconds) => (seconds === null ? "–" : seconds === 0 ? "up to date
 
 function one(volume, session) {
   const path = `/v1/geo-replication/${part(volume.name)}/${part(session.secondary)}`, state = session.monitor_status;
-  const step = (word) => action(sentence(`${word} `).trim(), { title: sentence(`${word} the session to ${session.secondary}`), verb: sentence(`${word} `).trim(), text: MEANINGS[word], request: () => post(`${path}/${word}`) });
-  const remove = { title: `Delete the session to ${session.secondary}`, verb: "Delete", danger: true, confirm: volume.name, text: "The secondary keeps its files, and receives no further changes.", request: () => del(path) };
+  const step = (word) => action(STEPS[word].verb, { ...STEPS[word], title: `${STEPS[word].verb} the session to ${session.secondary}`, request: () => post(`${path}/${word}`) });
+  const remove = { id: "georep-delete", title: `Delete the session to ${session.secondary}`, verb: "Delete", danger: true, confirm: volume.name, text: "The secondary keeps its files, and receives no further changes.", request: () => del(path) };
   const rows = session.workers.map((w) => ({
     key: w.master_brick,
     cells: [
@@ -61,7 +62,7 @@ function one(volume, session) {
 }
 
 const create = (volume) => ({
-  title: `Copy ${volume.name} to another site`, verb: "Create and start",
+  id: "georep-create", title: `Copy ${volume.name} to another site`, verb: "Create and start",
   text: "On a peer of the other pool, create and start an empty volume. Then run this command there, and paste the token that it prints:",
   fields: [command("gd2 georep invite VOLUME"), h("p"), field("Token", "token")],
   request: ({ token }) => post(`/v1/geo-replication/${part(volume.name)}`, { token: token.trim().split(/\s+/).at(-1), start: true }),

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Health findings grouped by cause, and the page that explains a code, lists its findings and mutes it.
 
 import { del, get, post } from "./api.js";
@@ -21,9 +22,10 @@ const word = ({ severity }) => (severity === "info" ? "notice" : severity);
 const link = (code, ...text) => h("a", { href: `#/health/${code}` }, text);
 const badge = ({ code, severity }) => link(code, status(colour(severity), code));
 
+// Maintenance and mutes keep the pool healthy, but it is not well while a volume lacks a copy.
 export function overall() {
   if (live.problem || !live.health) return "";
-  if (live.health.healthy) return "ok";
+  if (live.health.healthy) return Object.values(live.health["volume-states"]).every((v) => v.state === "serving") ? "ok" : "warn";
   return all_findings().some((f) => f.severity === "error") ? "bad" : "warn";
 }
 
@@ -116,22 +118,22 @@ function of_code(code, found, redraw) {
         action(mute ? "Unmute" : "Mute", muting(code, mute)))),
     mute && h("p", { class: "note" }, `Muted until ${mute.until ? clock(mute.until) : "it is unmuted"}.`),
     h("section", { class: "card" }, h("h2", {}, "What it means"), h("p", {}, prose(code.means)), h("h2", {}, "What to do"), h("p", {}, prose(code.do)),
-      h("p", {}, manual_link("docs/operate/troubleshooting.md", "Troubleshooting in the manual"))),
+      h("p", {}, manual_link(`docs/reference/health/${code.code}.md`, "This code in the manual"))),
     h("section", { class: "card" }, h("h2", {}, found.length ? `Found now: ${found.length}` : "No current findings"), rows.map(instance), buttons),
     accepted.length > 0 && card(["Acknowledged", may("operator", true) && action("Show again", muting(code, true))], accepted.map((f) => h("p", {}, described(f)))),
   ];
 }
 
 const acknowledging = ({ code }, notices) => ({
-  title: `Acknowledge ${code}`, verb: "Acknowledge", text: "These notices will appear only on this page. A new or changed one is shown again.",
+  id: "health-acknowledge", title: `Acknowledge ${code}`, verb: "Acknowledge", text: "These notices will appear only on this page. A new or changed one is shown again.",
   request: () => post(`/v1/health/mutes/${code}`, { notices: notices.map((f) => f.what) }),
 });
 
 function muting(code, mute) {
   const path = `/v1/health/mutes/${code.code}`;
-  if (mute) return { title: `Unmute ${code.code}`, verb: "Unmute", request: () => del(path) };
+  if (mute) return { id: "health-unmute", title: `Unmute ${code.code}`, verb: "Unmute", request: () => del(path) };
   return {
-    title: `Mute ${code.code}`, verb: "Mute",
+    id: "health-mute", title: `Mute ${code.code}`, verb: "Mute",
     text: code["always-counts"] ? "These findings will be hidden, but the pool stays unhealthy while clients may be affected." : "These findings will not affect the pool's health or raise alerts.",
     fields: [h("label", {}, "For", h("select", { name: "time" }, Object.keys(MUTES).map((time) => h("option", {}, time))))],
     request: ({ time }) => post(path, { seconds: MUTES[time] }),

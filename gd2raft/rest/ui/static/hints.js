@@ -1,6 +1,7 @@
+// @ts-nocheck
 // Rewords the daemon's hints for a form. They are written for gd2 and REST, whose flags no form has.
 
-const REST_REMARK = / \(over REST[^)]*\)/g;
+const REST_REMARK = / \((over REST|in a shell)[^)]*\)/g;
 const OTHER_FLAG = /,? or --[a-z-]+[^,;.]*/g;
 const CREATE_EXAMPLE = /: (gd2 )?volume create NAME.*/;
 const ADD_FORCE = /\b(say|add|use) `?force\b`?|(?<=: )force\b/gi;

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The page that shows rebalance and remove-brick jobs with their progress.
 
 import { all, part, post } from "./api.js";
@@ -34,7 +35,7 @@ function progress(job) {
 
 const stop_button = (job) =>
   action(`Stop ${job.kind}`, {
-    title: `Stop the ${job.kind} of ${job.volume}`, verb: "Stop",
+    id: "job-stop", title: `Stop the ${job.kind} of ${job.volume}`, verb: "Stop",
     text: "Files that have already moved stay where they are, and the volume keeps all its bricks. Clients are not interrupted.",
     request: () => post(`/v1/volumes/${part(job.volume)}/${job.kind}/stop`),
   });

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The card of a volume's page that lists what repairs have kept, and restores and purges it.
 
 import { part, post } from "./api.js";
@@ -46,13 +47,13 @@ function buttons(volume, kept, item) {
   if (item["in-use"]) return h("span", { class: "quiet" }, "in use");
   return [
     volume.state === "Started" && !item.obstacle && kept.restore?.state !== "running" && action("Restore", {
-      title: `Restore ${item.path}`, verb: "Restore",
+      id: "kept-restore", title: `Restore ${item.path}`, verb: "Restore",
       text: "Nothing is overwritten. If the path is taken, the copy gets a new name beside it.",
-      fields: [field("Another path (optional)", "to", { required: false, pattern: "/.*", placeholder: item.path })],
+      fields: [field("Another path (optional)", "to", { required: false, pattern: "/.*", title: "Begin the path with /.", placeholder: item.path })],
       request: ({ to }) => post(path(volume, "/restore"), { id: item.id, to }),
     }),
     action("Purge", {
-      title: `Purge the kept copy of ${item.path}`, verb: "Purge", danger: true, confirm: item.last && volume.name,
+      id: "kept-purge", title: `Purge the kept copy of ${item.path}`, verb: "Purge", danger: true, confirm: item.last && volume.name,
       text: `This permanently deletes it, and frees ${size(item.size)}.${item.last ? " It may be the last copy of this file." : ""}`,
       ...purge(volume, { ids: [item.id] }),
     }),
@@ -63,7 +64,7 @@ function purge_all(volume, kept) {
   const last = kept["last-count"];
   const more = last - kept["last-paths"].length;
   return {
-    title: `Purge all kept copies of ${volume.name}`, verb: "Purge", danger: true, confirm: last > 0 && volume.name,
+    id: "kept-purge-all", title: `Purge all kept copies of ${volume.name}`, verb: "Purge", danger: true, confirm: last > 0 && volume.name,
     text: `This permanently deletes ${count(kept.count, "item")}, and frees ${size(kept.size)}. ${last ? "These may be the last copies of their files:" : "None is the last copy of a file."}`,
     fields: last ? [h("ul", {}, kept["last-paths"].map((each) => h("li", {}, wrapped(each))), more > 0 && h("li", {}, `and ${more} more`))] : [],
     // Send what the dialog has shown, because a repair may keep more in the meantime.

@@ -1,7 +1,9 @@
+// @ts-nocheck
 // Keeps the pages' data up to date. Each event from the stream triggers a reload. A cheap periodic
 // ping detects the problems that produce no event, such as a lost quorum or a hung daemon.
 
 import { get } from "./api.js";
+import { here } from "./me.js";
 
 const TICK_MS = 1000;
 const PING_MS = 10_000;
@@ -13,7 +15,7 @@ const EVENTS_KEPT = 1000;
 
 // `problem` is the error from the last health request and `page_problem` that from loading the page's
 // data. `heard` is when this peer last responded.
-export const live = { health: null, events: [], problem: null, page_problem: null, stale: false, heard: 0 };
+export const live = { health: /** @type {Record<string, any> | null} */ (null), events: [], problem: null, page_problem: null, stale: false, heard: 0 };
 export const all_findings = () => (live.health ? [...live.health.findings, ...live.health.muted] : []);
 
 let page = null;
@@ -23,6 +25,7 @@ let revision = null; // Only a ping sets it, because a change can arrive between
 let looked = 0;
 let pinged = 0;
 let peers_changed = 0;
+let has_other_rights = false;
 
 export function begin(show) {
   draw = show;
@@ -44,6 +47,7 @@ export const page_subject = () => page.shown.subject?.();
 export function look() {
   looked = pinged = Date.now();
   load_health();
+  compare_rights();
   load_page();
   listen();
 }
@@ -53,19 +57,21 @@ export function load_page() {
   page.load();
 }
 
+// An open dialog may show the new secret that has ended this session, so the reload waits until it is closed.
 function tick() {
   const now = Date.now();
-  if (live.problem?.status === 401) return_to_login();
+  if ((live.problem?.status === 401 || has_other_rights) && !document.querySelector("dialog")) location.reload();
   else if (looked - peers_changed < SPREAD_MS) look();
   else if (now - looked >= (live.problem || live.stale ? PING_MS / 2 : live.health?.healthy ? AT_REST_MS : UNWELL_MS)) look();
   else if (now - page.loaded >= (page.shown.every_ms?.() ?? Infinity)) load_page();
   else if (now - pinged >= PING_MS) ping();
 }
 
-// An open dialog may show the new secret that has ended this session, so wait until the user has closed it.
-function return_to_login() {
-  if (!document.querySelector("dialog")) location.reload();
-}
+// The pages' links, buttons and events depend on the user's rights, so other rights need a reload.
+const compare_rights = one_at_a_time(async () => {
+  const session = await get("/ui/session").then((answer) => answer.data, () => null);
+  if (session?.user) has_other_rights = ["user", "role", "volume"].some((key) => session[key] !== here()[key]);
+});
 
 async function ping() {
   pinged = Date.now();

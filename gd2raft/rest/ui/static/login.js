@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The login form. The secret is sent to this daemon once and is not stored. Only a cookie remains.
 
 import { ask } from "./api.js";

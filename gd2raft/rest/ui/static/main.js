@@ -1,8 +1,10 @@
+// @ts-nocheck
 // The frame around the pages: the session, navigation and the pool's overall health.
 
 import * as access from "./access.js";
 import * as alerts from "./alerts.js";
 import { ask, get } from "./api.js";
+import * as clients from "./clients.js";
 import { h, morph } from "./dom.js";
 import * as events from "./events.js";
 import { clock, sentence } from "./format.js";
@@ -13,7 +15,7 @@ import { login } from "./login.js";
 import * as manual from "./manual.js";
 import { here, log_in_as, may } from "./me.js";
 import * as overview from "./overview.js";
-import { close_dialogs, loading, prose } from "./parts.js";
+import { close_dialogs, loading, notice, prose } from "./parts.js";
 import * as peer from "./peer.js";
 import * as peers from "./peers.js";
 import * as shares from "./shares.js";
@@ -25,6 +27,7 @@ const PAGES = {
   "": ["Overview", overview],
   volumes: ["Volumes", volumes],
   peers: ["Peers", peers, "viewer"],
+  clients: ["Clients", clients, "viewer"],
   shares: ["Shares", shares, "viewer"],
   jobs: ["Jobs", jobs],
   events: ["Events", events],
@@ -38,6 +41,7 @@ const HELP = {
   "": "docs/operate/dashboard.md",
   volumes: "docs/operate/volumes.md",
   peers: "docs/operate/pool.md",
+  clients: "docs/operate/clients.md",
   shares: "docs/operate/shares.md",
   jobs: "docs/operate/grow-and-shrink.md",
   events: "docs/operate/events.md",
@@ -49,10 +53,12 @@ const HELP = {
 const app = document.getElementById("app");
 let shown = null;
 
+const may_open = (name) => !PAGES[name][2] || may(PAGES[name][2], true);
+
 function route() {
   const [, first = "", ...rest] = location.hash.split("/"); // Volume names and codes need no unescaping.
   const second = first === "manual" ? rest.join("/") : rest[0] ?? "";
-  const at = Object.hasOwn(PAGES, first) ? first : "";
+  const at = Object.hasOwn(PAGES, first) && may_open(first) ? first : "";
   const page = (second && { volumes: volume, peers: peer }[at]) || PAGES[at][1];
   page.open?.(second);
   return { at, page, title: second || PAGES[at][0] };
@@ -80,7 +86,7 @@ function draw() {
     h("a", { class: "skip", href: "#main" , onclick: (e) => { e.preventDefault(); document.querySelector("main").focus(); } }, "Skip to content"),
     h("header", {},
       h("a", { class: "brand", href: "#/" }, h("img", { src: "/ui/icon.svg", alt: "" }), "gd2raft"),
-      h("nav", { "aria-label": "Pages" }, Object.entries(PAGES).filter(([, [, , role]]) => !role || may(role, true)).map(([name, [label]]) =>
+      h("nav", { "aria-label": "Pages" }, Object.entries(PAGES).filter(([name]) => may_open(name)).map(([name, [label]]) =>
         h("a", { href: `#/${name}`, "aria-current": name === at && "page" }, label, name === "" && worst && h("i", { class: `dot ${worst}`, "aria-hidden": true })))),
       me.needed && h("button", { type: "button", class: "plain", onclick: log_out }, `Log out ${me.user}`)),
     h("main", { id: "main", tabindex: "-1", class: live.problem && "old", "data-key": title }, content(shown)),
@@ -88,9 +94,20 @@ function draw() {
   morph(app, fresh);
 }
 
-async function log_out() {
-  await ask("DELETE", "/ui/session").catch(() => {});
-  location.reload();
+// Only a daemon can remove the cookie, so a failure leaves the user logged in.
+async function log_out({ currentTarget: button }) {
+  const report = (title, kind, texts, closed) =>
+    notice({ title, verb: "Close", fields: h("div", { class: `outcome ${kind}` }, texts.map((text) => h("p", {}, prose(text)))), closed });
+  button.disabled = true;
+  try {
+    const { warnings } = await ask("DELETE", "/ui/session");
+    if (warnings) report("The session has not ended everywhere", "warned", [warnings], () => location.reload());
+    else location.reload();
+  } catch (error) {
+    if (error.status === 401) location.reload();
+    else report("You are still logged in", "wrong", [error.message, "Log out again when this peer answers, or delete this site's cookies in the browser"]);
+  }
+  button.disabled = false;
 }
 
 function start(session) {

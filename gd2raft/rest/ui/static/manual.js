@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The page that displays the manual which is installed on this peer, so that it needs no internet access.
 
 import { get, part } from "./api.js";

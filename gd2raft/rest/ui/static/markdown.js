@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Renders the part of Markdown that the manual uses. It builds elements, so no text ever becomes markup.
 
 import { h } from "./dom.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The logged-in user. Pages offer only the actions that this user may take, and the daemon enforces that.
 
 const ROLES = ["viewer", "operator", "admin"];

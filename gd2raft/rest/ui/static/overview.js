@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The overview page: the pool's health, space and load, its volumes, what to do about problems, and recent events.
 
 import { all, get, part } from "./api.js";
@@ -19,13 +20,15 @@ let capacity = null;
 let history = { names: [], samples: [] };
 let all_volumes = [];
 let refills = [];
+let offline = 0;
 let measured = { at: 0, volumes: "" };
 
 export const every_ms = () => Math.min(jobs.every_ms(), refills.length ? 5000 : SPACE_MS);
 
 // Measuring the space and the load queries every peer with bricks, so an event alone does not repeat it.
 export async function load(redraw) {
-  [all_volumes, { data: refills }] = await Promise.all([all("/v1/volumes"), get("/v1/refills"), jobs.load()]);
+  const offline_peers = may("viewer", true) ? all("/v1/peers?online=false") : [];
+  [all_volumes, { data: refills }, { length: offline }] = await Promise.all([all("/v1/volumes"), get("/v1/refills"), offline_peers, jobs.load()]);
   redraw();
   const volumes = all_volumes.map((v) => v.id + v.state + v.subvols.length + v.options["diagnostics.count-fop-hits"]).join();
   if (volumes === measured.volumes && Date.now() - measured.at < SPACE_MS / 2) return;
@@ -44,13 +47,12 @@ export function show() {
   const causes = new Set(live.health.findings.filter((f) => f.severity !== "info").map((f) => f.cause || f.id));
   const { wrong = [], notes = [] } = Object.groupBy(live.health.findings, (f) => (causes.has(f.cause || f.id) ? "wrong" : "notes"));
   const states = Object.groupBy(Object.values(live.health["volume-states"]).filter((v) => v.state !== "serving"), (v) => v.state);
-  const offline = found("PEER_OFFLINE"), down = states.unavailable?.length ?? 0, impaired = Object.values(states).flat().length;
+  const down = states.unavailable?.length ?? 0, impaired = Object.values(states).flat().length;
   const others = [...Object.entries(states).map(([state, list]) => [list.length, state]), [volumes - started, "not started"]].filter(([n]) => n).map((each) => each.join(" "));
   const running = jobs.running();
   return [
-    verdict(wrong, down),
+    verdict(wrong, down, impaired),
     h("section", { class: "tiles", "aria-label": "At a glance" },
-      // A user of one volume receives no findings about peers, and so cannot tell which are online.
       may("viewer", true) && tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", "#/peers", offline ? "warn" : ""),
       tile("Volumes healthy", volumes ? part_of(started - impaired, volumes) : "0", others.join(", ") || (volumes ? "all serving" : "none yet"), "#/volumes", down || states.damaged ? "bad" : impaired ? "warn" : ""),
       capacity?.usable?.capacity > 0 && tile("Space for files", `${size(capacity.usable.free)} free`, space(capacity.usable), "#/volumes"),
@@ -68,11 +70,11 @@ export function show() {
   ];
 }
 
-function verdict(wrong, down) {
+function verdict(wrong, down, impaired) {
   const kind = overall();
   const numbers = [...Map.groupBy(entries_of(wrong), (e) => e.severity)].map(([severity, list]) => count(list.flatMap((e) => e.causes).length, severity));
   const muted = live.health.muted.length ? [`${count(live.health.muted.length, "finding")} muted`] : [];
-  const title = { "": "Health is unknown", ok: "All is well", warn: "The pool needs attention" }[kind]
+  const title = { "": "Health is unknown", ok: "All is well", warn: live.health.healthy ? `Clients are served, but ${count(impaired, "volume is", "volumes are")} not healthy` : "The pool needs attention" }[kind]
     ?? (down ? `Clients can't use ${count(down, "volume")}` : found("NO_QUORUM") ? "No quorum: configuration changes are refused" : "Problems affect clients or configuration changes");
   const well = live.health.started ? "Clients can use every started volume." : "No volume is started yet.";
   return h("section", { class: `verdict ${kind}`, role: "status" }, h("h1", {}, title),

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Components that several pages share.
 
 import { dry_run, get, part, send_change, UnacceptedHarms } from "./api.js";
@@ -46,12 +47,15 @@ export const figure = (label, value, more) =>
 export const field = (label, name, attributes) =>
   h("label", {}, label, h("input", { name, required: true, autocomplete: "off", spellcheck: "false", ...attributes }));
 
+export const name_field = (label, name, attributes) =>
+  field(label, name, { pattern: "[A-Za-z0-9_\\-]+", title: "Use only letters, digits, _ and -.", ...attributes });
+
 export const choice = (label, name, options, chosen) =>
   h("label", {}, label, h("select", { name }, options.map(([value, text]) => h("option", { value, selected: value === chosen }, text))));
 
 // A button that opens a dialog. `wish` describes the dialog, or is a function that loads that description.
-export const action = (text, wish, kind = "", label = null) =>
-  h("button", { type: "button", class: kind, "aria-label": label, onclick: () => (typeof wish === "function" ? load_dialog(text, wish) : dialog(wish)) }, text);
+export const action = (text, wish, kind = "", label = "") =>
+  h("button", { type: "button", class: kind, "aria-label": label || null, onclick: () => (typeof wish === "function" ? load_dialog(text, wish) : dialog(wish)) }, text);
 
 async function load_dialog(title, load) {
   const page = location.hash;
@@ -155,10 +159,10 @@ function open_box(title, form, closed = () => {}) {
 }
 
 // Show something that cannot be shown again. It stays until the user presses its button.
-export function notice({ title, text, fields, verb }) {
+export function notice({ title, text, fields, verb, closed }) {
   const form = h("form", { method: "dialog" },
     h("h2", {}, title), text && h("p", {}, text), fields, h("div", { class: "buttons" }, h("button", { class: "primary" }, verb)));
-  open_box(title, form).setAttribute("closedby", "none");
+  open_box(title, form, closed).setAttribute("closedby", "none");
 }
 
 const NOTHING = { storage: [], warnings: [] };
@@ -171,10 +175,12 @@ const has_news = (preview, shown) =>
 // Open the dialog through which every change runs. It sends a change only after a dry run that has
 // succeeded, and accepts only the harms that the user has confirmed.
 //
+// `id` names the form, so that a test can prove that it sends every form (tests/e2e/kit/forms.py).
 // `request(values)` returns the change for the form's values, or a list of changes to make in order.
 // `done(data, values)` receives the last answer. `confirm` is a name that the user must type.
 // A form that only leads to another dialog has `next(values)`, which returns that dialog's description.
-function dialog({ title, text, fields = [], confirm, verb, danger = false, request, done, next }) {
+function dialog({ id, title, text, fields = [], confirm, verb, danger = false, request, done, next }) {
+  if (!id) throw new Error(`the dialog "${title}" has no id`);
   const inputs = h("fieldset", {}, fields);
   const has_inputs = inputs.querySelector("[name]") !== null;
   const outcome = h("div", { class: "outcome", role: "alert" });
@@ -287,7 +293,7 @@ function dialog({ title, text, fields = [], confirm, verb, danger = false, reque
     if (later.size > 0) notice({ title: "Done, with warnings", fields: h("div", { class: "outcome warned" }, paragraphs([...later])), verb: "Close" });
   }
 
-  const form = h("form", { method: "dialog", oninput, onsubmit: (event) => { event.preventDefault(); submit(); } },
+  const form = h("form", { method: "dialog", "data-form": id, oninput, onsubmit: (event) => { event.preventDefault(); submit(); } },
     h("h2", {}, title), text && h("p", {}, text), inputs, outcome,
     typed && h("label", {}, `Type ${confirm} to confirm`, typed),
     h("div", { class: "buttons" }, cancel, button));

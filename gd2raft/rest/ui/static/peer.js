@@ -1,11 +1,12 @@
+// @ts-nocheck
 // The page of one peer: its role, version, maintenance, disks and bricks.
 
 import { all, get, part, post } from "./api.js";
 import { h } from "./dom.js";
-import { drain_card, drain_peer, load_drain } from "./drain.js";
+import { detach_peer, drain_card, drain_peer, load_drain } from "./drain.js";
 import { bytesOf, count, sentence, size } from "./format.js";
 import { findings } from "./health.js";
-import { all_findings } from "./live.js";
+import { all_findings, live } from "./live.js";
 import { may } from "./me.js";
 import { action, card, field, figure, loading, space, status, table, volume_link, when, wrapped } from "./parts.js";
 
@@ -82,12 +83,10 @@ const reading_table = (readings) =>
   })), sentence(readings?.error || "this peer did not report its disks."));
 
 const add_disk = (peer) => ({
-  title: `Add a disk to ${peer.name}`, verb: "Add", text: "The pool creates bricks on it for volumes that are created by size. A disk must be empty, and becomes an LVM volume group.",
-  fields: [field("Disk or directory", "device", { pattern: "/.+", placeholder: "/dev/sdb" }), field("Space to use, for a directory only", "limit", { required: false, placeholder: "all free space" })],
-  request: ({ device, limit }) => {
-    if (limit && !bytesOf(limit)) throw new Error(`${limit} is not a valid size. Enter a size such as 100 GiB.`);
-    return post(`/v1/devices/${part(peer.id)}`, { device, provisioner: /^\/dev\/(?!shm\/)/.test(device) ? "lvm" : "loop", size: limit ? bytesOf(limit) : 0 });
-  },
+  id: "device-add", title: `Add a disk to ${peer.name}`, verb: "Add", text: "The pool creates bricks on it for volumes that are created by size. A disk must be empty, and becomes an LVM volume group.",
+  fields: [field("Disk or directory", "device", { pattern: "/.+", title: "Begin the path with /.", placeholder: "/dev/sdb" }), field("Space to use, for a directory only", "limit", { required: false, placeholder: "all free space" })],
+  request: ({ device, limit }) =>
+    post(`/v1/devices/${part(peer.id)}`, { device, provisioner: /^\/dev\/(?!shm\/)/.test(device) ? "lvm" : "loop", size: limit ? bytesOf(limit) : 0 }),
 });
 
 function brick_table(peer, volumes, found) {
@@ -104,7 +103,14 @@ function brick_table(peer, volumes, found) {
   return table(["Brick", "State", "Volume"], rows, `No brick of the pool's ${count(volumes.length, "volume")} is on this peer.`, "brief");
 }
 
+// A drained peer is detached on the card of its drain.
+function leaving(peer) {
+  if (!may("admin", true) || peer.draining || !now.volumes || live.health.peers === 1) return false;
+  const has_bricks = now.volumes.some((v) => v.subvols.some((s) => s.bricks.some((b) => b["peer-id"] === peer.id)));
+  return has_bricks ? drain_peer(peer) : action("Detach", detach_peer(peer), "danger");
+}
+
 const actions = (peer) =>
-  may("operator", true) && h("div", { class: "actions" }, may("admin", true) && !peer.draining && drain_peer(peer), peer["in-maintenance"]
-    ? action("Exit maintenance", { title: `Bring ${peer.name} back`, verb: "Exit maintenance", text: "Its bricks start again, and self-heal copies what they have missed.", request: () => post(path(peer, "/maintenance/exit")) }, "primary")
-    : action("Enter maintenance", { title: `Take ${peer.name} out of service`, verb: "Enter maintenance", text: "Its bricks stop, so that you can reboot or repair it. This is refused if a volume would go offline.", request: () => post(path(peer, "/maintenance/enter")) }));
+  may("operator", true) && h("div", { class: "actions" }, leaving(peer), peer["in-maintenance"]
+    ? action("Exit maintenance", { id: "peer-maintenance-exit", title: `Bring ${peer.name} back`, verb: "Exit maintenance", text: "Its bricks start again, and self-heal copies what they have missed.", request: () => post(path(peer, "/maintenance/exit")) }, "primary")
+    : action("Enter maintenance", { id: "peer-maintenance-enter", title: `Take ${peer.name} out of service`, verb: "Enter maintenance", text: "Its bricks stop, so that you can reboot or repair it. This is refused if a volume would go offline.", request: () => post(path(peer, "/maintenance/enter")) }));

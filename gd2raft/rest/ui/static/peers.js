@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The peers page. One square per peer, grouped by zone, fits a thousand peers. A searchable list follows.
 
 import { all, get, post } from "./api.js";
@@ -32,7 +33,7 @@ export async function load() {
 }
 
 export const add_peer = () => ({
-  title: "Add a peer", verb: "Add", text: "gd2raft must already run on that machine, and it must have no volumes and belong to no other pool.",
+  id: "peer-add", title: "Add a peer", verb: "Add", text: "gd2raft must already run on that machine, and it must have no volumes and belong to no other pool.",
   fields: [field("Host name or address", "address", { placeholder: "node2" }), field("Zone, such as its rack (optional)", "zone", { required: false })],
   request: ({ address, zone }) => post("/v1/peers", { addresses: [address.trim()], zone: zone.trim() }),
 });

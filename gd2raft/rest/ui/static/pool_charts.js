@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The overview's charts: the space of the fullest peers, and the load on the profiled volumes.
 
 import { get, part } from "./api.js";

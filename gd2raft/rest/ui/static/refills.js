@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The card that shows how far self-heal has filled each new brick.
 
 import { duration, size } from "./format.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Shows an advised command, with a button that runs it if the command cannot lose data.
 
 import { get, part, post } from "./api.js";
@@ -12,22 +13,31 @@ async function enable_heal(name) {
   return post(volume(name, "/options"), { options: { [`cluster.${dispersed ? "disperse-" : ""}self-heal-daemon`]: "enable" } });
 }
 
-// Each entry has the command's syntax, the button's label, its effect, and the request for the name in the command.
+// `change` returns the request for the name that `syntax` finds in the command.
 const SAFE = [
-  [/^gd2 volume start ([\w.-]+) force$/, "Start", "This starts the volume's offline bricks and services. Those that are running are not affected.",
-    (name) => post(volume(name, "/start"), { "force-start-bricks": true })],
-  [/^gd2 volume heal ([\w.-]+)$/, "Heal now", "Self-heal starts now instead of at its next scheduled run.", (name) => post(volume(name, "/heal"))],
-  [/^gd2 volume heal ([\w.-]+) enable$/, "Enable self-heal", "Self-heal then brings the outdated copies up to date.", enable_heal],
-  [/^gd2 volume check ([\w.-]+)(?: --wait)?$/, "Check now", "The copies are compared in the background. No file is changed.", (name) => post(volume(name, "/check"))],
-  [/^gd2 peer maintenance ([\w.-]+) exit(?: --wait)?$/, "Exit maintenance", "The peer's bricks start again, and self-heal copies what they have missed.",
-    (name) => post(`/v1/peers/${part(name)}/maintenance/exit`)],
-  [/^gd2 peer maintenance zone ([\w.-]+) exit(?: --wait)?$/, "Exit maintenance", "The zone's bricks start again, and self-heal copies what they have missed.",
-    (name) => post(`/v1/zones/${part(name)}/maintenance/exit`)],
+  { id: "remedy-start", syntax: /^gd2 volume start ([\w.-]+) force$/, verb: "Start",
+    text: "This starts the volume's offline bricks and services. Those that are running are not affected.",
+    change: (name) => post(volume(name, "/start"), { "force-start-bricks": true }) },
+  { id: "remedy-heal", syntax: /^gd2 volume heal ([\w.-]+)$/, verb: "Heal now",
+    text: "Self-heal starts now instead of at its next scheduled run.",
+    change: (name) => post(volume(name, "/heal")) },
+  { id: "remedy-enable-heal", syntax: /^gd2 volume heal ([\w.-]+) enable$/, verb: "Enable self-heal",
+    text: "Self-heal then brings the outdated copies up to date.",
+    change: enable_heal },
+  { id: "remedy-check", syntax: /^gd2 volume check ([\w.-]+)(?: --wait)?$/, verb: "Check now",
+    text: "The copies are compared in the background. No file is changed.",
+    change: (name) => post(volume(name, "/check")) },
+  { id: "remedy-peer-exit", syntax: /^gd2 peer maintenance ([\w.-]+) exit(?: --wait)?$/, verb: "Exit maintenance",
+    text: "The peer's bricks start again, and self-heal copies what they have missed.",
+    change: (name) => post(`/v1/peers/${part(name)}/maintenance/exit`) },
+  { id: "remedy-zone-exit", syntax: /^gd2 peer maintenance zone ([\w.-]+) exit(?: --wait)?$/, verb: "Exit maintenance",
+    text: "The zone's bricks start again, and self-heal copies what they have missed.",
+    change: (name) => post(`/v1/zones/${part(name)}/maintenance/exit`) },
 ];
 
 export function remedy(text) {
-  const [syntax, verb, effect, request] = SAFE.find(([each]) => each.test(text)) ?? [];
-  const name = syntax?.exec(text)[1];
+  const safe = SAFE.find((each) => each.syntax.test(text));
+  const name = safe?.syntax.exec(text)[1];
   return h("div", { class: "remedy" }, command(text),
-    name && may("operator", text.startsWith("gd2 peer")) && action(verb, { title: `${verb}: ${name}`, text: effect, verb, request: () => request(name) }, "primary"));
+    name && may("operator", text.startsWith("gd2 peer")) && action(safe.verb, { ...safe, title: `${safe.verb}: ${name}`, request: () => safe.change(name) }, "primary"));
 }

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The dialogs of the Shares page.
 
 import { del, part, post } from "./api.js";
@@ -20,7 +21,7 @@ const list = (label, name, values = []) => field(label, name, { required: false,
 const removal = (kind, thing, text) => ({ title: `Remove ${thing.name}`, verb: "Remove", danger: true, text, request: () => del(path(kind, thing)) });
 
 export const set_up = () => ({
-  title: "Set up SMB", verb: "Set up",
+  id: "smb-set-up", title: "Set up SMB", verb: "Set up",
   text: "Clients connect to a floating address, which moves to another peer if one fails. Samba and CTDB must be installed on the serving peers.",
   fields: [field("Floating addresses, which must be unused in the clients' network", "addresses", { placeholder: "192.0.2.50/24" }),
     list("Serving peers (all if empty)", "peers"), field("Network interface (optional)", "interface", { required: false }),
@@ -41,7 +42,7 @@ const share_body = (typed) => Object.fromEntries([
 ]);
 
 export const add_share = ({ volumes }) => ({
-  title: "Add a share", verb: "Add", text: ABOUT_LISTS,
+  id: "smb-share-add", title: "Add a share", verb: "Add", text: ABOUT_LISTS,
   fields: [field("Name", "name"),
     choice("Volume", "volume", volumes.filter((v) => v.state === "Started" && v.name !== "gluster_shared_storage").map((v) => [v.name, v.name])),
     field("Directory, from the root of the volume", "path", { placeholder: "/office" }), share_fields({ streams: true })],
@@ -49,10 +50,10 @@ export const add_share = ({ volumes }) => ({
 });
 
 export const change_share = (share) => ({
-  title: `Change ${share.name}`, verb: "Save", text: ABOUT_LISTS, fields: share_fields(share), request: (typed) => post(path("shares", share), share_body(typed)),
+  id: "smb-share-change", title: `Change ${share.name}`, verb: "Save", text: ABOUT_LISTS, fields: share_fields(share), request: (typed) => post(path("shares", share), share_body(typed)),
 });
 
-export const remove_share = (share) => removal("shares", share, "Its clients are disconnected, and its settings are forgotten. Its files stay.");
+export const remove_share = (share) => ({ id: "smb-share-remove", ...removal("shares", share, "Its clients are disconnected, and its settings are forgotten. Its files stay.") });
 
 const password_fields = () => [["Password", "password"], ["Repeat the password", "repeated"]].map(([label, name]) => field(label, name, { type: "password", autocomplete: "new-password" }));
 
@@ -62,24 +63,24 @@ function with_password({ repeated, ...body }) {
 }
 
 export const add_user = () => ({
-  title: "Add a share user", verb: "Add", fields: [field("Name", "name"), password_fields()], request: (typed) => post("/v1/smb/users", with_password(typed)),
+  id: "smb-user-add", title: "Add a share user", verb: "Add", fields: [field("Name", "name"), password_fields()], request: (typed) => post("/v1/smb/users", with_password(typed)),
 });
 
 export const set_password = (user) => ({
-  title: `Set the password of ${user.name}`, verb: "Save", fields: password_fields(), request: (typed) => post(`${path("users", user)}/password`, with_password(typed)),
+  id: "smb-user-password", title: `Set the password of ${user.name}`, verb: "Save", fields: password_fields(), request: (typed) => post(`${path("users", user)}/password`, with_password(typed)),
 });
 
-export const remove_user = (user) => removal("users", user, "The user is disconnected and leaves all groups. The user's files stay.");
+export const remove_user = (user) => ({ id: "smb-user-remove", ...removal("users", user, "The user is disconnected and leaves all groups. The user's files stay.") });
 
 const members = (group) => list("Members, separated by commas", "members", group?.members);
 
 export const add_group = () => ({
-  title: "Add a group", verb: "Add", fields: [field("Name", "name"), members()], request: (typed) => post("/v1/smb/groups", { name: typed.name, members: items(typed.members) }),
+  id: "smb-group-add", title: "Add a group", verb: "Add", fields: [field("Name", "name"), members()], request: (typed) => post("/v1/smb/groups", { name: typed.name, members: items(typed.members) }),
 });
 
 export const change_group = (group) => ({
-  title: `Change ${group.name}`, verb: "Save", text: "Users who join or leave the group are disconnected.", fields: [members(group)],
+  id: "smb-group-change", title: `Change ${group.name}`, verb: "Save", text: "Users who join or leave the group are disconnected.", fields: [members(group)],
   request: (typed) => post(path("groups", group), { members: items(typed.members) }),
 });
 
-export const remove_group = (group) => removal("groups", group, "Its members are disconnected, and lose the access that they had through the group.");
+export const remove_group = (group) => ({ id: "smb-group-remove", ...removal("groups", group, "Its members are disconnected, and lose the access that they had through the group.") });

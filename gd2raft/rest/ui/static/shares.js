@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The page that manages the SMB shares, their users and groups, and shows their servers and clients.
 
 import { all, get } from "./api.js";

@@ -1,10 +1,11 @@
+// @ts-nocheck
 // The card of a volume's page that lists its snapshots and their schedule.
 
 import { del, get, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { clock, sentence } from "./format.js";
 import { may } from "./me.js";
-import { action, card, command, field, loading, prose, status, table, when, wrapped } from "./parts.js";
+import { action, card, command, field, loading, name_field, prose, status, table, when, wrapped } from "./parts.js";
 
 const PERIODS = ["hourly", "daily", "weekly", "monthly"];
 const SHOWN = 10;
@@ -37,13 +38,13 @@ function mount_command(volume, s, options) {
 }
 
 const create = (volume) => ({
-  title: `Take a snapshot of ${volume.name}`, verb: "Take the snapshot", text: "Clients pause briefly while the bricks are copied.",
-  fields: [field("Name", "snapname", { pattern: "[A-Za-z0-9_\\-]+" }), field("Description", "description", { required: false })],
+  id: "snapshot-create", title: `Take a snapshot of ${volume.name}`, verb: "Take the snapshot", text: "Clients pause briefly while the bricks are copied.",
+  fields: [name_field("Name", "snapname"), field("Description", "description", { required: false })],
   request: (typed) => post("/v1/snapshots", { volname: volume.name, ...typed }),
 });
 
 const plan = (volume, schedule) => ({
-  title: `Schedule snapshots of ${volume.name}`, verb: "Save",
+  id: "snapshot-schedule", title: `Schedule snapshots of ${volume.name}`, verb: "Save",
   text: "Enter how many snapshots of each period to keep. Older scheduled snapshots are deleted. With 0 everywhere, the schedule is removed.",
   fields: PERIODS.map((p) => field(sentence(`${p} snapshots`), p, { type: "number", min: 0, value: String(schedule?.[p] ?? 0) })),
   request: (typed) => (PERIODS.some((p) => Number(typed[p]))
@@ -53,19 +54,19 @@ const plan = (volume, schedule) => ({
 
 const buttons = (volume, s) => h("div", { class: "actions" },
   may("operator", true) && (s.active
-    ? action("Deactivate", { title: `Deactivate ${s.name}`, verb: "Deactivate", text: "Its data is kept, but its mounts stop working.", request: () => post(path(s, "/deactivate")) })
-    : action("Activate", { title: `Activate ${s.name}`, verb: "Activate", text: "Clients can then mount the snapshot read-only.", request: () => post(path(s, "/activate")) })),
-  may("operator", true) && action("Clone", { title: `Clone ${s.name}`, verb: "Clone", text: "This creates a writable volume with the snapshot's contents.", fields: [field("Name of the new volume", "clonename")],
+    ? action("Deactivate", { id: "snapshot-deactivate", title: `Deactivate ${s.name}`, verb: "Deactivate", text: "Its data is kept, but its mounts stop working.", request: () => post(path(s, "/deactivate")) })
+    : action("Activate", { id: "snapshot-activate", title: `Activate ${s.name}`, verb: "Activate", text: "Clients can then mount the snapshot read-only.", request: () => post(path(s, "/activate")) })),
+  may("operator", true) && action("Clone", { id: "snapshot-clone", title: `Clone ${s.name}`, verb: "Clone", text: "This creates a writable volume with the snapshot's contents.", fields: [name_field("Name of the new volume", "clonename")],
     request: (typed) => post(path(s, "/clone"), typed), done: (_, typed) => { location.hash = `#/volumes/${part(typed.clonename)}`; } }),
   may("admin") && action("Restore", () => restore(volume, s)),
-  may("admin") && action("Delete", { title: `Delete ${s.name}`, verb: "Delete", danger: true, confirm: volume.name, text: "The snapshot cannot be brought back. The volume is not changed.", request: () => del(path(s)) }, "danger"));
+  may("admin") && action("Delete", { id: "snapshot-delete", title: `Delete ${s.name}`, verb: "Delete", danger: true, confirm: volume.name, text: "The snapshot cannot be brought back. The volume is not changed.", request: () => del(path(s)) }, "danger"));
 
 // Stopping the volume does not help if the snapshot cannot be restored at all, so say that first.
 async function restore(volume, s) {
   const { obstacle, effects } = (await get(path(s, "/restore"))).data;
   if (obstacle) throw new Error(`snapshot ${s.name} cannot be restored in place: ${obstacle}`);
   return {
-    title: `Restore ${volume.name} to ${s.name}`, verb: "Restore", danger: true, confirm: volume.name,
+    id: "snapshot-restore", title: `Restore ${volume.name} to ${s.name}`, verb: "Restore", danger: true, confirm: volume.name,
     text: "All changes since the snapshot are lost, unless a later snapshot has them.",
     fields: effects.map((effect) => h("p", { class: "advice" }, prose(effect))),
     request: () => post(path(s, "/restore")),

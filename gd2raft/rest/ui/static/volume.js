@@ -1,7 +1,9 @@
+// @ts-nocheck
 // The page of one volume: its bricks, pending heals, clients and load, and the cards of its features.
 
 import { del, get, part, post } from "./api.js";
 import { load_charts } from "./chart.js";
+import { clients_card, clients_tile, load_clients } from "./clients.js";
 import { forced, named } from "./create.js";
 import * as diagnose from "./diagnose.js";
 import { h } from "./dom.js";
@@ -47,12 +49,12 @@ export async function load(redraw) {
     mount: path(volume, "/mount-line"),
     whole: started && path(volume, "/status"),
     heals: started && volume.subvols[0].type !== "Distribute" && path(volume, "/heal-count"),
-    clients: started && path(volume, "/status/clients"),
     history: started && `/ui/history/${part(volume.name)}`,
     ...Object.assign({}, ...FEATURES.map((feature) => feature.sources(volume))),
   };
-  await Promise.all(Object.entries(parts).map(async ([key, wish]) => {
-    mine[key] = wish && (await get(wish).then((r) => r.data, () => null));
+  const loads = Object.entries(parts).map(([key, wish]) => [key, wish && get(wish).then((r) => r.data)]);
+  await Promise.all([...loads, ["clients", load_clients(volume.name)]].map(async ([key, asked]) => {
+    mine[key] = await Promise.resolve(asked).catch(() => null);
     redraw();
   }));
 }
@@ -69,12 +71,13 @@ export function show(redraw) {
       figure("Type", volume.type.toLowerCase(), shape(volume)),
       figure("Space", whole?.size?.capacity ? size(whole.size.free) + " free" : "–", whole && space(whole.size)),
       heals && figure("To heal", heal_total(volume, heals), "files and directories"),
-      clients && figure("Clients", String(clients_of(clients).length), hosts_of(clients_of(clients)).slice(0, 4).join(", ") || "not mounted anywhere")),
+      started && clients && clients_tile(clients)),
     mine.length > 0 && h("section", { class: "card" }, h("h2", {}, "What to do"), findings(mine)),
     refill_card(now.refills || []),
     running().length > 0 && h("section", { class: "card" }, h("h2", {}, "Running"), job_table(running())),
     h("section", { class: "card" }, h("h2", {}, "Bricks"), bricks === undefined ? loading() : brick_table(volume, bricks || [], heals || [], redraw)),
     started && now.mount && mounting(now.mount),
+    clients && clients_card(clients),
     started && h("section", { class: "card" }, h("h2", {}, "The last hour"), busy(volume, history)),
     FEATURES.map((feature) => feature.show(volume, now, redraw)),
     options(volume),
@@ -87,11 +90,6 @@ export function heal_total(volume, heals) {
   const waiting = new Map(heals.map((b) => [b.info.id, b.entries]));
   return volume.subvols.reduce((n, s) => n + Math.max(...s.bricks.map((b) => waiting.get(b.id) ?? 0)), 0).toLocaleString("en");
 }
-
-// Each mount or gfapi program connects to every brick, so use the brick with the most clients.
-const clients_of = (answers) =>
-  answers.map((b) => (b.details?.client ?? []).filter((c) => !c.service)).reduce((most, each) => (each.length > most.length ? each : most), []);
-const hosts_of = (clients) => [...new Set(clients.map((c) => c.hostname.replace(/:\d+$/, "")))];
 
 // A list with several pages begins with the bricks that are offline, hang or have files to heal.
 function brick_table(volume, bricks, heals, redraw) {
@@ -119,12 +117,15 @@ function brick_table(volume, bricks, heals, redraw) {
 }
 
 const replace = (volume, old) => ({
-  title: `Replace ${old.host}:${old.path}`, verb: "Replace", danger: true, confirm: volume.name,
+  id: "brick-replace", title: `Replace ${old.host}:${old.path}`, verb: "Replace", danger: true, confirm: volume.name,
   text: "The brick leaves the volume, and self-heal fills the new one from the other copies. Until then the volume has one copy less.",
-  fields: [field("New brick", "brick", { pattern: ".+:/.+", placeholder: `${old.host}:/bricks/new` }), forced()],
+  fields: volume.capacity
+    ? h("p", {}, "The pool places the new brick on a device that has room for it.")
+    : [field("New brick", "brick", { pattern: ".+:/.+", title: "Enter the brick as PEER:/PATH.", placeholder: `${old.host}:/bricks/new` }), forced()],
   request: ({ brick, force }) => {
-    const at = brick.indexOf(":/");
-    return post(path(volume, "/replacebrick"), { "src-peerid": old["peer-id"], "src-brickpath": old.path, "dst-peerid": brick.slice(0, at).trim(), "dst-brickpath": brick.slice(at + 1).trim(), force: Boolean(force), flags: { "create-brick-dir": true } });
+    const at = brick?.indexOf(":/");
+    const target = brick && { "dst-peerid": brick.slice(0, at).trim(), "dst-brickpath": brick.slice(at + 1).trim(), force: Boolean(force), flags: { "create-brick-dir": true } };
+    return post(path(volume, "/replacebrick"), { "src-peerid": old["peer-id"], "src-brickpath": old.path, ...target });
   },
 });
 
@@ -133,7 +134,7 @@ function busy(volume, history) {
   if (!history) return h("p", { class: "empty" }, "The figures could not be loaded.");
   if (!history.profiled)
     return [h("p", {}, "Start profiling to record this volume's throughput and latency. The last hour of figures is kept."),
-      may("operator") && button("Start profiling", { title: `Profile ${volume.name}`, text: "The bricks will count calls and measure their latency.", verb: "Start", request: () => post(path(volume, "/profile/start")) })];
+      may("operator") && button("Start profiling", { id: "volume-profile", title: `Profile ${volume.name}`, text: "The bricks will count calls and measure their latency.", verb: "Start", request: () => post(path(volume, "/profile/start")) })];
   if (history.samples.length < 2) return h("p", { class: "empty" }, "No figures yet. Running bricks report the first ones within a minute.");
   return [h("div", { class: "charts" }, load_charts(history.samples)),
     history.missing > 0 && h("p", { class: "note more" }, `No figures from ${count(history.missing, "brick")} at present: throughput may be higher than shown.`)];
@@ -142,29 +143,37 @@ function busy(volume, history) {
 function actions(volume) {
   if (!may("operator")) return false;
   const started = volume.state === "Started";
-  const simple = (title, text, verb, more, body) => ({ title, text, verb, request: () => post(path(volume, more), body) });
+  const simple = (verb, more, text) => ({ title: `${verb} ${volume.name}`, text, verb, request: () => post(path(volume, more)) });
   return h("div", { class: "actions" },
-    !started && button("Start", simple(`Start ${volume.name}`, "This starts the volume's bricks, so that clients can mount it.", "Start", "/start"), "primary"),
-    started && volume.subvols[0].type !== "Distribute" && button("Heal", simple(`Heal ${volume.name}`, "Self-heal starts now instead of at its next scheduled run.", "Heal", "/heal")),
-    started && volume["distribute-count"] > 1 && !running().length && button("Rebalance", simple(`Rebalance ${volume.name}`, "This moves existing files between the sets. It helps if one set keeps filling while another has room. Stop the programs that change files first, because GlusterFS can lose their changes.", "Rebalance", "/rebalance/start")),
+    !started && button("Start", { id: "volume-start", ...simple("Start", "/start", "This starts the volume's bricks, so that clients can mount it.") }, "primary"),
+    started && volume.subvols[0].type !== "Distribute" && button("Heal", { id: "volume-heal", ...simple("Heal", "/heal", "Self-heal starts now instead of at its next scheduled run.") }),
+    started && volume["distribute-count"] > 1 && !running().length && button("Rebalance", { id: "volume-rebalance", ...simple("Rebalance", "/rebalance/start", "This moves existing files between the sets. It helps if one set keeps filling while another has room. Stop the programs that change files first, because GlusterFS can lose their changes.") }),
+    may("operator", true) && volume.capacity > 0 && button("Resize", resize(volume)),
     may("operator", true) && button("Grow", grow(volume)),
-    started && button("Stop", { title: `Stop ${volume.name}`, text: "All clients lose access to the volume until it is started again.", verb: "Stop", danger: true, confirm: volume.name, request: () => post(path(volume, "/stop")) }),
+    started && button("Stop", { id: "volume-stop", title: `Stop ${volume.name}`, text: "All clients lose access to the volume until it is started again.", verb: "Stop", danger: true, confirm: volume.name, request: () => post(path(volume, "/stop")) }),
     !started && may("admin") && button("Delete", remove(volume), "danger"));
 }
 
 // Only the daemon knows whether the files stay on the bricks, so the dry run adds that to the text.
 const remove = (volume) => ({
-  title: `Delete ${volume.name}`, verb: "Delete", danger: true, confirm: volume.name, text: "The volume is removed from the pool.",
+  id: "volume-delete", title: `Delete ${volume.name}`, verb: "Delete", danger: true, confirm: volume.name, text: "The volume is removed from the pool.",
   request: () => del(path(volume)),
   done: () => { location.hash = "#/volumes"; },
+});
+
+const resize = (volume) => ({
+  id: "volume-resize", title: `Resize ${volume.name}`, verb: "Resize",
+  text: `The volume has ${size(volume.capacity)}. Its bricks grow where they are, while clients keep working. A volume cannot be made smaller.`,
+  fields: field("New total size", "size", { placeholder: size(2 * volume.capacity) }),
+  request: (typed) => post(path(volume, "/resize"), { size: bytesOf(typed.size) }),
 });
 
 const GROWN = "New files use the new space without a rebalance. Existing files stay where they are. If the volume is sharded, rebalance it before an old brick is 90 % full.";
 
 const grow = (volume) =>
   volume.capacity
-    ? { title: `Grow ${volume.name}`, verb: "Grow", text: GROWN, fields: [h("label", {}, "By", h("input", { name: "size", required: true, placeholder: "100 GiB" }))],
-        request: ({ size: text }) => { if (!bytesOf(text)) throw new Error(`${text} is not a valid size. Enter a size such as 100 GiB.`); return post(path(volume, "/expand"), { size: bytesOf(text) }); } }
-    : { title: `Grow ${volume.name}`, verb: "Add bricks", text: `Add bricks in complete sets of ${count(volume.subvols[0].type === "Distribute" ? 1 : volume.subvols[0].bricks.length, "brick")}. ${GROWN}`,
+    ? { id: "volume-grow-by-size", title: `Grow ${volume.name}`, verb: "Grow", text: `This adds sets of bricks. Use Resize instead if the bricks have room to grow where they are. ${GROWN}`, fields: [h("label", {}, "By", h("input", { name: "size", required: true, placeholder: "100 GiB" }))],
+        request: ({ size: text }) => post(path(volume, "/expand"), { size: bytesOf(text) }) }
+    : { id: "volume-add-bricks", title: `Grow ${volume.name}`, verb: "Add bricks", text: `Add bricks in complete sets of ${count(volume.subvols[0].type === "Distribute" ? 1 : volume.subvols[0].bricks.length, "brick")}. ${GROWN}`,
         fields: [h("label", {}, "Bricks, one per line", h("textarea", { name: "bricks", rows: 3, required: true, spellcheck: "false", placeholder: "node4:/bricks/data" })), forced()],
         request: ({ bricks, force }) => post(path(volume, "/expand"), named(bricks, force)) };

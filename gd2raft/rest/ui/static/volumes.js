@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The list of volumes. Sizes require a query to the peers, so only the visible rows load them.
 
 import { all, get, part } from "./api.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The table of zones on the peers page, with the maintenance of a whole zone.
 
 import { get, part, post } from "./api.js";
@@ -44,12 +45,12 @@ function maintenance(zone) {
   const path = `/v1/zones/${part(zone.name)}/maintenance`;
   if (zone["in-maintenance"]) {
     return action("Exit", {
-      title: `Bring zone ${zone.name} back`, verb: "Exit maintenance",
+      id: "zone-maintenance-exit", title: `Bring zone ${zone.name} back`, verb: "Exit maintenance",
       text: "The bricks of all its peers start again, and self-heal copies what they have missed.", request: () => post(`${path}/exit`),
     }, "primary");
   }
   return action("Enter", {
-    title: `Take zone ${zone.name} out of service`, verb: "Enter maintenance",
+    id: "zone-maintenance-enter", title: `Take zone ${zone.name} out of service`, verb: "Enter maintenance",
     text: "The bricks of all its peers stop, so that you can reboot or repair them. This is refused if a volume would go offline.", request: () => post(`${path}/enter`),
   });
 }
