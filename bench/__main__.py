@@ -24,6 +24,10 @@ MEASUREMENTS = {
         "bench.simulation.tree",
         "Simulate how changes and peer failures propagate among 10,000 peers.",
     ),
+    "accounts": (
+        "bench.resources.accounts",
+        "Time `gd2 usage` with 1,000 volumes, and commands beside a full audit trail.",
+    ),
     "multiplex": (
         "bench.resources.multiplex",
         "Compare the memory and cold boot of many started volumes with glusterd.",

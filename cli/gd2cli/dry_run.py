@@ -65,10 +65,6 @@ def preview_text(what: str, preview: dict[str, Any]) -> str:
             f"dry run: {what} is permitted; nothing was changed\n"
             "  This command has no plan, so its other checks run only when it is executed."
         )
-    peers: dict[str, list[str]] = {}
-    for step in preview["steps"]:
-        peers.setdefault(step["step"], []).append(step["peer"])
     records = (f"{change['action']}s the record {change['key']}" for change in preview["changes"])
-    steps = (f"runs the step {step} on {', '.join(names)}" for step, names in peers.items())
-    lines = (f"  {clean(text)}" for text in (*(preview["effects"] or records), *steps))
+    lines = (f"  {clean(text)}" for text in preview["effects"] or records)
     return "\n".join([f"dry run: {what} passed its checks; nothing was changed", *lines])

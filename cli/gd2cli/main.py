@@ -4,6 +4,8 @@ A full disk, a closed pipe or Ctrl-C must never cause a traceback. For a fast st
 imports only click and a few small modules until the command is known.
 """
 
+import contextlib
+import itertools
 import os
 import sys
 from collections.abc import Sequence
@@ -79,7 +81,8 @@ OPTIONS: list[click.Parameter] = [
         ["-o", "--output"],
         type=click.Choice(["table", "json", "yaml"]),
         default="table",
-        help="Output format. json prints the REST response body unchanged.",
+        help="Output format. json prints the REST response body unchanged, and an error as one "
+        "line of JSON on standard error.",
     ),
     click.Option(["--json", "as_json"], is_flag=True, help="Same as -o json."),
     click.Option(["--cacert"], metavar="FILE", help="CA certificates to trust for HTTPS."),
@@ -182,18 +185,19 @@ def main(line: list[str] | None = None) -> int:
         if stream is not None and hasattr(stream, "reconfigure"):
             # Escape characters that the terminal's encoding cannot represent.
             stream.reconfigure(errors="backslashreplace")
+    line = sys.argv[1:] if line is None else line
     try:
-        with fitting("stderr"):
-            code = run(sys.argv[1:] if line is None else line)
+        with contextlib.nullcontext() if wants_json(line) else fitting("stderr"):
+            code = run(line)
         if sys.stdout is not None:
             sys.stdout.flush()
     except BrokenPipeError:
         return silenced(BROKEN_PIPE)
     except KeyboardInterrupt:
-        complain("gd2: interrupted")
+        complain(formatted(Problem("interrupted", exit_code=INTERRUPTED), line))
         return INTERRUPTED
     except OSError as error:
-        complain(f"gd2: cannot write the result: {error.strerror or error}")
+        complain(formatted(Problem(f"cannot write the result: {error.strerror or error}"), line))
         return silenced(FAILED)
     return code
 
@@ -205,10 +209,13 @@ def run(line: list[str]) -> int:
     except click.Abort:
         raise KeyboardInterrupt from None
     except click.ClickException as error:
-        error.show()
+        if wants_json(line):
+            complain(Problem(error.format_message(), exit_code=error.exit_code).as_json())
+        else:
+            error.show()
         return error.exit_code
     except WordError as error:
-        complain(f"gd2: {error.message}")
+        complain(formatted(Problem(error.message, exit_code=USAGE), line))
         return USAGE
     except Problem as problem:
         if problem.harms:
@@ -216,11 +223,28 @@ def run(line: list[str]) -> int:
         try:
             if sys.stdout is not None:
                 sys.stdout.flush()
-            complain(problem.text())
+            complain(formatted(problem, line))
         except BrokenPipeError:  # The verdict matters even if nobody reads the rest.
             return silenced(problem.exit_code)
         return problem.exit_code
     return code if isinstance(code, int) else 0  # click turns Exit into a return value.
+
+
+def formatted(problem: Problem, line: list[str]) -> str:
+    return problem.as_json() if wants_json(line) else problem.text()
+
+
+def wants_json(line: list[str]) -> bool:
+    """Look for the option in the raw arguments, because the error may be that they do not parse.
+
+    >>> [wants_json(line.split()) for line in ("status -o json", "--json x", "set -- --json")]
+    [True, True, False]
+    """
+    words = line[: line.index("--")] if "--" in line else line
+    pairs = itertools.pairwise(words)
+    return not {"--json", "--output=json", "-ojson"}.isdisjoint(words) or any(
+        pair in (("-o", "json"), ("--output", "json")) for pair in pairs
+    )
 
 
 def accepting(line: list[str], harms: Sequence[str]) -> str:

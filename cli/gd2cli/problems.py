@@ -13,6 +13,15 @@ from gd2cli.output.wrapping import clean_lines
 FAILED, USAGE, NOT_FOUND, CONFLICT, NO_QUORUM, OUTCOME_UNKNOWN = 1, 2, 4, 5, 6, 7
 INTERRUPTED, BROKEN_PIPE = 130, 141
 CODES = {404: NOT_FOUND, 409: CONFLICT, 412: CONFLICT, 503: NO_QUORUM, 504: OUTCOME_UNKNOWN}
+OWN_CODES = {
+    USAGE: "usage",
+    NOT_FOUND: "not-found",
+    CONFLICT: "conflict",
+    NO_QUORUM: "no-quorum",
+    OUTCOME_UNKNOWN: "outcome-unknown",
+    INTERRUPTED: "interrupted",
+}
+"""The code of an error that has none from the daemon, by exit code."""
 FIELD_CHARS_MAX = 2000
 OTHERS_MAX = 10
 FOR_PROGRAMS = ("brick-path", "devices", "kind", "waiting-helps", "harms", "accept", "advice")
@@ -29,7 +38,7 @@ class Problem(Exception):
     """An error to report to the user.
 
     `lines` and `trail` hold (label, text) pairs, shown before and after the hint. `what` is the
-    name of the command, once it is known. `code` is the daemon's error code, if it sent one.
+    name of the command, once it is known. `code` is the daemon's error code, or gd2's own.
 
     A refusal for want of consent has the names of its `harms`, the tokens that `accept` exactly
     those, and `advice` on how to avoid them.
@@ -49,8 +58,10 @@ class Problem(Exception):
         hint: str = "",
         lines: Lines = (),
         trail: Lines = (),
+        code: str = "",
     ) -> None:
         super().__init__(message)
+        self.code = code or self.code
         self.message = message
         self.exit_code = exit_code
         self.hint = hint
@@ -66,6 +77,19 @@ class Problem(Exception):
         lines += [f"  what to do: {hint}"] if hint else []
         lines += [f"  {label}: {clean(text)}" for label, text in self.trail if text]
         return "\n".join(lines)
+
+    def as_json(self) -> str:
+        """Format the error as one line for programs."""
+        error = {
+            "code": self.code or OWN_CODES.get(self.exit_code, "failed"),
+            "message": self.message,
+            "hint": self.hint,
+            "command": self.what,
+            "exit-code": self.exit_code,
+            "harms": list(self.harms),
+            "details": [f"{label}: {text}" for label, text in (*self.lines, *self.trail) if text],
+        }
+        return json.dumps({"error": error})
 
 
 class OutcomeUnknown(Problem):
@@ -83,11 +107,14 @@ class OutcomeUnknown(Problem):
 class NoPeerAnswered(Problem):
     """No endpoint answered. `untrusted` is True if one of them had an untrusted certificate."""
 
+    code = "no-peer-answered"
     untrusted = False
 
 
 class BadShape(Problem):
     """A response lacks the fields that are needed to display it."""
+
+    code = "bad-answer"
 
 
 class Unwritable(OSError):

@@ -356,6 +356,8 @@ ALONE = {
     ),
     "health": Leaf("health_commands:health", "Show problems in the pool and how to fix them."),
     "events": Leaf("event_commands:events", "Show what changed, when, and who changed it."),
+    "audit": Leaf("audit_commands:audit", "Show who ran which command, and from where."),
+    "usage": Leaf("usage_commands:usage", "Show each volume's space, growth, snapshots and check."),
     "spec": Leaf("apply_commands:spec", "Print the pool's configuration as a pool file."),
     "diff": Leaf("apply_commands:diff", "Show what applying a pool file would change."),
     "apply": Leaf("apply_commands:apply", "Make the pool match a pool file."),

@@ -40,6 +40,11 @@ class VolumeCreate(Request, frozen=True, kw_only=True):
     to a leader of release 1.0, which otherwise adds short TCP timeouts. `group` names an option
     group, which is applied before `options`.
 
+    `owner` is UID:GID of the volume's root directory. `allow` is the volume's own list of clients,
+    in place of the pool's. `snapshot_schedule` has the number of snapshots to keep by period, such
+    as {"daily": 7}. With a schedule and without `snapshot`, bricks on LVM reserve 1.5 times
+    the space.
+
     Only the heketi endpoints can set `identity`, the UUID for the volume, and `gid`, the group that
     may write to its root.
     """
@@ -79,3 +84,6 @@ class VolumeCreate(Request, frozen=True, kw_only=True):
     glusterd_defaults: Annotated[bool, ADDED] = False
     group: Annotated[str, ADDED] = ""
     has_shards: Annotated[bool, ADDED, FOUND] = False  # Reused bricks hold sharded files.
+    owner: Annotated[str, ADDED] = ""
+    allow: Annotated[list[str], ADDED] = []
+    snapshot_schedule: Annotated[dict[str, int], ADDED] = {}

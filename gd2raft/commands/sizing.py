@@ -27,6 +27,7 @@ from gd2raft.core.storage.device_choice import unwanted as unwanted
 from gd2raft.core.storage.placement import Candidate, PlacementRequest, Spot
 from gd2raft.core.storage.zones import zone_of as zone_of
 
+SCHEDULE_FACTOR = 1.5
 FACTOR_MAX = 100.0
 PROVISIONERS = ("", "lvm", "loop")
 
@@ -47,7 +48,7 @@ def placed(view: View, request: VolumeCreate, ids: Ids) -> tuple[layout.Layout, 
     """
     check(request)
     shape = shape_of(request)
-    sizing = sizing_of(request)
+    sizing = sizing_of(view, request)
     wanted = wanted_of(shape, sizing, size=request.size, sets=request.distribute)
     where = Where(
         limit_peers=request.limit_peers,
@@ -146,8 +147,8 @@ def shape_of(request: VolumeCreate) -> layout.Layout:
     return layout.of_words(msgspec.structs.replace(request, bricks=stand_ins))
 
 
-def sizing_of(request: VolumeCreate) -> model.Sizing:
-    return model.Sizing(
+def sizing_of(view: View, request: VolumeCreate) -> model.Sizing:
+    sizing = model.Sizing(
         snapshot_factor=request.snapshot_reserve_factor if request.snapshot else 1.0,
         strict_zones=request.subvolume_zones_overlap is False,
         average_file_bytes=request.average_file_size,
@@ -156,6 +157,12 @@ def sizing_of(request: VolumeCreate) -> model.Sizing:
         device_tags=request.device_tags,
         gid=request.gid,
     )
+    if request.snapshot or not request.snapshot_schedule:
+        return sizing
+    # A full thin pool stops its brick, so a schedule gets room. Loop devices cannot reserve any.
+    roomy = msgspec.structs.replace(sizing, snapshot_factor=SCHEDULE_FACTOR)
+    online = (d for d in devices.all_devices(view.glance) if d.state is devices.State.ONLINE)
+    return roomy if any(not unwanted(device, roomy) for device in online) else sizing
 
 
 def wanted_of(

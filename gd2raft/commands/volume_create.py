@@ -37,7 +37,7 @@ from gd2raft.core.kv import VALUE_BYTES_MAX
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.storage.placement import Spot
-from gd2raft.core.volumes import options, protections
+from gd2raft.core.volumes import options, protections, root_owner
 from gd2raft.core.volumes.option_effects import SHARD
 
 NAME_MAX = 255
@@ -184,7 +184,7 @@ def build_volume(
         options=options_of(view, request, shape, bricks),
         metadata=request.metadata,
         capacity=request.size,
-        sizing=sizing.sizing_of(request) if spots else None,
+        sizing=sizing.sizing_of(view, request) if spots else None,
         safe_defaults=feature_levels.enabled(view, protections.FEATURE),
     )
 
@@ -237,6 +237,7 @@ def options_of(
     if any(only_ipv6(b.peer, b.host or b.peer.hostname, view.resolved) for b in bricks):
         stored[options.ADDRESS_FAMILY] = "inet6"  # The bricks then also listen on IPv4.
     wanted = {**group_options(view, request.group), **request.options}
+    wanted |= root_owner.options_of(request.owner, request.options)
     if request.has_shards:
         wanted[SHARD] = "on"
     found = option_checks.with_options(
@@ -254,5 +255,6 @@ COMMAND = Command(
     plan=plan_create,
     route=Route("POST", "/v1/volumes", 201, "volume", internal=("identity", "gid", "has_shards")),
     summary="Create a volume from bricks.",
+    audited=("owner", "allow"),
     force_accepts=(FORCED_BRICKS,),
 )

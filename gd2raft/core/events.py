@@ -1,8 +1,9 @@
 """Events: records in the replicated state of what changed, when, and who changed it.
 
 The pool keeps the latest KEPT events, and the leader deletes older ones. The reports of GlusterFS's
-processes have a limit of their own, because any client can send them. Many similar events are
-folded into one event with a `count` before they are stored.
+processes have a limit of their own, because any client can send them. The events of users' commands
+are kept for longer (audit.py). Many similar events are folded into one event with a `count` before
+they are stored.
 
 An event's id encodes its position: the revision that created it and its index within that revision.
 Ids increase over time. They are formatted as UUIDs because GlusterD2's clients expect that.
@@ -123,6 +124,9 @@ class Event(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
     `at` is in epoch seconds, by the clock of `peer_id`, the peer that recorded the event. `data`
     uses glustereventsd's field names. `count` is the number of similar events folded into this one.
+
+    Only the audit trail shows `address`, from which the user's request came, and `previous`, the
+    values that the command replaced.
     """
 
     name: str
@@ -134,6 +138,8 @@ class Event(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     request_id: str = ""
     severity: Severity = Severity.INFO
     count: int = 1
+    address: str = ""
+    previous: str = ""
 
 
 class Place(NamedTuple):
@@ -200,6 +206,16 @@ def has_too_many(view: model.View) -> bool:
     reports = len(view.reader.list(REPORTS))
     own = len(view.reader.list(model.EVENTS)) - reports
     return own > KEPT + SLACK or reports > REPORTS_KEPT + SLACK
+
+
+def begins(view: model.View, *, of_reports: bool = False) -> float | None:
+    """Return the time of the oldest own event or report, or None if none can have been deleted."""
+    stored = view.reader.list(model.EVENTS)
+    alike = [(key, item) for key, item in stored if key.startswith(REPORTS) == of_reports]
+    if len(alike) < (REPORTS_KEPT if of_reports else KEPT):
+        return None
+    key, item = min(alike, key=lambda each: each[1].created)
+    return model.load(key, item.value, Event).at
 
 
 def outdated(found: list[Listed]) -> list[Listed]:
@@ -274,10 +290,11 @@ def _plain(event: Event) -> str:
 
 def cut(data: Mapping[str, str]) -> dict[str, str]:
     """Truncate the values to VALUE_CHARS_MAX."""
-    return {
-        key: value if len(value) <= VALUE_CHARS_MAX else value[: VALUE_CHARS_MAX - 3] + "..."
-        for key, value in data.items()
-    }
+    return {key: _cut(value) for key, value in data.items()}
+
+
+def _cut(value: str) -> str:
+    return value if len(value) <= VALUE_CHARS_MAX else value[: VALUE_CHARS_MAX - 3] + "..."
 
 
 def of_volume(events: Iterable[Listed], name: str) -> list[Listed]:
@@ -285,7 +302,8 @@ def of_volume(events: Iterable[Listed], name: str) -> list[Listed]:
 
 
 def encoded(event: Event) -> bytes:
-    return model.dump(msgspec.structs.replace(event, data=cut(event.data)))
+    previous = _cut(event.previous)
+    return model.dump(msgspec.structs.replace(event, data=cut(event.data), previous=previous))
 
 
 FOLD_OVER = 5

@@ -86,6 +86,7 @@ DEVICES = "devices/"
 SPACES = "space/"
 COPIES = "copies/"
 EVENTS = "events/"
+AUDIT = "audit/"
 FEATURES = "features/"
 SNAPSHOTS = f"{FEATURES}snapshot/volumes/"
 

@@ -190,6 +190,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     holds changes for the final commit, after the `after` steps. For example, clients learn of new
     bricks only once those bricks are running. `hook` selects the hook scripts that run before and
     after the command. `event` adds data that the request does not contain to the command's event.
+    Its entry `previous` describes the values that the command replaces, for the audit trail.
     `concerns` holds the remarks and harms that follow from the command's own arguments.
     """
 
@@ -267,6 +268,7 @@ class Command[Q](msgspec.Struct, frozen=True, kw_only=True):
     defaults to `event` followed by "_FAILED".
 
     `force_accepts` lists the harms that the request's `force` accepts (core/guards/consent.py).
+    `reserved` says what a request does that an operator of only that volume may not, or returns "".
     """
 
     name: str
@@ -280,6 +282,7 @@ class Command[Q](msgspec.Struct, frozen=True, kw_only=True):
     failed_event: str = ""
     audited: tuple[str, ...] = ()
     force_accepts: tuple[str, ...] = ()
+    reserved: Callable[[model.View, Any], str] | None = None
 
 
 class Request(

@@ -20,12 +20,13 @@ Role = Literal["viewer", "operator", "admin"]
 ROLES: tuple[Role, ...] = get_args(Role)
 """The roles, from least to most privileged."""
 
-Scope = Literal["", "volume", "process", "pool", "any"]
+Scope = Literal["", "volume", "process", "snapshot", "pool", "any"]
 """How a route treats a user who is restricted to one volume.
 
 volume: The route concerns the volume in its path.
 process: The route also concerns whole brick processes of that volume. It is refused while one of
     them serves another volume.
+snapshot: The route concerns the snapshot in its path, which must be one of that volume.
 pool: The route concerns more than one volume, so it is refused.
 any: The route returns only what each user may see.
 "": The same as `volume` if the path names a volume, and as `pool` otherwise.

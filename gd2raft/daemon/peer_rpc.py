@@ -132,6 +132,7 @@ class PeerRpc:
             expect,
             {one.host: tuple(one.addresses) for one in m.resolved},
             Checks(m.effects, tuple(m.consent), tuple(m.accepted)) if m.effects else OF_RELEASE_1_4,
+            m.address,
         )
         done = await self._pool.member.commands.run(call)
         # The initiator cannot answer its client until it has the change.

@@ -4,7 +4,8 @@ An event that the receiver rejects is counted as missed, so that it does not hol
 
 Each webhook's position is stored in the state, so the next leader continues from there. Events sent
 after the position was last stored are delivered twice, with the same id. The leader also deletes
-the oldest events, and records in the same commit how many of them each webhook missed.
+the oldest events, and records in the same commit how many of them each webhook missed. It first
+copies those of users' commands to the audit trail.
 """
 
 import asyncio
@@ -13,11 +14,12 @@ import time
 
 import structlog
 
-from gd2raft.core import events, model
+from gd2raft.core import audit, events, model
 from gd2raft.core.events import Listed
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put, Versioned
 from gd2raft.core.monitoring import webhooks
 from gd2raft.core.monitoring.webhooks import REACHED, Hook, Reached, Webhook, body_of, missed_event
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.security.volume_authority import pool_id
 from gd2raft.membership import Membership
 from gd2raft.rest.v1.webhooks import NotTaken, Rejected, Sender
@@ -74,13 +76,27 @@ class Delivery(Worker):
             if hook.webhook not in self._receivers:
                 self._receivers[hook.webhook] = _Receiver(self._membership, hook)
 
+    async def _archive(self, found: list[Listed], gone: list[Listed]) -> bool:
+        """Copy the events that are about to be deleted to the audit trail. Return False if not."""
+        store, view = self._membership.store, self._membership.view()
+        if not feature_levels.enabled(view, audit.FEATURE):
+            return True
+        try:
+            for commit in audit.archiving(view, found, gone):
+                if (await store.commit(commit, timeout_s=COMMIT_S)).outcome != "done":
+                    return False
+        except StoreError as error:
+            log.info("cannot copy old events to the audit trail yet", why=str(error))
+            return False
+        return True
+
     async def _forget_oldest(self) -> None:
         store, view = self._membership.store, self._membership.view()
         if not events.has_too_many(view):
             return  # Decoding all events costs more than several commands.
         found = events.listed(view)
         gone = events.outdated(found)
-        if not gone:
+        if not gone or not await self._archive(found, gone):
             return
         gone_keys = {listed.key for listed in gone}
         kept = [listed.place for listed in found if listed.key not in gone_keys]

@@ -145,6 +145,7 @@ class PeerClient:
             call.checks.effects,
             list(call.checks.consent),
             list(call.checks.accepted),
+            call.address,
         )
         try:
             reply = await self._call(leader, methods.COMMAND_RUN, message, timeout_s)

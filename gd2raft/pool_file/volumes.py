@@ -24,11 +24,13 @@ from gd2raft.core.pool_file import (
     located,
     tolerating_drift,
 )
+from gd2raft.core.security import client_lists
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import availability
+from gd2raft.core.volumes import availability, root_owner
+from gd2raft.core.volumes.client_addresses import ALLOW
 from gd2raft.pool_file import bricks, options, sizes
 from gd2raft.pool_file.devices import tag_pairs
-from gd2raft.pool_file.options import Given
+from gd2raft.pool_file.options import Given, Options
 from gd2raft.pool_file.parsing import format_size, parse_size
 
 Current = Callable[[], model.Volume]
@@ -70,6 +72,10 @@ class VolumeEntry(Entry, frozen=True, kw_only=True):
         False
     )
     tls: Annotated[bool | None, described("Encrypt traffic, as `gd2 volume tls` does.")] = None
+    owner: Annotated[str, described("The owner of the root directory, as UID:GID.")] = ""
+    allow: Annotated[
+        list[str] | None, described("The volume's own list of clients, in place of the pool's.")
+    ] = None
     group: Annotated[str, described("An option group. Entries in options override it.")] = ""
     options: Annotated[Given, described("Volume options. The value null resets an option.")] = {}
     state: Annotated[
@@ -148,7 +154,7 @@ def _create_arguments(entry: VolumeEntry) -> Iterator[str]:
 def configuration(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action | Drift]:
     """Yield the actions that come before the sections of features."""
     yield from tolerating_drift(_tls(current(), entry.tls))
-    wanted = options.with_group(view, current(), entry.group, options.joined(entry.options))
+    wanted = options.with_group(view, current(), entry.group, _options(entry))
     yield from options.of_volume(view, current(), wanted, features_ready=False)
     name = current().name
     if entry.state == "started" and current().state is not model.VolumeState.STARTED:
@@ -171,10 +177,23 @@ def _layout(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action
 
 def completion(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action]:
     """Yield the actions that come after the sections of features."""
-    wanted = options.with_group(view, current(), entry.group, options.joined(entry.options))
+    wanted = options.with_group(view, current(), entry.group, _options(entry))
     yield from options.of_volume(view, current(), wanted, features_ready=True)
     if entry.state == "stopped":
         yield from stop(current(), "state")
+
+
+def _options(entry: VolumeEntry) -> Options:
+    """Return the entry's options, including those for which owner and allow stand."""
+    given = options.joined(entry.options)
+    with located("owner"):
+        found: Options = {**given, **root_owner.options_of(entry.owner, given)}
+    if entry.allow is None:
+        return found
+    if ALLOW in found:
+        message = f"both allow and the option {ALLOW} are given"
+        raise Invalid(message, at=("allow",), hint="remove one of them")
+    return found | {ALLOW: client_lists.value_of(entry.allow)}
 
 
 def _with_counts(entry: VolumeEntry, volume: model.Volume) -> VolumeEntry:

@@ -57,6 +57,8 @@ class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
     consent: Consent = NONE
     shows_progress: bool = False
     """The client repeats its request while the command walks a brick, so it is answered early."""
+    address: str = ""
+    """Where the request came from, for the audit trail."""
 
 
 class Done(Protocol):

@@ -23,6 +23,7 @@ _SANE_ID = re.compile(r"[A-Za-z0-9._:@/+=-]{1,128}")
 _SECONDS = re.compile(r"([0-9]{1,6})s?")
 REVISION_MAX = (1 << 63) - 1
 QUERY_FIELDS_MAX = 32
+ADDRESS_CHARS_MAX = 100
 
 
 class MatchedRoute(Protocol):
@@ -194,6 +195,11 @@ class Call(ApiSender):
                 code="bad-parameter",
             )
         return float(match[1])
+
+    @property
+    def address(self) -> str:
+        """The client's address for the audit trail, or "" for a request from within the daemon."""
+        return (self.remote or "")[:ADDRESS_CHARS_MAX]
 
     @property
     def private(self) -> bool:

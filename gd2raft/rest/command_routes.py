@@ -17,7 +17,7 @@ from gd2raft.rest.call import REVISION_MAX, Call
 from gd2raft.rest.dry_run import DRY_RUN, is_dry_run
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import TIMEOUT, WAIT, Endpoint, fields_of
-from gd2raft.rest.v1 import accounts, devices, jobs, options, tokens, transactions
+from gd2raft.rest.v1 import accounts, devices, jobs, options, permissions, tokens, transactions
 
 COMMAND_ERRORS = (400, 403, 404, 409, 412, 422, 500, 503, 504)
 
@@ -113,9 +113,11 @@ async def run(
     if reply.fill is not None:
         given |= reply.fill(call)
     request, accepted = consent.translated(call, command, body.to_request(command.request, given))
+    permissions.check_reserved(call, command, request)
     context = RequestContext(
         request_id=call.request_id,
         user=call.user,
+        address=call.address,
         timeout_s=call.timeout_s(),
         received=call.received,
         idempotency_key=call.idempotency_key() if call.method in ("POST", "DELETE") else "",

@@ -39,6 +39,7 @@ from gd2raft.rest.routes import TIMEOUT, Endpoint, Router, with_timeout
 from gd2raft.rest.ui import files, history, manual, sessions
 from gd2raft.rest.v1 import (
     accounts,
+    audit,
     clients,
     devices,
     diagnostics,
@@ -132,6 +133,7 @@ class RestServer:
             *devices.ROUTES,
             *exports.ROUTES.of(outlets),
             *events.ROUTES.of(events.Events(self._watches)),
+            *audit.ROUTES,
             *health.ROUTES.of(self._health),
             *webhooks.ROUTES,
             *accounts.ROUTES,

@@ -232,6 +232,7 @@ class CommandMessage(Message, frozen=True, array_like=True):
 
     The leader runs only a plan whose effects have the digest `effects`, unless that is empty.
     `consent` lists the harms that the caller accepts, and `accepted` those that were found.
+    `address` is where the user's request came from.
     """
 
     id: Label
@@ -247,6 +248,7 @@ class CommandMessage(Message, frozen=True, array_like=True):
     effects: Name = ""
     consent: Names = []
     accepted: Names = []
+    address: Name = ""
 
 
 class DoneMessage(Message, frozen=True, array_like=True):

@@ -85,6 +85,7 @@ class Initiator:
         resolved: Mapping[str, tuple[str, ...]] | None = None,
         checks: Checks = OF_RELEASE_1_4,
         waits_for_walks: bool = True,
+        address: str = "",
     ) -> Done:
         """Run a command exactly once.
 
@@ -103,6 +104,7 @@ class Initiator:
             expect=expect,
             resolved=dict(resolved or {}),
             checks=checks,
+            address=address,
         )
         deadline = time.monotonic() + timeout_s
         if self._store.status().disk_full:

@@ -54,6 +54,7 @@ class CommandCall(msgspec.Struct, frozen=True, array_like=True):
     expect: tuple[Expect, ...] = ()  # If-Match: keys that must still be at these revisions
     resolved: dict[str, tuple[str, ...]] = {}  # Addresses of the request's names (model.View)
     checks: Checks = OF_RELEASE_1_4
+    address: str = ""  # Where the user's request came from
 
 
 class Done(msgspec.Struct, frozen=True, array_like=True):

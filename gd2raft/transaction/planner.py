@@ -24,7 +24,7 @@ from gd2raft.core.plan import (
     StepKind,
     View,
 )
-from gd2raft.core.transactions import command_events, walks
+from gd2raft.core.transactions import command_events, previous_values, walks
 from gd2raft.core.transactions.phases import Phase, Replay, Transaction, plan_fields
 from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.transactions.transaction import TransactionMachine
@@ -126,6 +126,8 @@ class Planner:
             user=call.user,
             digest=call.digest,
             about=about,
+            address=call.address,
+            previous=previous_values.replaced_by(view.glance, plan),
         )
         check_size(record)
         replay = Replay(

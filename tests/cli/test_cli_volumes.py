@@ -194,6 +194,5 @@ def test_creating_a_volume_warns_about_the_known_faults_of_its_type(gd2, peer, k
     sets = [subvol(kind.removeprefix("Dist-"), [brick_info("n1", "/b")])]
     peer.answers["POST /v1/volumes"] = (201, volume_info(kind, sets))
     ran = gd2("volume", "create", "v1", "n1:/b", peers=peer)
-    assert ran.code == 0 and ("has these limits" in ran.out) is (kind != "Distribute")
+    assert ran.code == 0 and ("has these limits" in ran.out) is ("Disperse" in kind)
     assert ("all peers lose power" in ran.out) is ("Disperse" in kind)
-    assert ("hard-linked file" in ran.out) is ("Replicate" in kind)

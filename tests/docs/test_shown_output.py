@@ -4,9 +4,12 @@ Each test causes the situation that a page describes, and runs the page's exampl
 """
 
 import contextlib
+import json
 import os
 import re
+import shutil
 import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -157,6 +160,72 @@ def test_snapshots_are_listed() -> None:
         site.run("gd2 snapshot create before-upgrade gv0 no-timestamp")
         site.run("gd2 snapshot activate before-upgrade")
         snapshots.next_example()
+
+
+class Team(Site):
+    """Types the commands of the team's page. With a `secret` file, Ann does so on the client."""
+
+    ADDRESS = "192.0.2.21"
+    SNAPSHOT = snapshot = "alpha-auto_GMT-2027.01.09-00.00.00"
+    secret = ""
+
+    def type(self, command: str) -> tuple[str, ...]:
+        client = self.pool.client
+        command = command.replace(self.ADDRESS, client.address)
+        command = command.replace(self.SNAPSHOT, self.snapshot)
+        if self.secret:
+            login = f"--endpoints https://node2:24007 --insecure --user ann --secret {self.secret}"
+            command = re.sub("^gd2", f"{Path(sys.executable).with_name('gd2')} {login}", command)
+            command = command.replace("/mnt/", f"{client.directory}/node1-")
+            done = client.run(["bash", "-c", f"{command} 2>&1"], check=False)
+            lines = tuple(done.stdout.splitlines())
+        else:
+            lines = super().type(command)
+        return tuple(line.replace(client.address, self.ADDRESS) for line in lines)
+
+
+@pytest.mark.real
+@pytest.mark.timeout(400)
+def test_a_team_gets_a_volume_and_its_files_back(site: Site) -> None:
+    team = Team(site.pool)
+    site.add_disk("/bricks/devices", 1, 2, 3, size="20G")
+    site.run("for n in 1 2 3; do gd2 device add node$n /bricks/devices provisioner loop; done")
+
+    def usage() -> dict:
+        return json.loads(site.run("gd2 usage alpha --json"))[0]
+
+    with page("teams.md", team) as teams:
+        teams.next_example({r"node\d:node\d node\d": "SERVERS"})
+        mount = site.pool.mount("alpha")
+        assert (mount.stat().st_uid, mount.stat().st_gid) == (2001, 2001)
+        files = write_reports(mount, 5, 10 * MIB)
+        team.snapshot = json.loads(site.run("gd2 snapshot create alpha-auto alpha --json"))["name"]
+        shutil.rmtree(mount / "reports")
+        tolerance = 0.02 * usage()["size"]["capacity"]
+        until(lambda: abs(usage()["held-by-snapshots"] - 50 * MIB) < tolerance, "it is held")
+
+        team.secret = site.run("gd2 user add ann role operator volume alpha").strip()
+        teams.next_example({r"as node\d": "as PEER"})
+        team.secret = ""
+        assert {name: (mount / name).read_bytes() for name in files} == files
+
+        teams.next_example()
+        shown, real = usage()["size"], os.statvfs(mount)
+        assert abs(shown["capacity"] - real.f_blocks * real.f_frsize) < tolerance
+        assert abs(shown["free"] - real.f_bavail * real.f_frsize) < tolerance
+        status = site.run("gd2 status")
+        assert "Snapshots hold" in status and "allocated to bricks" in status, status
+
+        teams.next_example()
+        assert os.statvfs(mount).f_blocks > 2 * real.f_blocks
+        site.add_disk("/bricks/ssd", 1, 2, 3, size="20G")
+        for n in (1, 2, 3):
+            site.run(f"gd2 device add node{n} /bricks/ssd provisioner loop tags tier=ssd")
+        (move,) = (b.steps[0] for b in blocks(PAGES / "teams.md") if b.mark == "move")
+        site.run(move.command)
+        assert site.run("ls /bricks/ssd").count(".img") == 1
+        assert {name: (mount / name).read_bytes() for name in files} == files
+        teams.next_example()
 
 
 @pytest.mark.real

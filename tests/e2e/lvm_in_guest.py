@@ -153,6 +153,46 @@ def test_a_restore_keeps_an_enlarged_volume_and_spares_its_thin_pool(peer: Peer)
 
 
 @long_only
+def test_the_usage_of_a_volume_agrees_with_df_and_lvs(peer: Peer) -> None:
+    disk = new_disk(11, 3 * GIB)
+    url, group = add(peer, disk)
+    request = {"name": "team", "size": GIB, "device-tags": {"on": disk[5:]}}
+    volume = peer.must("POST", "/v1/volumes", request | {"snapshot-schedule": {"monthly": 1}})
+    mount = Path(volume["subvols"][0]["bricks"][0]["path"]).parent
+    sh(f"lvchange --zero n {group}/tp_{mount.name}")
+    peer.must("POST", "/v1/volumes/team/start")
+    occupy(mount / "big", 300 * MIB)
+    peer.must("POST", "/v1/snapshots", {"volname": "team", "snapname": "kept"})
+
+    def mapped(name: str) -> float:
+        report = f"lvs --noheadings --units b --nosuffix -o lv_size,data_percent {group}/{name}"
+        size, percent = map(float, sh(report).split())
+        return size * percent / 100
+
+    def agrees(held: float) -> bool:
+        (usage,) = peer.get("/v1/usage?volume=team")
+        print(usage, held)
+        shown = usage["held-by-snapshots"]
+        return shown is not None and abs(shown - held) < 0.02 * GIB
+
+    eventually(lambda: agrees(0), "a new snapshot holds nothing")
+    sh(f"rm {mount}/big; sync --file-system {mount}")
+    eventually(lambda: agrees(300 * MIB), "the snapshot holds the deleted file")
+    sh(f"fstrim {mount}")
+    only_in_pool = mapped(f"tp_{mount.name}") - mapped(f"brick_{mount.name}")
+    assert only_in_pool >= 300 * MIB
+    eventually(lambda: agrees(only_in_pool), "the figure is that of lvs")
+    (usage,) = peer.get("/v1/usage?volume=team")
+    used = int(sh(f"df --block-size=1 --output=used {mount}").split()[-1])
+    assert abs(usage["size"]["used"] - used) < 0.02 * GIB
+    peer.must("DELETE", "/v1/snapshots/kept")
+    peer.must("POST", "/v1/volumes/team/stop")
+    peer.must("DELETE", "/v1/volumes/team")
+    eventually(lambda: not peer.get(url)["bricks"], "the space is freed")
+    peer.must("DELETE", url)
+
+
+@long_only
 def test_a_clone_on_a_device_outlives_its_source_and_then_frees_the_pool(peer: Peer) -> None:
     disk = new_disk(8, 2 * GIB)
     url, group = add(peer, disk)

@@ -234,7 +234,13 @@ def test_the_backup_script_of_the_manual_archives_a_volume(pool: Pool) -> None:
     first, page = pool[0], Path(__file__).parents[2] / "docs" / "operate" / "backup-volume.md"
     script = page.read_text().partition("```sh\n")[2].partition("```")[0]
     assert script.startswith("#!/bin/sh\n# Usage: backup-volume ")
-    wanted = fill(volume(pool, "saved", (1,)).path, "early")
+    mount = volume(pool, "saved", (1,)).path
+    (private := mount / "private").mkdir(mode=0o700)
+    (private / "note").write_text("only for the team")
+    os.chown(private, 2001, 2001)
+    fill(mount, "early")
+    wanted = checksums(mount)
+    first.gd2_done("volume", "set", "saved", "server.root-squash", "on")
     (target := first.directory / "backup").mkdir()
     settings = [
         f"PATH={BIN}:{os.environ['PATH']}",

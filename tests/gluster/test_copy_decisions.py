@@ -23,7 +23,7 @@ from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.daemon.controllers import device_evacuation
 from gd2raft.daemon.registry import registry
 from gd2raft.features.check import records as checks
-from gd2raft.features.snapshot import admission
+from gd2raft.features.snapshot import admission, records
 from gd2raft.features.snapshot.commands import create
 from gd2raft.gluster.marks_search import MarksSearch
 from gd2raft.gluster.survey import Surveyor
@@ -160,7 +160,7 @@ async def decisions(kind: str, state: str) -> tuple[str, str]:
         "remove": not need.behind,
         "filled": device_evacuation.is_whole(volume.subvols[0], "b", faults),
         "snapshot": not down,
-        "forced": down and create.is_complete(volume, down, stale),
+        "forced": down and records.is_complete(volume, down, stale),
     }
     return health_of(pool), " ".join(name for name, holds in found.items() if holds)
 

@@ -58,3 +58,12 @@ def test_a_schedule_on_thin_pools_without_a_reserve_causes_a_warning(
     request = SnapshotSchedule(volume="v", daily=3)
     warnings = plan_schedule(planner.view, request, planner.pool.ids()).concerns
     assert ["snapshot-factor 1.5" in text for text in warnings] == [True] * warned
+
+
+def test_a_team_has_an_owner_clients_and_a_schedule(planner: Planner) -> None:
+    planner.apply(MINIMAL)
+    team = "owner: 2001:100, allow: [10.0.0.1, 10.1.0.0/24], snapshot-schedule: {daily: 7}"
+    commands = " ".join(planner.apply(f"volumes: {{data: {{{team}}}}}"))
+    for words in ("owner-uid 2001", "owner-gid 100", "allow 10.0.0.1,10.1.0.0/24", "--daily 7"):
+        assert words in commands
+    assert planner.apply(f"volumes: {{data: {{{team}}}}}") == []

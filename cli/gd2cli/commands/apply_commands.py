@@ -42,6 +42,8 @@ def diff(session: Session, words: Parsed) -> None:
     session.show_data(_public(plan), lambda _: plan_text(plan, source.name, session.paint))
     _check_no_drift(plan, source, "no command can make the pool match")
     if words.flag("check") and plan["actions"]:
+        if session.settings.output == "json":
+            raise Problem(f"the pool differs from {source.name}", code="drift")
         raise click.exceptions.Exit(FAILED)
 
 
@@ -83,7 +85,11 @@ def apply(session: Session, words: Parsed) -> None:
 def _read(words: Parsed) -> PoolFile:
     if not words.text("file"):
         raise WordError("no file was specified", "name it with -f FILE")
-    return PoolFile(words.text("file"))
+    try:
+        return PoolFile(words.text("file"))
+    except Problem as problem:
+        problem.code = "unreadable-file"
+        raise
 
 
 def _plan(session: Session, source: PoolFile) -> Json:

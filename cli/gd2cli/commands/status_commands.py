@@ -54,6 +54,7 @@ def status_text(data: Json, paint: Paint) -> str:
         *_health(data["health"], paint),
         *_pool(data["cluster"], paint),
         *_space(capacity, paint),
+        *_devices(capacity, paint),
         *_kept(data["health"], paint),
         *_refills(data["refills"], paint),
         *_jobs(data["jobs"], data["health"], paint),
@@ -94,7 +95,23 @@ def _space(capacity: Json, paint: Paint) -> list[str]:
         f"{size(raw['free'])} free, counting every copy"
         + (f", without {counted(silent, 'peer')} that did not report" if silent else "")
     )
-    return wrapped(text, "Space:   ", " " * 9, paint.prose_columns)
+    texts = [text]
+    if held := capacity.get("snapshots"):
+        texts.append(f"Snapshots hold {size(held)} (`gd2 usage` shows each volume).")
+    return _labelled("Space:   ", texts, paint)
+
+
+def _devices(capacity: Json, paint: Paint) -> list[str]:
+    """Show what is left for new volumes, which can be little although the disks are empty."""
+    space = capacity.get("devices")
+    if not space or not space["capacity"]:
+        return []
+    text = (
+        f"{size(space['allocated'])} of {size(space['capacity'])} allocated to bricks "
+        f"({space['allocated'] / space['capacity']:.0%}), {size(space['available'])} left for new "
+        "or larger volumes"
+    )
+    return _labelled("Devices: ", [text], paint)
 
 
 def _kept(health: Json, paint: Paint) -> list[str]:
@@ -153,7 +170,7 @@ def _peers(cluster: Json | None, capacity: Json, health: Json, paint: Paint) -> 
 
     peers = sorted(cluster["peers"], key=lambda p: (state(p) == "online", p["name"]))
     rows = [
-        [p["name"], state(p), p["role"], p["version"], *_cells(sizes.get(p["id"]))]
+        [p["name"], state(p), p["role"], p["version"], *space_cells(sizes.get(p["id"]))]
         for p in peers[:PEERS_MAX]
     ]
     text = table(["Peer", "State", "Role", "Version", *SPACE], rows, paint)
@@ -170,7 +187,13 @@ def _volumes(volumes: list[Json], health: Json, paint: Paint) -> str:
     # Show the volumes that need attention first, and then the fullest.
     volumes = sorted(volumes, key=lambda v: (state(v).style in ("", "good"), -_share(v["size"])))
     rows = [
-        [v["name"], state(v), v["type"], f"{v['bricks-online']}/{v['bricks']}", *_cells(v["size"])]
+        [
+            v["name"],
+            state(v),
+            v["type"],
+            f"{v['bricks-online']}/{v['bricks']}",
+            *space_cells(v["size"]),
+        ]
         for v in volumes[:VOLUMES_MAX]
     ]
     text = table(["Volume", "State", "Type", "Bricks", *SPACE], rows, paint)
@@ -195,7 +218,7 @@ def _share(space: Json) -> float:
     return float(space["used"] / max(1, space["used"] + space["free"]))
 
 
-def _cells(space: Json | None) -> list[str]:
+def space_cells(space: Json | None) -> list[str]:
     if not space or not space["capacity"]:
         return ["-"] * len(SPACE)
     share = _share(space)
@@ -216,7 +239,8 @@ COMMANDS = {
         "Show the pool's health, peers, volumes, used and free space, and running jobs.\n\n"
         "A peer's space is that of its devices and of the file systems that hold its bricks. A "
         "volume's space is what df shows on a client. Volumes that share a disk also share its "
-        "free space, so their sizes do not add up to the pool's.",
+        "free space, so their sizes do not add up to the pool's. The used space of a device "
+        "includes snapshots. A brick allocates its whole size, even while it is empty.",
         status,
         examples=("gd2 status", "gd2 status --json"),
     )

@@ -6,7 +6,7 @@ The server computes the layout. This module only parses arguments and performs n
 from typing import Any
 
 from gd2cli.sizes import parse_size
-from gd2cli.words import ALL, Grammar, Parsed, Word, WordError, flags, parse_tags
+from gd2cli.words import ALL, Grammar, Parsed, Word, WordError, flags, number, parse_tags
 
 FLAGS = {
     "create-brick-dir": "Create the last directory of each brick path. This is the default.",
@@ -60,10 +60,12 @@ def name_problem(text: str) -> str:
 QUORUM = "cluster.quorum-type"
 CREATE = Grammar(
     usage="VOLUME [replica N [arbiter 1 | thin-arbiter 1]] [cluster.quorum-type auto] [disperse [N]] [disperse-data N] "
-    "[redundancy N] [transport tcp] [group NAME] BRICK... [force]"
+    "[redundancy N] [transport tcp] [group NAME] [owner UID:GID] [allow ADDRESS,...] "
+    "[snapshots PERIOD=N,...] BRICK... [force]"
     " | VOLUME size SIZE [replica ...] [zones strict] [distribute N] [max-brick-size SIZE] "
     "[average-file-size SIZE] [snapshot-factor N]"
-    " [provisioner lvm|loop] [tags NAME=VALUE,...] [group NAME] [--dry-run]",
+    " [provisioner lvm|loop] [tags NAME=VALUE,...] [group NAME] [owner ...] [allow ...] "
+    "[snapshots ...] [--dry-run]",
     names=("VOLUME",),
     words=(
         Word("replica", "count", help="The number of copies of each file."),
@@ -96,6 +98,14 @@ CREATE = Grammar(
         ),
         Word("transport", "text", help="The network transport. Only tcp is supported."),
         Word("group", "text", help="Apply this option group, such as read-mostly or virt."),
+        Word("owner", "text", help="The user and group of the root directory, as in 2001:2001."),
+        Word("allow", "text", help="Admit only these addresses and networks, not the pool's list."),
+        Word(
+            "snapshots",
+            "text",
+            help="Take hourly, daily, weekly or monthly snapshots, and keep this many, as in "
+            "hourly=24,daily=7. On LVM, the snapshot factor is then 1.5 by default.",
+        ),
         Word("force", help="Skip the checks of the bricks' locations, such as the root partition."),
         *(Word(name, "text", help=text) for name, text in SIZES.items()),
         Word("distribute", "count", help="The number of sets over which the size is spread."),
@@ -135,7 +145,7 @@ def create_body(parsed: Parsed) -> dict[str, Any]:
             f"{alone[0]} needs a size and cannot be combined with bricks", "for example size 20GiB"
         )
     body: dict[str, Any] = {"name": parsed.name(0), "bricks": list(parsed.rest), **_counts(parsed)}
-    body |= _texts(parsed, "transport", "group") | _options(parsed)
+    body |= _texts(parsed, "transport", "group") | _options(parsed) | _team(parsed)
     return {**body, **parsed.given("force"), "flags": brick_flags(parsed)}
 
 
@@ -149,7 +159,7 @@ def _by_size(parsed: Parsed) -> dict[str, Any]:
         raise WordError("both a size and bricks were specified", "leave one of them out")
     body: dict[str, Any] = {"name": parsed.name(0), **_counts(parsed)}
     body |= {name: parse_size(name, parsed.text(name)) for name in SIZES if parsed.text(name)}
-    body |= _texts(parsed, "transport", "provisioner", "group") | _options(parsed)
+    body |= _texts(parsed, "transport", "provisioner", "group") | _options(parsed) | _team(parsed)
     if parsed.count("distribute"):
         body["distribute"] = parsed.count("distribute")
     if zones := parsed.text("zones"):
@@ -173,6 +183,31 @@ def _texts(parsed: Parsed, *names: str) -> dict[str, str]:
 
 def _options(parsed: Parsed) -> dict[str, dict[str, str]]:
     return {"options": options} if (options := _texts(parsed, QUORUM)) else {}
+
+
+def _team(parsed: Parsed) -> dict[str, Any]:
+    body: dict[str, Any] = {**parsed.given("owner")}
+    if "allow" in parsed.values:
+        body["allow"] = parsed.text("allow").split(",")
+    if "snapshots" in parsed.values:
+        body["snapshot-schedule"] = _schedule(parsed.text("snapshots"))
+    return body
+
+
+def _schedule(text: str) -> dict[str, int]:
+    """
+    >>> _schedule("hourly=24,daily=7")
+    {'hourly': 24, 'daily': 7}
+    """
+    keep = {}
+    for part in text.split(","):
+        period, equals, count = part.partition("=")
+        if not equals or period in keep:
+            raise WordError(
+                f"snapshots {text!r} is not a schedule", "for example hourly=24,daily=7"
+            )
+        keep[period] = number(count, "a number of snapshots")
+    return keep
 
 
 def _factor(text: str) -> float:

@@ -9,7 +9,7 @@ from gd2cli.output.tables import Paint, counted
 from gd2cli.output.wrapping import clean, wrapped
 from gd2cli.times import ago
 
-ENTRIES_MAX, CAUSES_MAX, CONSEQUENCES_MAX = 30, 5, 3
+ENTRIES_MAX, CAUSES_MAX, CONSEQUENCES_MAX, VOLUMES_MAX = 30, 5, 3, 20
 STYLES = {"error": "bad", "warning": "warn"}
 Finding = dict[str, Any]
 
@@ -51,9 +51,15 @@ def tally(entries: Sequence[Entry]) -> str:
 def full_lines(entry: Entry, paint: Paint) -> Iterator[str]:
     """Yield an entry as `gd2 health` shows it."""
     label = "notice " if entry.is_notice else ""
-    for cause in entry.causes[:CAUSES_MAX]:
+    others = _volumes_alike(entry)
+    causes = entry.causes[:1] if others else entry.causes
+    for cause in causes[:CAUSES_MAX]:
         yield from _finding_lines(cause, paint, label, "" if label else _age(cause))
-    yield from more(len(entry.causes) - CAUSES_MAX, "  ")
+    yield from more(len(causes) - CAUSES_MAX, "  ")
+    if others:
+        rest = f" and {len(others) - VOLUMES_MAX} more" if len(others) > VOLUMES_MAX else ""
+        text = f"The same applies to {', '.join(others[:VOLUMES_MAX])}{rest}."
+        yield from wrapped(text, "  ", "  ", paint.prose_columns)
     if entry.consequences:
         yield "  As a result:"
     for same in _by_code(entry.consequences):
@@ -62,9 +68,19 @@ def full_lines(entry: Entry, paint: Paint) -> Iterator[str]:
         yield from more(len(same) - CONSEQUENCES_MAX, "    ")
     before = "  " if label else "  What to do: "
     yield from wrapped(_purpose(entry.causes[0]), before, "  ", paint.prose_columns)
-    commands = dict.fromkeys(cause.get("command", "") for cause in entry.causes[:CAUSES_MAX])
+    commands = dict.fromkeys(cause.get("command", "") for cause in causes[:CAUSES_MAX])
     for command in filter(None, commands):
         yield f"    {clean(command)}"
+
+
+def _volumes_alike(entry: Entry) -> list[str]:
+    """Return the volumes after the first, if a notice says the same about each of them."""
+    if not entry.is_notice:
+        return []
+    names = [cause.get("about", {}).get("name", "") for cause in entry.causes]
+    pairs = zip(entry.causes, names, strict=True)
+    texts = {tuple(cause["what"].split(f"volume {name} ")) for cause, name in pairs}
+    return names[1:] if len(texts) == 1 and len(texts.pop()) > 1 else []
 
 
 def brief_lines(entry: Entry, paint: Paint) -> Iterator[str]:

@@ -6,7 +6,6 @@ every fault, and bench/integrity/limits.py defines the ones that the benchmark m
 
 PAGE = "/usr/share/doc/gd2raft/docs/operate/known-issues.md"
 _BY_TYPE = {
-    "Replicate": ("Self-heal can bring back an old name of a hard-linked file.",),
     "Disperse": (
         "A file that is being written can be damaged if all peers lose power or a disk fills up.",
         "A file's time can revert if it is set back while a brick is offline.",

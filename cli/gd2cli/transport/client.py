@@ -73,6 +73,7 @@ class Response(NamedTuple):
     data: Any
     warnings: tuple[str, ...]
     stale: bool = False
+    next_cursor: str = ""
 
 
 class Previewed(BaseException):
@@ -360,7 +361,8 @@ class _Attempt:
                 hint="check that the endpoint is a gd2raft daemon",
                 trail=[("request id", self.client.request_id)],
             )
-        return Response(raw.status, text, data, warnings, stale)
+        cursor = raw.headers.get("X-Gluster-Next-Cursor") or ""
+        return Response(raw.status, text, data, warnings, stale, cursor)
 
     def warnings(self, endpoint: Endpoint, raw: RawAnswer) -> tuple[str, ...]:
         """Return the daemon's warnings and any warnings about the connection's security."""

@@ -50,6 +50,8 @@ FEATURES: Mapping[str, int] = {
     "volume-move": 12,
     # It would still accept a dashboard session after its logout.
     "logouts": 12,
+    # It would take the archiving of old events for a change that an administrator has made.
+    "audit-trail": 12,
 }
 """The gated features, each with the level `OLDEST_LEVEL + 1`.
 

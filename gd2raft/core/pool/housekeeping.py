@@ -11,6 +11,7 @@ from gd2raft.core.volumes import brick_lists, jobs, misplaced, refills, suspect_
 
 HOUSEKEEPING = (
     model.EVENTS,
+    model.AUDIT,
     model.LOCKS,
     model.TRANSACTIONS,
     model.RESULTS,

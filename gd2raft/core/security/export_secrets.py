@@ -35,6 +35,7 @@ _BUILT_IN = (
     KeySpace(model.VOLUMES, model.Volume),
     KeySpace(model.OPTION_GROUPS, model.OptionGroup),
     KeySpace(model.EVENTS, Event),
+    KeySpace(model.AUDIT, Event),
     KeySpace(model.RESULTS, Remembered),
     KeySpace(heketi.OPERATIONS, heketi.Operation),
     KeySpace(webhooks.WEBHOOKS, webhooks.Webhook),

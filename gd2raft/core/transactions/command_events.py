@@ -10,6 +10,7 @@ from gd2raft.core.monitoring.webhooks import WEBHOOKS, without_secrets
 from gd2raft.core.plan import Change, Plan
 from gd2raft.core.security.secret_options import shown_value
 from gd2raft.core.transactions.phases import Remembered, Transaction
+from gd2raft.core.transactions.previous_values import PREVIOUS
 from gd2raft.core.users import USERS
 from gd2raft.core.wording import listed
 
@@ -47,6 +48,7 @@ def about(
             found["options"] = _options(view.global_options(), _dict(change.record, "options"))
     found |= _of_newcomers(view, plan)
     found |= _arguments(view, audited, request) | plan.event
+    found.pop(PREVIOUS, None)
     for lock in plan.locks:
         if lock.startswith("volume/"):
             found.setdefault("volume", lock.removeprefix("volume/"))
@@ -76,6 +78,8 @@ def event_of(
         volume=record.about.get("volume", ""),
         user=record.user,
         request_id=record.request_id,
+        address=record.address,
+        previous="" if undone else record.previous,
         severity=Severity.WARNING if error else Severity.INFO,
     )
 

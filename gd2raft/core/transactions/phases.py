@@ -150,6 +150,8 @@ class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     giving_up: bool = False
     problems: tuple[dict[str, str], ...] = ()  # See details_of().
     about: dict[str, str] = {}  # What the command changes, for its event.
+    address: str = ""  # Where the request came from, for the audit trail.
+    previous: str = ""  # The values that the command replaces, for the audit trail.
     reached: int = 0  # The number of `before` barriers that had begun when it waited for a walk.
     released: tuple[str, ...] = ()  # The locks that it has given up while it is walking.
     replay: Replay | None = None  # Set if it has ever given up a lock.

@@ -179,6 +179,7 @@ class Gate:
             request,
             request_id=context.request_id,
             user=context.user,
+            address=context.address,
             timeout_s=max(0.1, _time_left_s(context)),
             idempotency_key=context.idempotency_key,
             expect=(*context.expect, *dated),

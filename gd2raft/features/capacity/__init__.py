@@ -1,1 +1,1 @@
-"""Reports how full the bricks, volumes and disks are, as metrics and for `gd2 status`."""
+"""Reports how full the bricks, volumes and disks are, as metrics, and for status and usage."""

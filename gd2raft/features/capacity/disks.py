@@ -1,16 +1,21 @@
 """Measures this peer's bricks and file systems. A disk that hangs is reported without sizes."""
 
 import asyncio
+from collections.abc import Iterable
 
 import msgspec
 
 from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
+from gd2raft.features.capacity.history import History, Sample
+from gd2raft.features.capacity.snapshot_space import Held, SnapshotSpace
 from gd2raft.gluster.brick_status import DISK_TIMEOUT_S, space_of
 from gd2raft.gluster.diagnostics.query import PeerQuery
 from gd2raft.rest.backend import BrickFacts, SizeInfo
 
+QUERY_S = 5.0
+ONLY_BRICKS = {"file_systems": False}
 BRICK_FILE_SYSTEMS = ("xfs", "ext4", "ext3", "btrfs", "zfs", "bcachefs")
 SYSTEM_DIRECTORIES = ("/boot/", "/run/", "/snap/", "/etc/", "/var/lib/docker/")
 
@@ -24,9 +29,34 @@ class FileSystem(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
     bricks: list[str]
 
 
+class Wanted(msgspec.Struct, frozen=True, kw_only=True):
+    file_systems: bool = True
+
+
 class Measured(msgspec.Struct, frozen=True, kw_only=True):
+    """`oldest` has the first daily sample of each brick, by id."""
+
     bricks: dict[str, BrickFacts] = {}
     file_systems: list[FileSystem] = []
+    held: list[Held] = []
+    oldest: dict[str, Sample] = {}
+
+
+class Reported:
+    """The answers of all peers together. `held` is by volume, and the others are by brick id."""
+
+    def __init__(self, answers: Iterable[Measured]) -> None:
+        self.facts: dict[str, BrickFacts] = {}
+        self.oldest: dict[str, Sample] = {}
+        self.held: dict[str, list[Held]] = {}
+        for measured in answers:
+            self.facts |= measured.bricks
+            self.oldest |= measured.oldest
+            for each in measured.held:
+                self.held.setdefault(each.volume, []).append(each)
+
+    def facts_of(self, volume: model.Volume) -> dict[str, BrickFacts]:
+        return {brick.id: self.facts.get(brick.id) or BrickFacts() for brick in volume.bricks()}
 
 
 def own_volumes(context: FeatureContext) -> list[model.Volume]:
@@ -34,6 +64,10 @@ def own_volumes(context: FeatureContext) -> list[model.Volume]:
     view = context.view()
     names = sorted({claim.volume for claim in view.brick_claims(context.peer_id).values()})
     return [volume for volume in map(view.volume, names) if volume is not None]
+
+
+def own_bricks(context: FeatureContext) -> list[model.Brick]:
+    return [brick for volume in own_volumes(context) for brick in context.bricks(volume)]
 
 
 async def _space(context: FeatureContext, path: str) -> BrickFacts:
@@ -52,12 +86,15 @@ async def measure(context: FeatureContext, bricks: list[model.Brick]) -> dict[st
     }
 
 
-async def _answer(context: FeatureContext, arguments: object) -> Measured:
-    bricks = [brick for volume in own_volumes(context) for brick in context.bricks(volume)]
-    facts, file_systems = await asyncio.gather(
-        measure(context, bricks), _file_systems(context, bricks)
+async def _answer(context: FeatureContext, wanted: Wanted) -> Measured:
+    bricks = own_bricks(context)
+    facts, held, oldest, file_systems = await asyncio.gather(
+        measure(context, bricks),
+        context.instance(SnapshotSpace).held(),
+        context.instance(History).oldest(),
+        _file_systems(context, bricks) if wanted.file_systems else asyncio.sleep(0, []),
     )
-    return Measured(bricks=facts, file_systems=file_systems)
+    return Measured(bricks=facts, file_systems=file_systems, held=held, oldest=oldest)
 
 
 async def _file_systems(context: FeatureContext, bricks: list[model.Brick]) -> list[FileSystem]:
@@ -83,4 +120,4 @@ async def _file_systems(context: FeatureContext, bricks: list[model.Brick]) -> l
     ]
 
 
-QUERY = PeerQuery("capacity", _answer, relayed=True)
+QUERY = PeerQuery("capacity", _answer, Wanted, relayed=True)

@@ -12,8 +12,11 @@ from gd2raft.brick import heal_index
 from gd2raft.core import model
 from gd2raft.core.monitoring import throughput
 from gd2raft.core.monitoring.exposition import Families
+from gd2raft.core.storage import devices
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.capacity.disks import measure, own_volumes
+from gd2raft.features.capacity.snapshot_space import SnapshotSpace
+from gd2raft.features.snapshot import records as snapshots
 from gd2raft.gluster.brick_status import DISK_TIMEOUT_S, copy_sets, set_size, shares_of
 from gd2raft.process.disk_calls import Budget
 from gd2raft.queries.built_in import PROFILE, ProfileWanted
@@ -34,6 +37,11 @@ HELP = {
     "brick_written_bytes_total": "Bytes that clients have written to a profiled brick.",
     "brick_calls_total": "File operations that a profiled brick has served.",
     "brick_call_seconds_total": "Time that a profiled brick has spent on file operations.",
+    "brick_snapshot_bytes": "Space that the snapshots of a brick hold in addition to its files.",
+    "device_size_bytes": "Size of a device on which the pool creates bricks.",
+    "device_allocated_bytes": "Space of a device that is reserved for bricks, even for empty ones.",
+    "volume_snapshots": "Number of snapshots of the volume.",
+    "volume_last_good_snapshot_timestamp_seconds": "When the newest complete snapshot was taken.",
     "volume_started": "1 if the volume is started.",
     "volume_bricks": "Number of bricks of the volume on all peers.",
     "volume_size_bytes": "Capacity that a subvolume adds to its volume, by this peer's bricks.",
@@ -45,6 +53,14 @@ HELP = {
 async def collect(context: FeatureContext) -> Iterable[str]:
     found = Families("gd2raft_", HELP)
     await asyncio.gather(*(_of_volume(context, each, found) for each in own_volumes(context)))
+    for held in await context.instance(SnapshotSpace).held():
+        if held.size is not None:
+            found.add("brick_snapshot_bytes", held.size, volume=held.volume, brick=held.path)
+    view = context.view()
+    for device in devices.of_peer(view, context.peer_id):
+        allocated = devices.used(devices.spaces(view, device.id))
+        found.add("device_size_bytes", device.size, device=device.path)
+        found.add("device_allocated_bytes", allocated, device=device.path)
     return found.lines()
 
 
@@ -58,6 +74,7 @@ async def _of_volume(context: FeatureContext, volume: model.Volume, found: Famil
     assert facts is not None
     found.add("volume_started", volume.state is model.VolumeState.STARTED, volume=volume.name)
     found.add("volume_bricks", len(list(volume.bricks())), volume=volume.name)
+    _of_snapshots(context.view(), volume.name, found)
     for brick in bricks:
         _of_brick(facts[brick.id], found, volume=volume.name, brick=brick.path)
     shares = shares_of(context.view(), volume, facts)
@@ -67,6 +84,12 @@ async def _of_volume(context: FeatureContext, volume: model.Volume, found: Famil
             found.add("volume_size_bytes", size.capacity, **labels)
             found.add("volume_used_bytes", size.used, **labels)
             found.add("volume_free_bytes", size.free, **labels)
+
+
+def _of_snapshots(view: model.View, volume: str, found: Families) -> None:
+    found.add("volume_snapshots", len(view.snapshot_names(volume)), volume=volume)
+    if good := snapshots.last_good(view, volume):
+        found.add("volume_last_good_snapshot_timestamp_seconds", good.created, volume=volume)
 
 
 def _of_brick(facts: BrickFacts, found: Families, **labels: str) -> None:

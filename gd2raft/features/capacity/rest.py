@@ -7,7 +7,7 @@ from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.storage import devices
-from gd2raft.features.capacity.disks import QUERY, Measured
+from gd2raft.features.capacity.disks import QUERY, QUERY_S, Measured
 from gd2raft.features.capacity.usable import usable_space
 from gd2raft.gluster.brick_status import total_size, volume_size
 from gd2raft.rest import schemas
@@ -18,7 +18,6 @@ from gd2raft.rest.routes import READ, VOLUME, Parameter, Routes
 from gd2raft.rest.schemas import Shape
 
 ROUTES = Routes()
-QUERY_S = 5.0
 SMALL_POOL = 32
 """Up to this size, peers without bricks or devices are reported too."""
 PEER = Parameter(
@@ -47,7 +46,11 @@ class DiskCapacity(Shape, frozen=True, kw_only=True):
     """A mounted file system, or a device on which the pool creates bricks.
 
     `bricks` is the number of bricks on it. `available` is the space for new bricks. On a device it
-    excludes the space that is reserved for existing bricks, even while they are empty.
+    excludes the space that is reserved for existing bricks, even while they are empty. That space is
+    `allocated`, which is 0 for a file system.
+
+    `snapshots` is what they hold, as far as it can be measured. On a device it is part of
+    `size.used`. Under a file system it is in a thin pool, which `size` does not describe.
     """
 
     path: str
@@ -56,6 +59,8 @@ class DiskCapacity(Shape, frozen=True, kw_only=True):
     size: SizeInfo
     available: int
     bricks: int
+    allocated: int
+    snapshots: int
 
 
 class PeerCapacity(Shape, frozen=True, kw_only=True):
@@ -71,15 +76,30 @@ class PeerCapacity(Shape, frozen=True, kw_only=True):
     error: str = ""
 
 
+class DeviceCapacity(Shape, frozen=True, kw_only=True):
+    """The space of devices. Bricks have `allocated` some of it, whether or not they have filled it.
+
+    `available` is the rest of the devices that are online, which is left for new bricks.
+    """
+
+    capacity: int
+    allocated: int
+    available: int
+
+
 class PoolCapacity(Shape, frozen=True, kw_only=True):
     """`size` is the raw space of the listed peers, in which each copy of a file counts.
 
     `usable` is the space that users can fill in the listed volumes together. It omits shared
     storage, and counts a disk that several volumes share only once.
+
+    `snapshots` and `devices` add up the disks of the listed peers, and also count each copy.
     """
 
     size: SizeInfo
     usable: SizeInfo
+    snapshots: int
+    devices: DeviceCapacity
     volumes: list[VolumeCapacity]
     peers: list[PeerCapacity]
 
@@ -119,10 +139,24 @@ def _report(
         body=PoolCapacity(
             size=total_size(peer.size for peer in of_peers),
             usable=usable_space(volumes, sizes, disks),
+            snapshots=sum(disk.snapshots for peer in of_peers for disk in peer.disks),
+            devices=_all_devices(view, peers),
             volumes=[_volume(view, volume, facts) for volume in volumes],
             peers=of_peers,
         )
     )
+
+
+def _all_devices(view: model.View, peers: list[model.Peer]) -> DeviceCapacity:
+    """Add up the records, so that a peer counts even if it has not reported."""
+    capacity = allocated = available = 0
+    for device in (each for peer in peers for each in devices.of_peer(view, peer.id)):
+        spaces = devices.spaces(view, device.id)
+        capacity += device.size
+        allocated += devices.used(spaces)
+        if device.state is devices.State.ONLINE:
+            available += devices.available(view, device)
+    return DeviceCapacity(capacity=capacity, allocated=allocated, available=available)
 
 
 def _chosen(call: Call, view: model.View) -> tuple[list[model.Volume], list[model.Peer]]:
@@ -160,6 +194,7 @@ def _peer(view: model.View, peer: model.Peer, measured: Measured, error: str) ->
 
 
 def _file_systems(measured: Measured) -> Iterator[DiskCapacity]:
+    held = {each.brick: each.size or 0 for each in measured.held}
     for each in measured.file_systems:
         yield DiskCapacity(
             path=each.path,
@@ -168,18 +203,24 @@ def _file_systems(measured: Measured) -> Iterator[DiskCapacity]:
             size=each.size,
             available=each.size.free,
             bricks=len(each.bricks),
+            allocated=0,
+            snapshots=sum(held.get(brick, 0) for brick in each.bricks),
         )
 
 
 def _devices(view: model.View, peer: model.Peer, measured: Measured) -> Iterator[DiskCapacity]:
     for device in devices.of_peer(view, peer.id):
         held = devices.spaces(view, device.id)
-        used = sum(measured.bricks.get(space.brick, BrickFacts()).size.used for space in held)
+        snapshots = sum(each.size or 0 for each in measured.held if each.device == device.id)
+        files = sum(measured.bricks.get(space.brick, BrickFacts()).size.used for space in held)
+        used = min(device.size, files + snapshots)
         yield DiskCapacity(
             path=device.path,
             kind="device",
             type=device.provisioner,
-            size=SizeInfo(capacity=device.size, used=used, free=max(0, device.size - used)),
+            size=SizeInfo(capacity=device.size, used=used, free=device.size - used),
             available=devices.free(device, held),
             bricks=len(held),
+            allocated=devices.used(held),
+            snapshots=snapshots,
         )

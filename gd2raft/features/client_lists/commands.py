@@ -5,8 +5,10 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from gd2raft.commands import lookup
+from gd2raft.commands.create_request import VolumeCreate
 from gd2raft.commands.volume_set import VolumeSet, plan_set
 from gd2raft.core import model, plan
+from gd2raft.core.amend import planned_volume, with_planned_options
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security import client_lists
@@ -95,15 +97,31 @@ def plan_volume_remove(view: View, request: VolumeClientRemove, ids: Ids) -> Pla
     return _of_volume(view, volume, entries, _still_admitted(entries, request.addresses), ids)
 
 
+def admit_to_new(view: View, request: VolumeCreate, planned: Plan) -> Plan:
+    """Give a new volume a list of its own, which has only the request's addresses."""
+    if not request.allow:
+        return planned
+    options = planned_volume(planned, request.name).options
+    if ALLOW in options:
+        raise _bad(f"both allow and the option {ALLOW} are given", "remove one of them")
+    _check_editable(request.name)
+    value = client_lists.value_of(_extended((), request.allow))
+    return with_planned_options(planned, request.name, {**options, ALLOW: value})
+
+
 def _editable(view: View, name: str) -> model.Volume:
     volume = lookup.volume(view, name)
-    if is_for_peers_only(volume.name):
+    _check_editable(volume.name)
+    return volume
+
+
+def _check_editable(name: str) -> None:
+    if is_for_peers_only(name):
         raise Refused(
-            f"only peers may mount volume {volume.name}, whatever a list says",
+            f"only peers may mount volume {name}, whatever a list says",
             hint="keep the files of other machines in another volume",
             code="not-possible",
         )
-    return volume
 
 
 def _of_pool(view: View, entries: Sequence[str], remarks: Sequence[str]) -> Plan:

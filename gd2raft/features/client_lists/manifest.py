@@ -8,6 +8,7 @@ from gd2raft.rest.v1 import clients
 FEATURE = Feature(
     name="client_lists",
     commands=commands.COMMANDS,
+    amend={"volume-create": commands.admit_to_new},
     admission=admission.ENTRIES,
     replies={commands.REPLY: ReplyKind(clients.ClientList, clients.edited)},
     pool_file=(pool_file.SECTION,),

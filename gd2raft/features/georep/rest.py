@@ -103,6 +103,7 @@ async def _configure(call: Call, **fields: Any) -> Reply:
     context = RequestContext(
         request_id=call.request_id,
         user=call.user,
+        address=call.address,
         timeout_s=call.timeout_s(),
         received=call.received,
     )

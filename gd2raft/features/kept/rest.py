@@ -312,6 +312,7 @@ async def _record(call: Call, purged: KeptPurged, doomed: list[Item]) -> list[st
         peer_id=call.api.peer_id,
         volume=purged.volume,
         user=call.user,
+        address=call.address,
         request_id=call.request_id,
         data=data,
     )

@@ -15,7 +15,7 @@ from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.devices.snapshots import backends
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.snapshot import bricks, dispersed, records, remains, reserve
+from gd2raft.features.snapshot import bricks, dispersed, records, reserve
 from gd2raft.features.snapshot.commands import activation
 from gd2raft.features.snapshot.commands.activation import SnapshotActivate
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, SnapshotSurvey
@@ -113,7 +113,7 @@ async def _after_activate(context: FeatureContext, request: SnapshotActivate) ->
         return []
     view = context.view()
     snapshot = records.lookup(view, request.snapshot)
-    whole = remains.has_all_files(snapshot, remains.missing(view, snapshot, request.lost))
+    whole = records.has_all_files(snapshot, records.missing(view, snapshot, request.lost))
     return [
         f"the snapshot {'has all files' if whole else 'may lack files'}; its copies of these bricks "
         f"are no longer on their disks: {activation.lost_names(view, snapshot, request.lost)}"

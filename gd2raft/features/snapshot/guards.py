@@ -111,10 +111,12 @@ async def _unsuitable_paths(_: FeatureContext, planned: PlannedBricks) -> dict[s
 UNSUITABLE_PATHS = PeerQuery("snapshot-unsuitable-paths", _unsuitable_paths, PlannedBricks)
 
 
-async def _check_schedule(context: FeatureContext, effect: BricksChanged, _: Caller) -> list[str]:
+async def _check_schedule(
+    context: FeatureContext, effect: BricksChanged, caller: Caller
+) -> list[str]:
     """Name the new bricks in directories that cannot be copied. Those on devices do not exist yet."""
     view = context.view()
-    if effect.volume is None or records.schedule_of(view, effect.volume.name) is None:
+    if records.schedule_of(caller.later, effect.after.name) is None:
         return []
     bricks = [brick for brick in effect.bricks if not brick.device]
 
@@ -130,7 +132,7 @@ async def _check_schedule(context: FeatureContext, effect: BricksChanged, _: Cal
     names = [brick_name(view, brick) for brick in unsuitable]
     first = unsuitable[0]
     text = (
-        f"the scheduled snapshots of volume {effect.volume.name} will fail until these bricks can "
+        f"the scheduled snapshots of volume {effect.after.name} will fail until these bricks can "
         f"be copied: {some(names)}. Brick {names[0]}: {reasons[first.peer_id][first.path]}"
     )
     return [f"{text}; snapshots need bricks on btrfs, on LVM thin volumes or on devices"]

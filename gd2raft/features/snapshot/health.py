@@ -8,7 +8,7 @@ from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.volumes import schedules
 from gd2raft.core.wording import counted, some
-from gd2raft.features.snapshot import records, remains
+from gd2raft.features.snapshot import records
 
 MISSED = Code(
     "SNAPSHOT_MISSED",
@@ -82,7 +82,7 @@ def _near_limit(view: model.View) -> Iterator[Finding]:
 def _lost(view: model.View) -> Iterator[Finding]:
     damaged: dict[str, list[str]] = {}
     for snapshot in records.all_snapshots(view):
-        if not remains.has_all_files(snapshot, remains.missing(view, snapshot)):
+        if not records.has_all_files(snapshot, records.missing(view, snapshot)):
             damaged.setdefault(snapshot.volume, []).append(snapshot.name)
     for name, snapshots in damaged.items():
         what = f"these snapshots of volume {name} have lost too many bricks: {some(snapshots, 5)}"

@@ -40,6 +40,7 @@ FEATURE = Feature(
         "peer-replace": succession.replace_peer,
         "takeover-back": amendments.return_to_glusterd,
     },
+    follow_ups={"volume-create": schedule.of_new_volume},
     holdings=(guards.HOLDINGS,),
     rules=(*guards.RULES, *dispersed.RULES),
     health=health.CHECKS,

@@ -11,6 +11,8 @@ Keys, below features/snapshot/:
 from collections.abc import Collection, Sequence
 from typing import Any
 
+from msgspec.structs import replace
+
 from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.model import Record
@@ -18,7 +20,7 @@ from gd2raft.core.plan import NotFound
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.devices import hex_of
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.core.volumes import previous_versions, schedules
+from gd2raft.core.volumes import availability, previous_versions, schedules
 
 PREFIX = f"{model.FEATURES}snapshot/"
 SNAPSHOTS = model.SNAPSHOTS
@@ -28,6 +30,7 @@ SCHEDULES = f"{PREFIX}schedules/"
 SUCCESSIONS = f"{PREFIX}successions/"
 
 HARD_LIMIT_MAX = 256
+NO_QUORUM = {availability.TYPE: "none"}
 
 
 class Snapshot(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -82,6 +85,13 @@ class Snapshot(Record, frozen=True, kw_only=True, omit_defaults=True):
     @property
     def key(self) -> str:
         return f"{SNAPSHOTS}{self.volume}/{self.name}"
+
+
+class _Order(Record, frozen=True, kw_only=True):
+    """The fields by which snapshots are sorted, which are much quicker to decode than all."""
+
+    created: float
+    number: int = 0
 
 
 class Settings(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -171,6 +181,43 @@ def copies_of(view: model.View, snapshot: Snapshot) -> dict[str, DiskCopy]:
         if brick.id in snapshot.copies
         and (copy := disk_copies.find(view, brick.peer_id, snapshot.copies[brick.id]))
     }
+
+
+def is_complete(volume: model.Volume, missing: set[str], stale: set[str]) -> bool:
+    """Return whether every file can be read without the `missing` bricks.
+
+    Stale bricks count against a subvolume only if it also lacks a brick. Otherwise the sources for
+    their self-heal are in the snapshot too.
+    """
+    affected = (s for s in volume.subvols if any(brick.id in missing for brick in s.bricks))
+    return availability.usable(replace(volume, subvols=tuple(affected)), missing | stale)
+
+
+def missing(view: model.View, snapshot: Snapshot, lost: Collection[str] | None = None) -> set[str]:
+    """Return the ids of the bricks without a copy. `lost` is newer than what the peers have stored."""
+    copies = copies_of(view, snapshot)
+    lost = [brick for brick, copy in copies.items() if copy.lost] if lost is None else lost
+    return {b.id for b in snapshot.source.bricks() if b.id not in copies or b.id in lost}
+
+
+def has_all_files(snapshot: Snapshot, gone: set[str]) -> bool:
+    """Return whether every file can be read. Nobody writes, so one current replica is enough."""
+    source = replace(snapshot.source, options=snapshot.source.options | NO_QUORUM)
+    return is_complete(source, gone, set(snapshot.stale))
+
+
+def last_good(view: model.View, volume: str) -> Snapshot | None:
+    """Return the volume's newest snapshot that has all files and no known damage."""
+    stored = view.reader.list(f"{SNAPSHOTS}{volume}/")
+    order = {key: model.load(key, item.value, _Order) for key, item in stored}
+    for key in sorted(order, key=lambda key: (order[key].number, order[key].created), reverse=True):
+        snapshot = view.record(key, Snapshot)
+        if snapshot is None or snapshot.warning:
+            continue
+        damaged = {brick for brick, copy in copies_of(view, snapshot).items() if copy.damage}
+        if has_all_files(snapshot, missing(view, snapshot) | damaged):
+            return snapshot
+    return None
 
 
 def settings(view: model.View) -> Settings:

@@ -1,29 +1,13 @@
 """Decides what can still be read of a snapshot that has lost some of its copies."""
 
-from collections.abc import Collection
-
-from msgspec.structs import replace
-
 from gd2raft.core import model
-from gd2raft.core.volumes import availability
-from gd2raft.features.snapshot import records
-from gd2raft.features.snapshot.commands.create import is_complete
-from gd2raft.features.snapshot.records import Snapshot
-
-NO_QUORUM = {availability.TYPE: "none"}
-
-
-def missing(view: model.View, snapshot: Snapshot, lost: Collection[str] | None = None) -> set[str]:
-    """Return the ids of the bricks without a copy. `lost` is newer than what the peers have stored."""
-    copies = records.copies_of(view, snapshot)
-    lost = [brick for brick, copy in copies.items() if copy.lost] if lost is None else lost
-    return {b.id for b in snapshot.source.bricks() if b.id not in copies or b.id in lost}
-
-
-def has_all_files(snapshot: Snapshot, gone: set[str]) -> bool:
-    """Return whether every file can be read. Nobody writes, so one current replica is enough."""
-    source = replace(snapshot.source, options=snapshot.source.options | NO_QUORUM)
-    return is_complete(source, gone, set(snapshot.stale))
+from gd2raft.features.snapshot.records import (
+    NO_QUORUM,
+    Snapshot,
+    has_all_files,
+    is_complete,
+    missing,
+)
 
 
 def depends_on(view: model.View, snapshot: Snapshot, own: set[str]) -> bool:

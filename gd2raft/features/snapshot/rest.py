@@ -1,5 +1,7 @@
 """The routes that read snapshots, and the replies of the snapshot commands."""
 
+from typing import Any
+
 from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model
@@ -26,6 +28,8 @@ from gd2raft.rest.routes import READ, VOLUME, Routes
 from gd2raft.rest.schemas import brick_status, hosts_of_volume
 
 ROUTES = Routes(parameters=READ, errors=(404,), scope="pool")
+OWN: dict[str, Any] = {"scope": "snapshot", "path_reach": {"snapshot": "volume"}}
+"""Opens a route to the users of the snapshot's volume."""
 
 
 def _chosen_volume(call: Call) -> str:
@@ -59,14 +63,14 @@ def _config(view: model.View, volume: str) -> Reply:
     return Reply(body=schemas.snap_config(view, names))
 
 
-@ROUTES.read("GET /v1/snapshots/{snapshot}", "snapshot-get", SnapInfo)
+@ROUTES.read("GET /v1/snapshots/{snapshot}", "snapshot-get", SnapInfo, **OWN)
 async def get_snapshot(call: Call) -> Reply:
     """Get a snapshot by name or id."""
     view = call.view()
     return Reply(body=schemas.snap_info(view, records.lookup(view, call.fields["snapshot"])))
 
 
-@ROUTES.read("GET /v1/snapshots/{snapshot}/status", "snapshot-status", SnapStatus)
+@ROUTES.read("GET /v1/snapshots/{snapshot}/status", "snapshot-status", SnapStatus, **OWN)
 async def get_status(call: Call) -> Reply:
     """Show the processes and the storage of a snapshot's bricks."""
     view = call.view()

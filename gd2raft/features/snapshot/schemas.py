@@ -183,6 +183,8 @@ def snap_config(view: model.View, volumes: list[str]) -> SnapConfig:
 
 
 def schedule_info(schedule: Schedule) -> ScheduleInfo:
+    # The schedule of a new volume has skipped its first run at the moment when it was set.
+    runs = [at for at in schedule.taken.values() if at != schedule.changed]
     return ScheduleInfo(
         volume=schedule.volume,
         hourly=schedule.keep.get("hourly", 0),
@@ -190,7 +192,7 @@ def schedule_info(schedule: Schedule) -> ScheduleInfo:
         weekly=schedule.keep.get("weekly", 0),
         monthly=schedule.keep.get("monthly", 0),
         at=schedules.time_of(schedule.offset_s),
-        last_run=_moment(max(schedule.taken.values())) if schedule.taken else None,
+        last_run=_moment(max(runs)) if runs else None,
         next_run=_moment(schedules.next_run(schedule, time.time())),
         missed=schedule.missed,
     )

@@ -346,6 +346,7 @@ async def run_now(
     context = RequestContext(
         request_id=call.request_id,
         user=call.user,
+        address=call.address,
         timeout_s=STATE_S,
         received=call.received,
         idempotency_key=call.idempotency_key(),

@@ -88,6 +88,7 @@ async def record_event(call: Call, name: str, data: dict[str, str]) -> None:
         peer_id=call.api.peer_id,
         data=events.cut({key: value for key, value in data.items() if value}),
         user=call.user,
+        address=call.address,
         request_id=call.request_id,
     )
     await call.api.keep(f"{model.EVENTS}{uuid.uuid4()}", event, revision=0)
@@ -121,9 +122,12 @@ class Events:
                 )
             found = [each for each in found if each.place > place]
         limit = call.number("limit", call.query.get("limit", str(LIMIT_DEFAULT)), 1, LIMIT_DEFAULT)
+        reaches_back = not cursor and (bool(since) or len(found) < limit)
+        warnings = _gaps(call.view(), since) if reaches_back else ()
         found = found if since or cursor else found[-limit:]
         page = [event_info(call.api.cluster_id(), each) for each in found[:limit]]
-        return Reply(body=page, headers=link_next(call, page[-1].id) if len(found) > limit else {})
+        headers = link_next(call, page[-1].id) if len(found) > limit else {}
+        return Reply(body=page, headers=headers, warnings=warnings)
 
     async def _stream(self, call: Call) -> Reply:
         """Stream new events, preceded by those that the client missed."""
@@ -137,6 +141,36 @@ class Events:
             return encoded(call, [e for e in wanted(call, before) if e.place.revision <= last])
 
         return self._watches.stream(call, model.EVENTS, start, begin, show)
+
+
+def _gaps(view: model.View, since: str) -> tuple[str, ...]:
+    """Return a warning for each class of events that no longer reaches back to `since`."""
+    if (place := events.place_of(since)) is not None:
+        return _gaps_after(view, place)
+    start = seconds_of(since) if since else 0.0
+    found = []
+    if (oldest := events.begins(view)) is not None and oldest > start:
+        found.append(
+            f"events from before {time_text(oldest)} are not listed, because the pool keeps only "
+            f"the last {events.KEPT:,}; `gd2 audit` shows older commands of users"
+        )
+    if (oldest := events.begins(view, of_reports=True)) is not None and oldest > start:
+        found.append(
+            f"GlusterFS's reports from before {time_text(oldest)} are not listed, because the pool "
+            f"keeps only the last {events.REPORTS_KEPT:,}"
+        )
+    return tuple(found)
+
+
+def _gaps_after(view: model.View, place: Place) -> tuple[str, ...]:
+    """Events are deleted oldest first, so a client has missed none while its last one is stored."""
+    if any(item.created == place.revision for _, item in view.reader.list(model.EVENTS)):
+        return ()
+    return _gaps(view, "")
+
+
+def time_text(at: float) -> str:
+    return f"{datetime.fromtimestamp(at, UTC):%Y-%m-%d %H:%M:%SZ}"
 
 
 def wanted(call: Call, since: str | Place) -> list[Listed]:

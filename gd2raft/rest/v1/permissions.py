@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 
 from gd2raft.core import model, users
+from gd2raft.core.plan import Command
 from gd2raft.core.security.inputs import NAMED, Declaration, Input, Reach, inputs_of
 from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.users import EVERYTHING, Role
@@ -68,7 +69,7 @@ async def check_own_processes(call: Call, what: str, role: Role) -> None:
 def is_open_to_restricted(endpoint: Endpoint) -> bool:
     """Return whether a user who is restricted to one volume can call the route at all."""
     names_volume = endpoint.scope != "pool" and "volume" in endpoint.path_fields
-    return names_volume or endpoint.scope == "any" or VOLUME in endpoint.parameters
+    return names_volume or endpoint.scope in ("any", "snapshot") or VOLUME in endpoint.parameters
 
 
 def url_inputs(endpoint: Endpoint) -> dict[str, Declaration | None]:
@@ -112,6 +113,35 @@ def _check_volume(call: Call, endpoint: Endpoint, role: Role) -> None:
         asked.append(call.query.setdefault("volume", name))
     if not all(each and each in (name, call.access.volume) for each in asked):
         raise _forbidden(call, role, _restriction(call), _who_can(role))
+    if endpoint.scope == "snapshot" and not _has_snapshot(call, name):
+        why = f"{_restriction(call)}, which has no snapshot {call.fields['snapshot'][:300]}"
+        raise _forbidden(call, role, why, "`gd2 snapshot list` shows the names of its snapshots")
+
+
+class _Snapshot(model.Record, frozen=True, kw_only=True):
+    """The fields by which a request names a snapshot."""
+
+    id: str
+    name: str
+
+
+def _has_snapshot(call: Call, volume: str) -> bool:
+    """Return whether the path names a snapshot of the volume. A name takes precedence over an id."""
+    reader, given = call.api.view().reader, call.fields["snapshot"]
+    own = model.read_all(reader, f"{model.SNAPSHOTS}{volume}/", _Snapshot)
+    if any(snapshot.name == given for snapshot in own):
+        return True
+    is_a_name = any(key.rpartition("/")[2] == given for key, _ in reader.list(model.SNAPSHOTS))
+    return not is_a_name and any(snapshot.id == given for snapshot in own)
+
+
+def check_reserved(call: Call, command: Command[Any], request: object) -> None:
+    """Refuse a restricted operator a request that would lift a limit on their own volume."""
+    if command.reserved is None or not call.access.volume or call.access.includes("admin"):
+        return
+    if what := command.reserved(call.api.view(), request):
+        why = f"it {what}, and {_restriction(call)}"
+        raise _forbidden(call, "admin", why, "ask an admin")
 
 
 def _needs_whole_pool(call: Call, endpoint: Endpoint) -> Forbidden:

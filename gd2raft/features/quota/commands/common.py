@@ -11,6 +11,8 @@ from collections.abc import Iterable
 from gd2raft.commands import lookup
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Refused, View
+from gd2raft.core.storage.placement import shown
+from gd2raft.core.transactions.previous_values import PREVIOUS
 from gd2raft.core.volumes.option_effects import SHARD
 from gd2raft.core.volumes.option_values import SIZE_UNITS, ValueRefused, size_bytes, truth
 from gd2raft.core.volumes.volume_paths import ROOT_GFID as ROOT_GFID
@@ -18,7 +20,7 @@ from gd2raft.core.volumes.volume_paths import check_path as check_path
 from gd2raft.core.wording import some
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands.step_kinds import LIMIT_ROOT, LimitRoot
-from gd2raft.features.quota.records import Bound
+from gd2raft.features.quota.records import Bound, QuotaLimit
 
 PREFIX = "trusted.glusterfs.quota."
 USAGE, OBJECTS = "limit-set", "limit-objects"
@@ -85,6 +87,14 @@ def encoded(value: Bound) -> str:
     '0000000040000000ffffffffffffffff'
     """
     return struct.pack(">qq", value.hard, value.soft).hex()
+
+
+def replacing(old: QuotaLimit | None, *, objects: bool) -> dict[str, str]:
+    """Describe the limit that a command replaces, for the audit trail."""
+    limit = None if old is None else old.objects if objects else old.usage
+    if limit is None:
+        return {PREVIOUS: "no limit"}
+    return {PREVIOUS: f"{limit.hard} objects" if objects else shown(limit.hard)}
 
 
 def limit_roots(

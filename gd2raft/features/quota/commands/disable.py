@@ -10,6 +10,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands import common as quota
+from gd2raft.features.quota.commands import reserved
 
 
 class QuotaDisable(Request, frozen=True, kw_only=True):
@@ -37,6 +38,7 @@ COMMAND = Command(
     name="quota-disable",
     request=QuotaDisable,
     role="operator",
+    reserved=reserved.disabling,
     plan=plan_disable,
     route=Route("DELETE", "/v1/quota/{volume}", 200, "volume"),
     summary="Disable quota on a volume and delete its limits.",

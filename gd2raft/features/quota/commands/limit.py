@@ -13,6 +13,7 @@ from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import ADDED
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands import common as quota
+from gd2raft.features.quota.commands import reserved
 from gd2raft.features.quota.commands.step_kinds import SET_LIMIT, SetLimit
 from gd2raft.features.quota.records import Bound, QuotaLimit
 
@@ -76,6 +77,7 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
         before=((SET_LIMIT.at(view.initiator, step),),),
         changes=(quotas.changed(view, volume.name, limit),),
         concerns=(remark,) if remark else (),
+        event=quota.replacing(old, objects=name == quota.OBJECTS),
         result={"volume": volume.name},
     )
 
@@ -96,6 +98,7 @@ COMMAND = Command(
     name="quota-limit",
     request=QuotaSetLimit,
     role="operator",
+    reserved=reserved.raising,
     plan=plan_limit,
     route=Route("POST", "/v1/quota/{volume}/limit", 200, "volume", internal=("gfid",)),
     summary="Limit the size or the number of files of a directory tree.",

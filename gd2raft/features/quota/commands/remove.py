@@ -10,6 +10,7 @@ from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands import common as quota
+from gd2raft.features.quota.commands import reserved
 from gd2raft.features.quota.commands.step_kinds import SET_LIMIT, SetLimit
 
 
@@ -54,6 +55,7 @@ def plan_remove(view: View, request: QuotaRemove, ids: Ids) -> Plan:
             quotas.changed(view, volume.name, msgspec.structs.replace(limit, **{field: None})),
         ),
         result={"volume": volume.name},
+        event=quota.replacing(limit, objects=request.objects),
     )
 
 
@@ -61,6 +63,7 @@ COMMAND = Command(
     name="quota-remove",
     request=QuotaRemove,
     role="operator",
+    reserved=reserved.removing,
     plan=plan_remove,
     route=Route("DELETE", "/v1/quota/{volume}/limit", 200, "volume", internal=("gfid",)),
     summary="Remove a quota limit from a directory.",

@@ -8,9 +8,10 @@ from gd2raft.commands import disk_copies, refusals
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import FOUND
 from gd2raft.core.wording import some
-from gd2raft.features.snapshot import records, remains
+from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands import common
 from gd2raft.features.snapshot.records import Snapshot
 
@@ -21,13 +22,13 @@ class SnapshotActivate(Request, frozen=True, kw_only=True):
     It is also needed if so many copies are lost that the snapshot may lack files.
     """
 
-    snapshot: str
+    snapshot: VolumeText
     force: bool = False
     lost: Annotated[tuple[str, ...], FOUND] = ()  # The bricks whose copy is not on its disk.
 
 
 class SnapshotDeactivate(Request, frozen=True, kw_only=True):
-    snapshot: str
+    snapshot: VolumeText
 
 
 def plan_activate(view: View, request: SnapshotActivate, ids: Ids) -> Plan:
@@ -35,8 +36,8 @@ def plan_activate(view: View, request: SnapshotActivate, ids: Ids) -> Plan:
     if snapshot.active and not request.force:
         raise refusals.already_so(f"snapshot {snapshot.name} is already activated")
     copies = [c for b, c in records.copies_of(view, snapshot).items() if b not in request.lost]
-    gone = remains.missing(view, snapshot, request.lost)
-    if not (copies and (request.force or remains.has_all_files(snapshot, gone))):
+    gone = records.missing(view, snapshot, request.lost)
+    if not (copies and (request.force or records.has_all_files(snapshot, gone))):
         raise Refused(
             f"snapshot {snapshot.name} would lack files, because its copies of these bricks are "
             f"no longer on their disks: {lost_names(view, snapshot, tuple(gone))}",
@@ -71,7 +72,7 @@ ACTIVATE = Command(
     name="snapshot-activate",
     request=SnapshotActivate,
     role="operator",
-    scope="pool",
+    scope="snapshot",
     plan=plan_activate,
     route=Route("POST", "/v1/snapshots/{snapshot}/activate", 200, "snapshot", internal=("lost",)),
     summary="Start the bricks of a snapshot, so that clients can mount it.",
@@ -83,7 +84,7 @@ DEACTIVATE = Command(
     name="snapshot-deactivate",
     request=SnapshotDeactivate,
     role="operator",
-    scope="pool",
+    scope="snapshot",
     plan=plan_deactivate,
     route=Route("POST", "/v1/snapshots/{snapshot}/deactivate", 200, "snapshot"),
     summary="Stop the bricks of a snapshot. Its data is kept.",

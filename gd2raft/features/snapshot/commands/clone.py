@@ -6,7 +6,7 @@ from gd2raft.commands import lookup, volume_clone
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.wording import some
-from gd2raft.features.snapshot import records, remains
+from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands import common, restore
 
 
@@ -20,7 +20,7 @@ class SnapshotClone(Request, frozen=True, kw_only=True):
 def plan_clone(view: View, request: SnapshotClone, ids: Ids) -> Plan:
     snapshot = records.lookup(view, request.snapshot)
     volume, copies = lookup.volume(view, snapshot.volume), records.copies_of(view, snapshot)
-    gone = remains.missing(view, snapshot)
+    gone = records.missing(view, snapshot)
     if missing := [brick_name(view, b) for b in snapshot.source.bricks() if b.id in gone]:
         raise Refused(
             f"snapshot {snapshot.name} cannot be cloned, because it has no copy of {some(missing)}",

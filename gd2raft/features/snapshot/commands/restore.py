@@ -19,9 +19,8 @@ from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.transactions.requests import FOUND
 from gd2raft.core.volumes.generations import left_behind, rewritten
 from gd2raft.core.wording import some
-from gd2raft.features.snapshot import records, remains
+from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands import common
-from gd2raft.features.snapshot.commands.create import is_complete
 from gd2raft.features.snapshot.records import Snapshot
 
 
@@ -97,7 +96,7 @@ def _check(view: View, snapshot: Snapshot, volume: model.Volume, force: bool) ->
         clone = f"create a volume from it with `gd2 snapshot clone NAME {snapshot.name}`, or "
         raise Refused(
             f"snapshot {snapshot.name} cannot be restored in place, because {why}",
-            hint=("" if remains.missing(view, snapshot) else clone)
+            hint=("" if records.missing(view, snapshot) else clone)
             + "activate and mount it and copy its files",
             code="layout-changed",
         )
@@ -152,7 +151,7 @@ def obstacle(view: model.View, snapshot: Snapshot, volume: model.Volume) -> str:
     missing, stale = set().union(*now) - copies, set(snapshot.stale)
     # A removed replica may have been the only source for the self-heal of a stale one.
     missing |= {b for old, new in zip(then, now, strict=True) if old - new for b in new & stale}
-    if not is_complete(volume, missing, stale):
+    if not records.is_complete(volume, missing, stale):
         names = [brick_name(view, b) for b in volume.bricks() if b.id in missing | stale]
         return f"it has no complete copy of {some(names)}"
     return ""

@@ -42,6 +42,15 @@ const found = (code) => all_findings().filter((f) => f.code === code).length;
 const tile = (label, value, more, href, kind = "") =>
   h("a", { class: `tile ${kind}`, href }, h("span", { class: "label" }, label), h("strong", {}, value), h("span", { class: "quiet" }, more));
 
+// Snapshots and empty bricks take space that the volumes' own figures do not show.
+function other_space() {
+  const { snapshots, devices } = capacity;
+  return [
+    snapshots > 0 && h("div", {}, `Snapshots hold ${size(snapshots)} of the disks`),
+    devices?.capacity > 0 && h("div", {}, `${size(devices.available)} of ${size(devices.capacity)} on devices is not allocated`),
+  ];
+}
+
 export function show() {
   const { muted, peers, volumes, started } = live.health;
   const causes = new Set(live.health.findings.filter((f) => f.severity !== "info").map((f) => f.cause || f.id));
@@ -55,7 +64,7 @@ export function show() {
     h("section", { class: "tiles", "aria-label": "At a glance" },
       may("viewer", true) && tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", "#/peers", offline ? "warn" : ""),
       tile("Volumes healthy", volumes ? part_of(started - impaired, volumes) : "0", others.join(", ") || (volumes ? "all serving" : "none yet"), "#/volumes", down || states.damaged ? "bad" : impaired ? "warn" : ""),
-      capacity?.usable?.capacity > 0 && tile("Space for files", `${size(capacity.usable.free)} free`, space(capacity.usable), "#/volumes"),
+      capacity?.usable?.capacity > 0 && tile("Space for files", `${size(capacity.usable.free)} free`, [space(capacity.usable), other_space()], "#/volumes"),
       tile("Jobs running", String(running.length), running.length ? "moving data" : refills.length ? "self-heal is filling bricks" : "no data is being moved", "#/jobs")),
     wrong.length > 0 && card("What to do", findings(wrong)),
     refill_card(refills),
