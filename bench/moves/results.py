@@ -32,10 +32,9 @@ class Attempt(records.Record, frozen=True, kw_only=True):
 
     @property
     def has_failed(self) -> bool:
-        """No mover protects a program that saves in its working directory."""
         row, _, mover = self.cell.split("/")
         forbidden = () if mover == "glusterd" else ROWS[row].forbidden
-        if (mover == "careful" or self.is_careful) and row != "working-directory":
+        if mover == "careful" or self.is_careful:
             forbidden += (BYTES, MISSING)
         is_slow = mover != "glusterd" and row in TIMED and self.figures.get(LONGEST, 0) > WAIT_MAX_S
         return bool(self.unfinished or self.harm.keys() & forbidden or is_slow)
@@ -140,9 +139,9 @@ def section(attempts: Sequence[Attempt]) -> str:
         "[The method](../docs/design/migration.md#the-judge) explains the rows.",
         "The table shows passes and attempts at all commits. An attempt has passed if it had none "
         "of the harms that its mover promises to prevent. "
-        "Nothing is promised in `working-directory`. Until release 1.2, whose default was "
-        "GlusterFS's process, the same held for `fill-fast`, `fill-images`, `open-directory` and "
-        "`touches`.",
+        "Until release 1.2, whose default was GlusterFS's process, nothing was promised in "
+        "`fill-fast`, `fill-images`, `open-directory`, `touches` and `working-directory`. The failures "
+        "in `working-directory` date from before a job gave the mounts a new graph.",
         f"`fill-images` moves no file, and meets [a fault of GlusterFS]({FULL_SET_ISSUE}) under "
         "both daemons.",
         "In parentheses is the most harm in one attempt at a cell's latest commit. It adds up "
