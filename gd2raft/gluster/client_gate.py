@@ -6,6 +6,7 @@ from the address with which it then connects.
 """
 
 import time
+from collections.abc import Awaitable, Callable, Sequence
 
 import structlog
 
@@ -21,15 +22,19 @@ from gd2raft.sunrpc.backend import ConnectionInfo
 KEPT_MAX = 256
 KEPT_S = 3600.0
 
+MayMean = Callable[[Sequence[str], Sequence[str]], Awaitable[bool]]
+"""Receives host names and addresses, and returns whether a name may resolve to one of those."""
+
 log = structlog.get_logger("gluster")
 
 
 class ClientGate:
-    def __init__(self, membership: Membership) -> None:
+    def __init__(self, membership: Membership, may_mean: MayMean) -> None:
         self._membership = membership
+        self._may_mean = may_mean
         self._refused: dict[tuple[str, str], Refusal] = {}  # The oldest comes first.
 
-    def serves(self, volume: model.Volume, connection: ConnectionInfo) -> bool:
+    async def serves(self, volume: model.Volume, connection: ConnectionInfo) -> bool:
         """Return whether a caller that is not root on this machine gets the volume's volfile."""
         view, address = self._membership.view(), connection.peer_host
         if is_for_peers_only(volume.name):
@@ -43,11 +48,14 @@ class ClientGate:
         if client_lists.is_rejected(volume, address):
             return not client_lists.is_closed(view)
         own = self._own_addresses(connection)
-        if client_lists.admits(view, volume, [address, *own]):
+        if await self._admits(volume, [address, *own]):
             return True
         if own:
             self._note(volume, own[0], "local-user")
-        elif view.find_peers(address):
+        elif peers := view.find_peers(address):
+            others = [each for peer in peers for each in ip_addresses(peer)]
+            if not client_lists.is_closed(view) and await self._admits(volume, others):
+                return True  # It may reach the bricks over another network, as under glusterd.
             self._note(volume, address, "other-peer")
             # A running mount that has moved here would exit with a volfile without the password.
             if not client_lists.uses_tls(volume):
@@ -55,6 +63,21 @@ class ClientGate:
         else:
             self._note(volume, address, "volfile")
         return not client_lists.is_closed(view)
+
+    async def _admits(self, volume: model.Volume, addresses: Sequence[str]) -> bool:
+        """Return whether the bricks would admit one of a machine's addresses.
+
+        A machine that a host name admits is no longer listed as refused.
+        """
+        view = self._membership.view()
+        if not client_lists.admits(view, volume, addresses):
+            return False
+        names = client_lists.deciding_names(view, volume, addresses)
+        if names and not await self._may_mean(names, addresses):
+            return False
+        for address in addresses if names else ():
+            self._refused.pop((address, volume.name), None)
+        return True
 
     def _own_addresses(self, connection: ConnectionInfo) -> list[str]:
         """Return the addresses at which bricks may see a caller on this machine, or else []."""
@@ -66,7 +89,7 @@ class ClientGate:
         others = sorted(ip_addresses(peer), key=lambda each: each != in_use)
         return sorted([address, *others], key=is_loopback)
 
-    def asked_for_port(self, brick_path: str, connection: ConnectionInfo) -> None:
+    async def asked_for_port(self, brick_path: str, connection: ConnectionInfo) -> None:
         """Note a client that a local brick is about to refuse."""
         view, address = self._membership.view(), connection.peer_host
         if connection.is_local or view.find_peers(address):
@@ -75,9 +98,7 @@ class ClientGate:
         volume = view.volume(claim.volume) if claim else None
         if volume is None or is_for_peers_only(volume.name):
             return
-        if client_lists.admits(view, volume, [address]) or client_lists.is_rejected(
-            volume, address
-        ):
+        if client_lists.is_rejected(volume, address) or await self._admits(volume, [address]):
             return
         if (address, volume.name) not in self._refused and address in former_peers.addresses(view):
             return  # Its services may still be running.

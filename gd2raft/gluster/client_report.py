@@ -29,17 +29,17 @@ async def answer(gluster: Reconciler, context: FeatureContext, wanted: Wanted) -
 
 
 def _holders(gluster: Reconciler) -> list[Holder]:
-    return [
-        Holder(
-            client.group.removeprefix(CLIENT_GROUP),
-            client.peer_host,
-            client.op_version,
-            client.connected_at,
-            has_password=client.of_root,
-        )
-        for client in (gluster.server.clients() if gluster.server else ())
-        if client.group.startswith(CLIENT_GROUP) and client.spec_sha256
-    ]
+    """A mount of a snapshot counts as one of its volume, if it depends on that volume's list."""
+    found = []
+    for client in gluster.server.clients() if gluster.server else ():
+        if client.group.startswith(CLIENT_GROUP) and client.spec_sha256:
+            volume = client.group.removeprefix(CLIENT_GROUP)
+        else:
+            volume = gluster.features.listed_for(client)
+        if volume:
+            since = client.connected_at
+            found.append(Holder(volume, client.peer_host, client.op_version, since, client.of_root))
+    return found
 
 
 async def _at_bricks(

@@ -23,8 +23,7 @@ from gd2raft.core.security import former_peers, volume_authority
 from gd2raft.core.security.peer_access import is_squashed
 from gd2raft.core.security.volume_authority import pool_id
 from gd2raft.core.security.volume_tls import PEER_NAMES
-from gd2raft.core.volumes import client_addresses
-from gd2raft.core.volumes.client_addresses import REJECT, SSL_ALLOW
+from gd2raft.core.volumes.client_addresses import SSL_ALLOW
 from gd2raft.durable_files import write_durably
 
 FILE = "former-connections.json"
@@ -62,12 +61,7 @@ class FormerConnections:
             only = staying(names, volume.options.get(SSL_ALLOW, "*"))
             volume = msgspec.structs.replace(volume, options=volume.options | {SSL_ALLOW: only})
         rejected = former_peers.shut_out(view, volume).union(self._rejected.get(volume.name, ()))
-        if not rejected:
-            return volume
-        value = client_addresses.with_addresses(volume.options.get(REJECT, ""), sorted(rejected))
-        if not value:
-            return volume
-        return msgspec.structs.replace(volume, options=volume.options | {REJECT: value})
+        return former_peers.rejecting(volume, rejected)
 
     async def end(self, view: model.View, started: Sequence[model.Volume]) -> None:
         """Drop invalid connections. `started` holds the started volumes with local bricks."""

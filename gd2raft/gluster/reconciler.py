@@ -18,6 +18,7 @@ from gd2raft.core.changes import Changes
 from gd2raft.core.volumes.stored_format import is_on
 from gd2raft.gluster import heal_detach, volume_clients
 from gd2raft.gluster.attacher import Attacher
+from gd2raft.gluster.client_gate import MayMean
 from gd2raft.gluster.desired_processes import DesiredProcesses
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.process_flags import with_flags
@@ -78,6 +79,7 @@ class Reconciler(Worker):
         stale: Callable[[str], bool],
         quorum: ServerQuorum,
         certificates: volume_tls.VolumeTls,
+        may_mean: MayMean,
         global_threading: bool = False,
     ) -> None:
         self._global_threading = global_threading
@@ -88,7 +90,7 @@ class Reconciler(Worker):
         self._stale = stale
         self._processes = processes
         self._quorum = quorum
-        self._features = features
+        self.features = features
         self.server: SunRpcServer | None = None
         self._dirty: set[str] = set()
         self._everything = False
@@ -125,6 +127,7 @@ class Reconciler(Worker):
             certificates=certificates,
             wake=self._wake,
             refresh=lambda volume: self.changed([volume]),
+            may_mean=may_mean,
         )
         volfiles = processes.shared_directory / "volfiles"
         processes.attach_with(
@@ -237,7 +240,7 @@ class Reconciler(Worker):
         if self.server is not None and (names or everything):
             notified = await self.server.refresh(
                 lambda group: (
-                    everything or self._features.serves(group) or group_volume(group) in names
+                    everything or self.features.serves(group) or group_volume(group) in names
                 )
             )
             if notified:
@@ -252,7 +255,7 @@ class Reconciler(Worker):
         async with self._follow_lock:
             self._resume_started()
             bricks, built_in = self._desired.look()
-            services = [*built_in, *self._features.specs()]
+            services = [*built_in, *self.features.specs()]
             own = self._membership.view().peer(self._membership.peer_id)
             if own is not None and own.bricks_suspended:
                 bricks, services = [], []
@@ -309,7 +312,7 @@ class Reconciler(Worker):
         else:
             keys = [key for key in self._processes.keys() if self._volume_of.get(key) == volume]
         if found is not None and self._membership.peer_id in found.peer_ids():
-            keys += self._features.keys_of(found)
+            keys += self.features.keys_of(found)
         return await self._problems(keys, timeout_s)
 
     async def _problems(self, keys: list[str], timeout_s: float) -> list[str]:
@@ -364,12 +367,18 @@ class Reconciler(Worker):
 
     async def mounted_from(self, volume: str, path: str) -> set[str]:
         """Return the addresses of the brick's clients. Raises BrickOpFailed."""
+
+        def is_service(name: str) -> bool:
+            # The brick of a snapshot sees snapd under the name of libgfapi.
+            is_snapd = path not in self._claims() and name.startswith("gfapi")
+            return is_snapd or self.features.is_service(name)
+
         return await volume_clients.mounted_from(
             volume,
             path,
             self.volfiles.names.name_of(path),
             self._processes,
-            self._features.is_service,
+            is_service,
         )
 
     async def brick_online(self, path: str, timeout_s: float) -> bool:

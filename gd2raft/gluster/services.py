@@ -10,7 +10,7 @@ from gd2raft.core import model
 from gd2raft.core.volumes import volume_services
 from gd2raft.feature_context import FeatureContext
 from gd2raft.process import BrickSpec, ProgramSpec, ServiceSpec
-from gd2raft.sunrpc.backend import GetspecReply, ServedLookup
+from gd2raft.sunrpc.backend import ClientInfo, GetspecReply, ServedLookup
 
 Spec = BrickSpec | ServiceSpec | ProgramSpec
 
@@ -121,6 +121,13 @@ class FeatureServices:
     def volume_of(self, key: str) -> model.Volume | None:
         """Return the volume whose list of clients applies to a key that `serves` accepts."""
         return self._volfiles_of(key).volume_of(self._context, key)
+
+    def listed_for(self, client: ClientInfo) -> str:
+        """Return the name of the volume whose list admits a client of a feature's volfile, or ""."""
+        if client.of_root or not client.spec_sha256 or not self.serves(client.group):
+            return ""
+        volume = self.volume_of(client.group)
+        return volume.name if volume else ""
 
     def _volfiles_of(self, key: str) -> Volfiles:
         return next(each for each in self._volfiles if key.startswith(each.prefix))

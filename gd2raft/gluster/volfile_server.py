@@ -34,7 +34,7 @@ from gd2raft.gluster import (
     subdirectory_mounts,
 )
 from gd2raft.gluster.brick_names import BrickNames
-from gd2raft.gluster.client_gate import ClientGate
+from gd2raft.gluster.client_gate import ClientGate, MayMean
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.rebalance.migrating_mounts import MigratingMounts
@@ -82,6 +82,7 @@ class VolfileServer:
         certificates: volume_tls.VolumeTls,
         wake: asyncio.Event,
         refresh: Callable[[str], None],
+        may_mean: MayMean,
     ) -> None:
         self._membership = membership
         self._workdir = workdir
@@ -95,7 +96,7 @@ class VolfileServer:
         self._switching = SwitchingMounts(membership, refresh)
         self._migrating = MigratingMounts(membership, refresh)
         self.names = BrickNames(membership)
-        self.gate = ClientGate(membership)
+        self.gate = ClientGate(membership, may_mean)
         self.reloads: dict[str, int] = {}
         """A number for a comment in a brick's volfile, by path. A brick ignores an equal volfile."""
         self.before_port: Callable[[str], Awaitable[None]] | None = None
@@ -133,14 +134,14 @@ class VolfileServer:
     async def _volfile(self, request: GetspecRequest) -> GetspecReply | None:
         key = request.key.lstrip("/")
         if self._features.serves(key):
-            if not request.connection.is_local and self._withholds_feature(request, key):
+            if not request.connection.is_local and await self._withholds_feature(request, key):
                 return REFUSED
             reply = self._features.volfile(key, is_local=request.connection.is_local)
             if reply is not None and request.connection.is_local:
                 self._processes.volfile_served(key)
             return reply
         if not request.connection.is_local:
-            return self._remote_reply(request, key)
+            return await self._remote_reply(request, key)
         if key.startswith("shd/"):
             return self._shd_reply(key[len("shd/") :])
         if key.startswith("rebalance/"):
@@ -163,9 +164,9 @@ class VolfileServer:
         spec = self.client_volfile(volume, trusted=False)
         return GetspecReply(spec, {}, CLIENT_GROUP + volume.name)
 
-    def _withholds_feature(self, request: GetspecRequest, key: str) -> bool:
+    async def _withholds_feature(self, request: GetspecRequest, key: str) -> bool:
         if (volume := self._features.volume_of(key)) is not None:
-            return not self.gate.serves(volume, request.connection)
+            return not await self.gate.serves(volume, request.connection)
         return not client_lists.is_known(self._membership.view(), request.connection.peer_host)
 
     def _partial_reply(self, key: str) -> GetspecReply | None:
@@ -178,12 +179,15 @@ class VolfileServer:
         spec = partial_graphs.graph_below(self.client_volfile(plain), top)
         return GetspecReply(spec, {}, key) if spec else None
 
-    def _remote_reply(self, request: GetspecRequest, key: str) -> GetspecReply | None:
+    async def _remote_reply(self, request: GetspecRequest, key: str) -> GetspecReply | None:
         volume = self._membership.view().volume(volume_of(key))
         if volume is None:
             return None
-        if not self.gate.serves(volume, request.connection):
+        if not await self.gate.serves(volume, request.connection):
             return REFUSED
+        # The volume may have changed while host names were being resolved.
+        if (volume := self._membership.view().volume(volume.name)) is None:
+            return None
         return self._client_reply(request, volume, self._describer())
 
     def _client_reply(
@@ -323,7 +327,7 @@ class VolfileServer:
     async def await_port(self, brick: str, connection: ConnectionInfo) -> None:
         """Wait for a starting brick's port, since self-heal daemons start faster than bricks."""
         path = self.names.path_of(brick)
-        self.gate.asked_for_port(path, connection)
+        await self.gate.asked_for_port(path, connection)
         if self._processes.status(path).state == "starting":
             await self._processes.settled([path], SIGN_IN_S)
         if self.before_port is not None:

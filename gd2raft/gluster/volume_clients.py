@@ -9,6 +9,7 @@ from gd2raft.core.addresses import canonical
 from gd2raft.core.monitoring.reachability import BrickClients, VolumeClients
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster import tls_refusals
+from gd2raft.gluster.services import FeatureServices
 from gd2raft.process import ProcessManager
 from gd2raft.sunrpc.backend import CLIENT_GROUP
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, StatusOf
@@ -22,7 +23,11 @@ CONNECTING_S = 3.0
 
 
 async def volume_clients(
-    volume: model.Volume, peer_id: str, processes: ProcessManager, server: SunRpcServer
+    volume: model.Volume,
+    peer_id: str,
+    processes: ProcessManager,
+    server: SunRpcServer,
+    features: FeatureServices,
 ) -> VolumeClients:
     """Return the volume's clients, omitting bricks that are down or do not answer."""
     now, group = time.time(), CLIENT_GROUP + volume.name
@@ -53,6 +58,9 @@ async def volume_clients(
         else None,
         too_old=server.recent.too_old(group, now),
         without_password=frozenset(c.peer_host for c in served if not c.of_root),
+        of_snapshots=frozenset(
+            c.peer_host for c in server.clients() if features.listed_for(c) == volume.name
+        ),
     )
 
 

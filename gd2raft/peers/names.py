@@ -8,12 +8,20 @@ This module must not depend on what the names are used for.
 import asyncio
 import socket
 from collections import OrderedDict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import Future
 
 import structlog
 
-from gd2raft.core.addresses import canonical, host_of, identifies, ip_address, join_address, port_of
+from gd2raft.core.addresses import (
+    canonical,
+    host_of,
+    identifies,
+    ip_address,
+    is_loopback,
+    join_address,
+    port_of,
+)
 from gd2raft.process.threads import THREADS
 from gd2raft.sunrpc.addresses import interface_addresses
 from gd2raft.tasks import Tasks, cancel_tasks
@@ -64,6 +72,25 @@ class Names:
         if not future.result():
             raise LookupFailed(f"the name {host} cannot be resolved")
         return future.result()
+
+    async def may_mean(self, hosts: Iterable[str], ips: Collection[str]) -> bool:
+        """Return whether one of the names has one of the addresses, or DNS leaves that open.
+
+        A remembered match does not wait for DNS. All loopback addresses count as one, because
+        Debian resolves a machine's own name to 127.0.1.1.
+        """
+        lookups = {name: self._begin(name) for name in map(canonical, hosts)}
+        is_here = any(map(is_loopback, ips))
+
+        def matches() -> bool:
+            found = (ip for name in lookups for ip in self._found.get(name, ()))
+            return any(ip in ips or (is_here and is_loopback(ip)) for ip in found)
+
+        if matches():
+            return True
+        await asyncio.wait(lookups.values(), timeout=LOOKUP_S)
+        unknown = [name for name in lookups if not lookups[name].done() and name not in self._found]
+        return matches() or bool(unknown)
 
     async def for_dial(self, host: str) -> tuple[str, ...]:
         """Resolve a name for as long as the caller waits. Raises socket.gaierror."""

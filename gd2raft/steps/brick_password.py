@@ -1,7 +1,7 @@
 """brick.password: verify that no mount on a peer depends on the volume's current password.
 
 A mount keeps the password that it started with, and exits if a brick rejects it. Mounts on former
-peers are meant to be rejected.
+peers are meant to be rejected. The brick belongs to the volume or to one of its snapshots.
 """
 
 from gd2raft.commands.step_kinds import BRICK_PASSWORD, BrickPassword
@@ -30,8 +30,10 @@ async def do(context: StepContext, arguments: BrickPassword) -> Facts:
         return {}
     peers = {canonical(host) for peer in view.peers() for host in hosts_of(peer)}
     if held := [host for host in needing if host in peers or is_loopback(host)]:
+        is_own = any(brick.path == arguments.path for brick in volume.bricks())
+        mounted = volume.name if is_own else f"a snapshot of {volume.name}"
         raise StepRefused(
-            f"mounts of {volume.name} on these peers depend on its current password: {some(held)}",
+            f"mounts of {mounted} on these peers depend on its current password: {some(held)}",
             hint=_remedy(volume),
         )
     return {}

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 from kit.machine import Machine, run_well
-from kit.network import defaults, ip, mounted, replicated
+from kit.network import defaults, ip, knows, mounted, replicated
 from kit.old_releases import install_current, unpacked
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
+from kit.snapshot_volumes import add_disk, take, volume
 from kit.traffic import Writer
 from kit.waiting import until
 from releases import RELEASES
@@ -80,6 +81,8 @@ def test_a_new_pool_admits_root_on_its_peers_and_the_machines_that_it_is_told_to
     a_forgotten_client_is_found_and_admitted(pool)
     a_client_is_refused_at_its_second_address(pool)
     a_mount_on_a_peer_needs_its_own_name_and_survives(pool)
+    a_host_name_admits_only_its_own_machine(pool)
+    a_peer_of_an_open_pool_may_ask_over_another_network(pool)
 
 
 def a_forgotten_client_is_found_and_admitted(pool: Pool) -> None:
@@ -113,7 +116,7 @@ def a_client_is_refused_at_its_second_address(pool: Pool) -> None:
 def a_mount_on_a_peer_needs_its_own_name_and_survives(pool: Pool) -> None:
     first, second = pool.peers
     assert not can_write(second.machine, f"{first.address}:/v")
-    assert "localhost:/v" in refused(first)["other-peer"]["command"]
+    assert "meta-dir-name=./ localhost:/v" in refused(first)["other-peer"]["command"]
     own = pool.mount("v", peer=1)
     with mounted(
         second.machine, f"{second.address}:/v", f"backup-volfile-servers={first}"
@@ -128,6 +131,65 @@ def a_mount_on_a_peer_needs_its_own_name_and_survives(pool: Pool) -> None:
         assert "depend on its current password" in first.gd2("volume", "rekey", "v").prose
         for path in (own.path, moved):
             (path / "after").write_text("text")
+
+
+def gets_volfile(machine: Machine, server: str) -> bool:
+    log = machine.directory / "try.log"
+    log.unlink(missing_ok=True)
+    can_write(machine, f"{server}:/v")
+    return "volume v-client-0" in log.read_text()
+
+
+def a_host_name_admits_only_its_own_machine(pool: Pool) -> None:
+    (first, second), client = pool.peers, pool.spare[0]
+    first.must("POST", "/v1/volumes/v/options", {"options": {"auth.allow": "app"}}, accept="mounts")
+    assert not gets_volfile(client, first.address)
+    assert not gets_volfile(second.machine, first.address), "it would end a mount that has moved"
+    assert refused(first)["volfile"]["command"] == f"gd2 client allow {client.address} volume v"
+    for peer in pool.peers:
+        knows(peer.machine, f"{client.address} app", f"{SECOND_ADDRESS} app")
+    assert gets_volfile(client, first.address) and "volfile" not in refused(first)
+
+
+def a_peer_of_an_open_pool_may_ask_over_another_network(pool: Pool) -> None:
+    first, second = pool.peers
+    first.gd2_done("client", "allow", second.address, "volume", "v")
+    ip(first.machine, "address add 10.88.0.1/24 dev eth0")
+    ip(second.machine, "address add 10.88.0.2/24 dev eth0")
+    second.restart().ready()
+
+    def is_refused_as_a_peer() -> bool:
+        assert not gets_volfile(second.machine, "10.88.0.1")
+        return refused(first).get("other-peer", {}).get("address") == "10.88.0.2"
+
+    until(is_refused_as_a_peer, "the pool knows the second address", every=1)
+    pool.admit("*")
+    assert can_write(second.machine, "10.88.0.1:/v")
+
+
+def test_mounts_of_a_snapshot_keep_and_lose_their_access_like_those_of_its_volume(
+    make_pool: MakePool,
+) -> None:
+    pool = defaults(make_pool(2, "namespaces", spare=1))
+    (first, leaver), client = pool.peers, pool.spare[0]
+    add_disk(first)
+    live = volume(pool.start().admit().form(), "v", (0,), {"features.uss": "on"})
+    (live.path / "file").write_text("text")
+    take(first, "s", "v")
+    first.gd2_done("snapshot", "activate", "s")
+    with mounted(client, f"{first}:/snaps/s/v"):
+        assert f"mounts on {client.address}" in first.gd2("client", "remove", client.address).prose
+        assert client.address in str(first.get("/v1/clients")["mounts"])
+    until(lambda: (live.path / ".snaps/s/file").read_text() == "text", "snapd uses the snapshot")
+    live.detach()
+    kept, lost = (pool.mount("snaps/s/v", peer) for peer in (0, 1))
+    first.gd2_done("peer", "detach", leaver.address)
+    until(lambda: "Authentication failed" in lost.log.read_text(), "the former peer is refused")
+    refusal = "mounts of a snapshot of v on these peers"
+    until(lambda: refusal in first.gd2("volume", "rekey", "v").prose, "the password has to wait")
+    assert (kept.path / "file").read_text() == "text"
+    kept.detach()
+    until(lambda: first.gd2("volume", "rekey", "v").code == 0, "snapd does not delay the password")
 
 
 def test_a_program_on_a_peer_that_is_not_root_needs_an_entry(make_pool: MakePool) -> None:

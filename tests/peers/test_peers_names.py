@@ -45,6 +45,37 @@ def test_the_last_dns_result_is_used_while_dns_is_silent_or_finds_nothing(
     asyncio.run(run())
 
 
+def test_a_name_may_mean_its_addresses_or_any_while_dns_has_never_answered(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    answers = {"app": ("10.0.0.1",), "self": ("127.0.1.1",)}
+    hanging = {"slow"}
+    released = threading.Event()
+
+    def lookup(host: str) -> tuple[str, ...]:
+        if host in hanging:
+            released.wait(60)
+        return answers.get(host, ())
+
+    async def run() -> None:
+        names = Names(lookup)
+        try:
+            assert await names.may_mean(["gone", "App"], ["10.0.0.1"])
+            assert await names.may_mean(["self"], ["127.0.0.1"])
+            assert not await names.may_mean(["gone", "app", "self"], ["10.0.0.2"])
+            hanging.add("app")
+            async with asyncio.timeout(module.LOOKUP_S / 2):
+                assert await names.may_mean(["slow", "app"], ["10.0.0.1"])
+            monkeypatch.setattr(module, "LOOKUP_S", 0.05)
+            assert not await names.may_mean(["app"], ["10.0.0.2"])
+            assert await names.may_mean(["slow"], ["10.0.0.2"])
+        finally:
+            released.set()
+            await names.close()
+
+    asyncio.run(run())
+
+
 def test_a_machine_reports_its_host_name_and_no_address_that_others_share() -> None:
     async def run() -> None:
         names = Names()

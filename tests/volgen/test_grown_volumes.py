@@ -79,7 +79,7 @@ def gluster_of(pool: Pool, number: int) -> Reconciler:
         membership=known, host="", port=24007, bind_address="", workdir=Path("/var/lib/glusterd"),
         processes=processes,
         features=FeatureServices(context, (), registry().volfiles),
-        misplaced=lambda: False,
+        misplaced=lambda: False, may_mean=Mock(),
         stale=lambda path: False, certificates=VolumeTls(Path("/nowhere"), known),
         quorum=ServerQuorum(membership=known, running=lambda path: False, links=Mock(), on_change=lambda: None),
     )  # fmt: skip

@@ -46,7 +46,7 @@ def pool(monkeypatch: pytest.MonkeyPatch) -> Pool:
 
 def render(pool: Pool, key: str, *, is_local: bool = True) -> str | None:
     context: Any = SimpleNamespace(
-        view=pool.view,
+        view=lambda: pool.view().glance,
         peer_id=peer_id(1),
         state_dir="/var/lib/glusterd",
         bricks=lambda of: [brick for brick in of.bricks() if brick.peer_id == peer_id(1)],

@@ -17,6 +17,7 @@ from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security import client_lists, rest_options
+from gd2raft.core.volumes import mount_lines
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.core.wording import listed
 
@@ -180,7 +181,7 @@ def refusals(view: model.View, reports: Reports) -> list[Refusal]:
     every = (refusal for report in reports.values() for refusal in report.refusals)
     for refusal in sorted(every, key=lambda each: each.at):
         volume = view.volume(refusal.volume)
-        if volume is not None and not client_lists.admits(view, volume, [refusal.address]):
+        if volume is not None and not client_lists.surely_admits(view, volume, [refusal.address]):
             latest[refusal.address, refusal.volume] = refusal
     return [latest[key] for key in sorted(latest)]
 
@@ -192,7 +193,7 @@ def remedy(view: model.View, refusal: Refusal) -> tuple[str, str]:
         why = (
             "it is a peer and used another peer as its server, so mount there through its own name"
         )
-        return why, f"mount -t glusterfs localhost:/{refusal.volume} /mnt/{refusal.volume}"
+        return why, mount_lines.peer_command(volume) if volume else ""
     own_list = (
         ["volume", refusal.volume] if volume and not client_lists.follows_pool(volume) else []
     )

@@ -173,6 +173,7 @@ class VolumeClients(msgspec.Struct, frozen=True):
     served: `mounted` plus clients that have just connected, or None if the daemon cannot tell.
     too_old: The clients that were refused the volfile because of their GlusterFS version.
     without_password: The clients whose volfile from this peer lacks the volume's password.
+    of_snapshots: Likewise for the volume's snapshots, whose bricks have the same lists.
     """
 
     bricks: dict[str, BrickClients] = {}
@@ -181,6 +182,7 @@ class VolumeClients(msgspec.Struct, frozen=True):
     served: frozenset[str] | None = None
     too_old: frozenset[str] = frozenset()
     without_password: frozenset[str] = frozenset()
+    of_snapshots: frozenset[str] = frozenset()
 
 
 def peer_checks(peers: Iterable[str]) -> list[Check]:

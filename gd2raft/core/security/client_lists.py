@@ -83,8 +83,8 @@ def of_volume(view: model.View, volume: model.Volume) -> list[str]:
 def admits(view: model.View, volume: model.Volume, addresses: Collection[str]) -> bool:
     """Return whether the volume's bricks may admit a client with one of these addresses.
 
-    Only a brick sees the name in a certificate or resolves a host name, so a list of either may
-    admit any address.
+    Only a brick sees the name in a certificate, and host names are not resolved here. A list of
+    either may therefore admit any address.
     """
     if is_for_peers_only(volume.name):
         return False
@@ -92,6 +92,20 @@ def admits(view: model.View, volume: model.Volume, addresses: Collection[str]) -
         return True
     allow = applied(view, volume).options.get(ALLOW, EVERYBODY)
     return any(_may_admit(allow, address) for address in addresses)
+
+
+def deciding_names(view: model.View, volume: model.Volume, addresses: Collection[str]) -> list[str]:
+    """Return the host names of which one must resolve to the client, if no other entry admits it."""
+    if not admits(view, volume, addresses) or (uses_tls(volume) and SSL_ALLOW in volume.options):
+        return []
+    allow = volume.options.get(ALLOW, EVERYBODY)  # The pool's list has no host names.
+    names = client_addresses.host_names(allow)
+    return [] if not names or any(lists([allow], address) for address in addresses) else names
+
+
+def surely_admits(view: model.View, volume: model.Volume, addresses: Collection[str]) -> bool:
+    """Return whether `admits` holds, whatever the list's host names resolve to."""
+    return admits(view, volume, addresses) and not deciding_names(view, volume, addresses)
 
 
 def is_rejected(volume: model.Volume, address: str) -> bool:

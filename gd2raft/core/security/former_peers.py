@@ -7,6 +7,9 @@ Changing the keys therefore does not affect open connections.
 """
 
 import math
+from collections.abc import Collection
+
+from msgspec.structs import replace
 
 from gd2raft.core import model, plan
 from gd2raft.core.addresses import identifies
@@ -60,6 +63,17 @@ def shut_out(view: model.View, volume: model.Volume) -> set[str]:
     if peers_only:
         return knowing
     return {address for address in knowing if not client_addresses.may_admit(allow, address)}
+
+
+def rejecting(volume: model.Volume, rejected: Collection[str]) -> model.Volume:
+    """Return the volume with these addresses added to its auth.reject."""
+    if not rejected:
+        return volume
+    listed = volume.options.get(client_addresses.REJECT, "")
+    value = client_addresses.with_addresses(listed, sorted(rejected))
+    if not value:
+        return volume
+    return replace(volume, options=volume.options | {client_addresses.REJECT: value})
 
 
 def certificates_void_at(view: model.View) -> int:

@@ -49,14 +49,23 @@ def lines(view: model.View, volume: model.Volume, directory: str = "") -> Lines:
     if backups := [host for host in others if ":" not in host]:  # Colons separate the list.
         remote.append(f"backup-volfile-servers={':'.join(backups[:BACKUP_SERVERS_MAX])}")
     source = f"{first}:/{volume.name}"
-    given = ("-o", ",".join(remote)) if remote else ()
-    mount = shlex.join(("mount", "-t", "glusterfs", *given, source, directory))
     local = [*options, "x-systemd.requires=glusterd.service"]
     return Lines(
-        command=f"mkdir -p {shlex.quote(directory)} && {mount}",
+        command=_command(source, directory, remote),
         fstab=_fstab_line(source, directory, remote),
         peer_fstab=_fstab_line(f"localhost:/{volume.name}", directory, local),
     )
+
+
+def peer_command(volume: model.Volume) -> str:
+    """Return the command with which root mounts the volume on a peer."""
+    return _command(f"localhost:/{volume.name}", f"/mnt/{volume.name}", options_of(volume))
+
+
+def _command(source: str, directory: str, options: list[str]) -> str:
+    given = ("-o", ",".join(options)) if options else ()
+    mount = shlex.join(("mount", "-t", "glusterfs", *given, source, directory))
+    return f"mkdir -p {shlex.quote(directory)} && {mount}"
 
 
 def _fstab_line(source: str, directory: str, options: list[str]) -> str:

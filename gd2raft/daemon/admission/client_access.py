@@ -5,7 +5,7 @@ in its lists for that. A mount that is then refused exits, and does not return w
 corrected. With server.dynamic-auth off, that happens at its next connection or graph instead.
 
 The bricks know their clients. If the volume is stopped or no brick answers, the clients that hold
-its volfile stand in for them. A mount that has its volfile from the daemon on its own machine has
+its volfile stand in for them, as they always do for its snapshots. A mount that has its volfile from the daemon on its own machine has
 the volume's password, which overrides only the lists of admitted clients.
 """
 
@@ -94,6 +94,7 @@ class ClientAccess:
             )
             if is_refused and (is_checked_now or not was_refused):
                 ended.add(client.host)
+        ended |= _ended_at_snapshots(before, after, reports, addresses)
         if ended:
             found.append(_harm(after, sorted(ended), problems))
         elif is_running and connected is None:
@@ -124,12 +125,35 @@ def _is_on(volume: model.Volume, option: str) -> bool:
 
 def _volfile_holders(volume: model.Volume, reports: Mapping[str, VolumeClients]) -> set[Connection]:
     """Return the connections that the holders of the volume's volfile would make to its bricks."""
-    port = PRIVILEGED_BELOW if _is_on(volume, INSECURE) else 0
     return {
-        Connection(canonical(host or LOOPBACK), port, op_version=0)
+        _connection(volume, host)
         for report in reports.values()
         for host in report.mounted | report.without_password | (report.served or frozenset())
     }
+
+
+def _connection(volume: model.Volume, host: str) -> Connection:
+    port = PRIVILEGED_BELOW if _is_on(volume, INSECURE) else 0
+    return Connection(canonical(host or LOOPBACK), port, op_version=0)
+
+
+def _ended_at_snapshots(
+    before: model.Volume,
+    after: model.Volume,
+    reports: Mapping[str, VolumeClients],
+    addresses: Addresses,
+) -> set[str]:
+    """Return the addresses of the mounts of snapshots that only the new options would refuse."""
+    ended = set()
+    for host in {host for report in reports.values() for host in report.of_snapshots}:
+        client = _connection(before, host)
+        was_refused, is_refused = (
+            _is_refused(before, each, client, addresses, has_password=False)
+            for each in (before, after)
+        )
+        if is_refused and not was_refused:
+            ended.add(client.host)
+    return ended
 
 
 def _with_password(view: model.View, reports: Mapping[str, VolumeClients]) -> set[str]:
@@ -220,7 +244,7 @@ def _harm(volume: model.Volume, hosts: list[str], problems: list[str]) -> Harm:
         f"the bricks of volume {volume.name} may refuse the mounts on {listed(hosts, SHOWN_MAX)} "
         "under these options, and a mount that is refused exits for good"
     )
-    advice = "keep admitting these machines, or unmount the volume there first"
+    advice = "keep admitting these machines, or unmount the volume and its snapshots there first"
     if problems:
         text += f" ({problems[0]})"
         advice = f"make the names in the volume's lists resolve, {advice}"

@@ -217,7 +217,9 @@ class Parts:
             reach,
             self.link.links,
             self.machine,
-            lambda volume: volume_clients(volume, pool.peer_id, self.local.processes, self.sunrpc),
+            lambda volume: volume_clients(
+                volume, pool.peer_id, self.local.processes, self.sunrpc, self.local.features
+            ),
         )
         admission = self._make_admission(config, pool)
         gate = Gate(pool, admission, self.registry)

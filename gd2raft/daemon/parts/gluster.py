@@ -99,6 +99,7 @@ class GlusterParts:
             stale=self.context.instance(Gate).holds,
             quorum=self.quorum,
             certificates=VolumeTls(config.state, pool),
+            may_mean=self._network.names.may_mean,
             global_threading=config.globalthreading,
         )
         self.gluster.rebalances.half_moved = HalfMoved(self.context)

@@ -37,6 +37,7 @@ FEATURE = Feature(
     ),
     amend={
         "volume-delete": amendments.delete_volume,
+        "volume-rekey": amendments.rekey_volume,
         "peer-replace": succession.replace_peer,
         "takeover-back": amendments.return_to_glusterd,
     },

@@ -19,13 +19,18 @@ def pool(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
     """Three peers in namespaces. Their mounts end with the namespaces."""
     with open_pool(3, tmp_path_factory.mktemp("p"), "namespaces") as made:
         for peer in made.peers:
-            image = peer.directory / "disk.img"
-            image.touch()
-            os.truncate(image, 2 << 30)
-            run_well(peer.machine, ["mkfs.btrfs", "-q", image])
-            run_well(peer.machine, ["mkdir", DISK])
-            run_well(peer.machine, ["mount", "-o", "loop", image, DISK])
+            add_disk(peer)
         yield made.start().form()
+
+
+def add_disk(peer: Peer) -> None:
+    """Mount a btrfs file system at DISK on a peer that is a namespace."""
+    image = peer.directory / "disk.img"
+    image.touch()
+    os.truncate(image, 2 << 30)
+    run_well(peer.machine, ["mkfs.btrfs", "-q", image])
+    run_well(peer.machine, ["mkdir", DISK])
+    run_well(peer.machine, ["mount", "-o", "loop", image, DISK])
 
 
 def volume(
