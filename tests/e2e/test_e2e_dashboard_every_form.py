@@ -364,6 +364,13 @@ def test_a_volume_by_size_and_its_snapshots(site: tuple[Pool, Page]) -> None:
         "volume-grow-by-size",
         "brick-replace",
     ) as forms:
+        old = bricks_of(peer, "v")[0]
+        forms.send("brick-replace", "Replace", "tbody", confirm="v")
+        assert old not in bricks_of(peer, "v")
+        until(lambda: peer.get("/v1/health")["volume-states"] == {}, "v is healed", 120, every=1)
+        forms.send("volume-resize", "Resize", size="2 GiB")
+        assert (peer.volumes()["v"]["capacity"], len(bricks_of(peer, "v"))) == (2 * GIB, 3)
+
         forms.send("snapshot-create", "Take a snapshot", snapname="s", description="first")
         (mount.path / "file").write_text("after")
         mount.detach()
@@ -395,12 +402,6 @@ def test_a_volume_by_size_and_its_snapshots(site: tuple[Pool, Page]) -> None:
         forms.send("snapshot-schedule", "Schedule", weekly="0")
         page.find(f"{card}:not(:has(> p.quiet))")
 
-        old = bricks_of(peer, "v")[0]
-        forms.send("brick-replace", "Replace", "tbody", confirm="v")
-        assert old not in bricks_of(peer, "v")
-        until(lambda: peer.get("/v1/health")["volume-states"] == {}, "v is healed", 120, every=1)
-        forms.send("volume-resize", "Resize", size="2 GiB")
-        assert (peer.volumes()["v"]["capacity"], len(bricks_of(peer, "v"))) == (2 * GIB, 3)
         forms.send("volume-grow-by-size", "Grow", size="1 GiB")
         assert (peer.volumes()["v"]["capacity"], len(bricks_of(peer, "v"))) == (3 * GIB, 6)
     assert (pool.mount("v").path / "file").read_text() == "before"
