@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit import forms
 from kit.disks import LoopDevices
 from kit.forms import page_without_script_errors
 from kit.peer import Peer
@@ -303,3 +304,26 @@ def test_a_page_follows_its_users_role_and_a_logout_holds_on_every_peer(
     page.click("header button", "Log out")
     page.find("h1", "Log in")
     assert [status_of_change(peer) for peer in (second, first)] == [401, 401]
+
+
+@pytest.mark.long
+def test_usage_and_the_audit_trail_show_the_apis_figures(make_pool: MakePool, page: Page) -> None:
+    pool = make_pool(1).start()
+    pool.made("v")
+    for number in range(55):
+        pool[0].must("POST", "/v1/health/mutes/BRICK_FULL", {"seconds": 100 + number})
+    pool[0].must("POST", "/v1/volumes/v/options", {"options": {"user.note": "<b>first</b>"}})
+    pool[0].must("POST", "/v1/volumes/v/options", {"options": {"user.note": "second"}})
+    log_in(page, pool[0])
+    page.click("nav a", "Volumes")
+    page.click("main a", "Usage and growth")
+    assert "never" in page.find("tr[data-key=v]:has(.space)", "not known yet").text
+    forms.scene(page, "usage")
+    page.click("nav a", "Events")
+    page.click("main a", "Audit trail")
+    assert "<b>first</b>" in page.find("tbody tr:first-child", "second").text
+    forms.scene(page, "audit")
+    page.click(".pager button", "Older")
+    page.find("tbody", "created")
+    page.type("volume", "v")
+    page.find("tbody:not(:has(tr:nth-child(5))) tr:first-child", "second")

@@ -545,6 +545,8 @@ def see_every_page(page: Page, peer: Peer) -> None:
         ("peer", f"peers/{peer.id}", f"{row('Disk health')} td", ""),
         ("shares", "shares", "h1", "Shares"),
         ("events", "events", ".unabridged li", ""),
+        ("usage", "usage", "td .space", " of "),
+        ("audit", "audit", "td", "maintenance"),
         ("health", "health", "h1", "Health"),
         ("code", "health/OLD_FILES_FILL_BRICK", "h2", "What it means"),
         ("manual", "manual/docs/operate/dashboard.md", ".manual h1", ""),

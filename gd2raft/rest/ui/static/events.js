@@ -4,6 +4,7 @@
 import { h } from "./dom.js";
 import { ago, clock } from "./format.js";
 import { live } from "./live.js";
+import { may } from "./me.js";
 import { events, folded, newest_first, pager } from "./parts.js";
 
 let wanted = "";
@@ -18,7 +19,7 @@ export function show(redraw) {
   const found = live.events.filter((e) => RANK[e.severity] >= RANK[least] && `${e.text} ${e.name} ${e.user} ${e["request-id"]}`.toLowerCase().includes(wanted.toLowerCase()));
   const { rows, buttons } = pager(folded(newest_first(found)), page, 50, (to) => { page = to; redraw(); });
   return [
-    h("h1", {}, "Events"),
+    h("div", { class: "row" }, h("h1", {}, "Events"), may("admin", true) && h("a", { href: "#/audit" }, "Audit trail")),
     h("section", { class: "card unabridged" },
       h("div", { class: "row filters" },
         h("label", { class: "search" }, "Find", h("input", { type: "search", value: wanted, placeholder: "text, user or request id", oninput: (e) => { wanted = e.target.value; page = 1; redraw(); } })),

@@ -4,6 +4,7 @@
 import * as access from "./access.js";
 import * as alerts from "./alerts.js";
 import { ask, get } from "./api.js";
+import * as audit from "./audit.js";
 import * as clients from "./clients.js";
 import { h, morph } from "./dom.js";
 import * as events from "./events.js";
@@ -19,6 +20,7 @@ import { close_dialogs, loading, notice, prose } from "./parts.js";
 import * as peer from "./peer.js";
 import * as peers from "./peers.js";
 import * as shares from "./shares.js";
+import * as usage from "./usage.js";
 import * as volume from "./volume.js";
 import * as volumes from "./volumes.js";
 
@@ -35,7 +37,11 @@ const PAGES = {
   alerts: ["Alerts", alerts, "admin"],
   access: ["Access", access, "admin"],
   manual: ["Manual", manual],
+  usage: ["Usage", usage],
+  audit: ["Audit trail", audit, "admin"],
 };
+// These pages have their link on another page, and not in the navigation.
+const PARENTS = { usage: "volumes", audit: "events" };
 // The page of the manual that explains each page.
 const HELP = {
   "": "docs/operate/dashboard.md",
@@ -86,8 +92,8 @@ function draw() {
     h("a", { class: "skip", href: "#main" , onclick: (e) => { e.preventDefault(); document.querySelector("main").focus(); } }, "Skip to content"),
     h("header", {},
       h("a", { class: "brand", href: "#/" }, h("img", { src: "/ui/icon.svg", alt: "" }), "gd2raft"),
-      h("nav", { "aria-label": "Pages" }, Object.entries(PAGES).filter(([name]) => may_open(name)).map(([name, [label]]) =>
-        h("a", { href: `#/${name}`, "aria-current": name === at && "page" }, label, name === "" && worst && h("i", { class: `dot ${worst}`, "aria-hidden": true })))),
+      h("nav", { "aria-label": "Pages" }, Object.entries(PAGES).filter(([name]) => may_open(name) && !PARENTS[name]).map(([name, [label]]) =>
+        h("a", { href: `#/${name}`, "aria-current": name === (PARENTS[at] ?? at) && "page" }, label, name === "" && worst && h("i", { class: `dot ${worst}`, "aria-hidden": true })))),
       me.needed && h("button", { type: "button", class: "plain", onclick: log_out }, `Log out ${me.user}`)),
     h("main", { id: "main", tabindex: "-1", class: live.problem && "old", "data-key": title }, content(shown)),
     h("footer", { class: "quiet" }, HELP[at] && [manual.manual_link(HELP[at], "Help for this page"), " · "], `gd2raft ${me.version}, answered by peer ${me.peer.slice(0, 8)}`));

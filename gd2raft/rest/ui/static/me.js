@@ -4,6 +4,7 @@
 const ROLES = ["viewer", "operator", "admin"];
 let me = null;
 
+/** @returns {{user: string, role: string, volume: string}} */
 export const here = () => me;
 export const log_in_as = (session) => { me = session; };
 

@@ -10,6 +10,9 @@ import { action, bar, card, field, loading, table, wrapped } from "./parts.js";
 const enabled = (volume) => volume.options["features.quota"] === "on";
 const path = (volume, more = "") => `/v1/quota/${part(volume.name)}${more}`;
 
+// The operator of one volume may not lift a limit on that whole volume.
+const may_remove = (limit) => limit.path !== "/" || may("operator", true) || may("admin");
+
 export const sources = (volume) => ({ limits: enabled(volume) && volume.state === "Started" && path(volume, "/limit") });
 
 export function show(volume, { limits }) {
@@ -22,7 +25,7 @@ export function show(volume, { limits }) {
     key: limit.gfid,
     cells: [h("strong", {}, wrapped(limit.path)), usage(limit), objects(limit), ...(may("operator") ? [buttons(volume, limit)] : [])],
   }));
-  return card(["Quotas", may("operator") && [action("Add a limit", limit_form(volume)), action("Disable quotas", disable(volume), "danger")]],
+  return card(["Quotas", may("operator") && [action("Add a limit", limit_form(volume)), (limits || []).every(may_remove) && action("Disable quotas", disable(volume), "danger")]],
     limits === undefined || limits === false ? loading() : table(["Directory", "Size", "Files and directories", ...(may("operator") ? [""] : [])], rows, limits ? "No directory has a limit yet." : "The limits could not be loaded."));
 }
 
@@ -39,7 +42,7 @@ const objects = ({ objects: limit, files, directories }) => (limit ? part_of((fi
 
 const buttons = (volume, limit) => h("div", { class: "actions" },
   action("Change", limit_form(volume, limit.path, limit.usage)),
-  limit.usage && action("Remove", { id: "quota-remove", title: `Remove the size limit of ${limit.path}`, verb: "Remove", text: "The directory and its files stay as they are.", request: () => del(path(volume, "/limit"), { path: limit.path }) }));
+  limit.usage && may_remove(limit) && action("Remove", { id: "quota-remove", title: `Remove the size limit of ${limit.path}`, verb: "Remove", text: "The directory and its files stay as they are.", request: () => del(path(volume, "/limit"), { path: limit.path }) }));
 
 const limit_form = (volume, directory = "", old = null) => ({
   id: "quota-limit", title: `Limit a directory of ${volume.name}`, verb: "Set the limit",

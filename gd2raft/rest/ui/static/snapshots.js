@@ -53,7 +53,7 @@ const plan = (volume, schedule) => ({
 });
 
 const buttons = (volume, s) => h("div", { class: "actions" },
-  may("operator", true) && (s.active
+  (s.active
     ? action("Deactivate", { id: "snapshot-deactivate", title: `Deactivate ${s.name}`, verb: "Deactivate", text: "Its data is kept, but its mounts stop working.", request: () => post(path(s, "/deactivate")) })
     : action("Activate", { id: "snapshot-activate", title: `Activate ${s.name}`, verb: "Activate", text: "Clients can then mount the snapshot read-only.", request: () => post(path(s, "/activate")) })),
   may("operator", true) && action("Clone", { id: "snapshot-clone", title: `Clone ${s.name}`, verb: "Clone", text: "This creates a writable volume with the snapshot's contents.", fields: [name_field("Name of the new volume", "clonename")],

@@ -56,7 +56,8 @@ export function show(redraw) {
   if (!volumes) return loading();
   const { rows: shown, buttons } = rows((to) => { page = to; redraw(); load_page(); });
   return [
-    h("div", { class: "row" }, h("h1", {}, "Volumes"), may("operator", true) && action("Create a volume", create, "primary")),
+    h("div", { class: "row" }, h("h1", {}, "Volumes"),
+      h("div", { class: "actions" }, h("a", { href: "#/usage" }, "Usage and growth"), may("operator", true) && action("Create a volume", create, "primary"))),
     h("section", { class: "card" },
       volumes.length > SHOWN && h("label", { class: "search" }, `Find among ${count(volumes.length, "volume")}`, h("input", { type: "search", value: wanted, oninput: (e) => { wanted = e.target.value; page = 1; redraw(); load_page(); } })),
       volume_table(shown, (v) => sizes.get(v.name)?.size, wanted ? "No volume matches." : "There are no volumes yet."),
