@@ -666,8 +666,13 @@ def test_a_drain_of_directories_offers_each_step_that_it_waits_for(make_pool: Ma
     peer.must("POST", "/v1/volumes/v/start")
     (file := pool.mount("v").path / "file").write_text("contents")
 
-    def waits_for(reason: str) -> None:
-        until(lambda: reason in peer.get("/v1/drain")["staying"], f"the drain waits for {reason}")
+    def waits_for(*reasons: str) -> None:
+        def check() -> bool:
+            drain = peer.get("/v1/drain")
+            assert drain["staying"].keys() & set(reasons), drain
+            return True
+
+        until(check, f"the drain waits for {reasons}", 90)
 
     with (
         peer.machine.network(),
@@ -694,11 +699,13 @@ def test_a_drain_of_directories_offers_each_step_that_it_waits_for(make_pool: Ma
         waits_for("directory")
         page.find("button", "Choose a new peer")
         scene(page, "drain")
-        with file.open("r+b"):
+        with file.open("r+b", buffering=0) as opened:
+            opened.write(b"contents")
             forms.send("drain-target", "Choose a new peer", to=new.address)
             forms.submit("drain-start")
             waits_for("mount-point")
             forms.send("drain-accept-mount-point", "Accept a mount point", path=ABOVE_DISK)
+            waits_for("open-files", "warning")
             forms.send("drain-accept-warnings", "Accept warnings", volumes="v")
             until(lambda: peer.get("/v1/drain")["state"] == "done", "the drain is done", 120)
     assert bricks_of(peer, "v")[2] == f"{new.address}:{DISK}/v"

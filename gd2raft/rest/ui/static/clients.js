@@ -91,7 +91,7 @@ const refused = (clients) =>
 
 /** @param {Mount[]} mounts */
 const mount_table = (mounts) =>
-  table(["Mounted on", "Volume", "GlusterFS", "Since"], mounts.map((mount) => ({
+  table(["Mounted on", "Volume", "Version", "Since"], mounts.map((mount) => ({
     key: `${mount.volume} ${mount.machine}`,
     cells: [h("strong", {}, wrapped(mount.machine)), volume_link(mount.volume), mount.version || "–", when(mount.since) || "–"],
   })), "No volume is mounted.", "brief");
