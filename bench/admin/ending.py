@@ -25,7 +25,7 @@ PLACES = (
     *(DEVICE, f"{BTRFS_BRICKS}/.gd2-copies"),
 )
 KEPT = {
-    r"key (events|results|secret-changes)/": "the pool's recent history",
+    r"key (audit|events|results|secret-changes)/": "the pool's recent history",
     r"key (peers|options/global|cluster|secret-due|health/mutes/)": ("the pool and its settings"),
     r"key (volumes|devices|quota|(bricks|leftovers|space|copies|features)/[^/]+)$": "guard keys",
     r"key former-peers/": "the addresses of the latest peers that have left",
@@ -35,6 +35,7 @@ KEPT = {
     rf"file {STATE}/raft/": "the store",
     rf"file {STATE}/check-after-crash": "it tells the peer whether it has crashed",
     rf"file {STATE}/alerts.json": "the peer's own record of alerts, which is empty now",
+    rf"file {STATE}/brick-usage.json": "the daily samples, which forget a brick within an hour",
     rf"file {STATE}/checks/": "lists of problems, which are deleted by age",
     r"file /run/gluster/((changelog-|\.)[0-9a-f]+\.sock|quotad\.socket) ": "GlusterFS leaves these until a reboot",
     r"file /var/lib/glusterd/geo-replication/gsyncd_template": "gsyncd creates this empty file",
