@@ -170,7 +170,7 @@ def test_the_usage_of_a_volume_agrees_with_df_and_lvs(peer: Peer) -> None:
         return size * percent / 100
 
     def agrees(held: float) -> bool:
-        (usage,) = peer.get("/v1/usage?volume=team")
+        (usage,) = (each for each in peer.get("/v1/usage") if each["name"] == "team")
         print(usage, held)
         shown = usage["held-by-snapshots"]
         return shown is not None and abs(shown - held) < 0.02 * GIB
@@ -182,7 +182,7 @@ def test_the_usage_of_a_volume_agrees_with_df_and_lvs(peer: Peer) -> None:
     only_in_pool = mapped(f"tp_{mount.name}") - mapped(f"brick_{mount.name}")
     assert only_in_pool >= 300 * MIB
     eventually(lambda: agrees(only_in_pool), "the figure is that of lvs")
-    (usage,) = peer.get("/v1/usage?volume=team")
+    (usage,) = (each for each in peer.get("/v1/usage") if each["name"] == "team")
     used = int(sh(f"df --block-size=1 --output=used {mount}").split()[-1])
     assert abs(usage["size"]["used"] - used) < 0.02 * GIB
     peer.must("DELETE", "/v1/snapshots/kept")
