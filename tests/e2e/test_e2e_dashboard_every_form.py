@@ -53,8 +53,8 @@ def site(opened_site: tuple[Pool, Page]) -> Iterator[tuple[Pool, Page]]:
     visit(page, "manual")  # This also closes a dialog that a failed test has left open.
     for peer in (each for each in pool[0].peers() if each.get("in-maintenance")):
         pool[0].must("POST", f"/v1/peers/{peer['id']}/maintenance/exit")
-    while pool.mounts:
-        pool.mounts.pop().detach()
+    for mount in pool.mounts:
+        mount.detach()
     for snapshot in (each for found in pool[0].get("/v1/snapshots") for each in found["snaps"]):
         pool[0].must("DELETE", f"/v1/snapshots/{snapshot['id']}")
     for name in pool[0].volumes():
