@@ -690,19 +690,19 @@ static bool complete_command_message(struct gd2_command_message *m, bool strict)
 	if (gd2_characters(&m->digest) > 255)
 		return false;
 	if (!m->expect_present) {
-		if (strict && (m->resolved_present || m->effects_present || m->consent_present || m->accepted_present || m->unknown_count))
+		if (strict && (m->resolved_present || m->effects_present || m->consent_present || m->accepted_present || m->address_present || m->unknown_count))
 			return false;
 		m->expect.items_count = 0;
 		m->expect_present = true;
 	}
 	if (!m->resolved_present) {
-		if (strict && (m->effects_present || m->consent_present || m->accepted_present || m->unknown_count))
+		if (strict && (m->effects_present || m->consent_present || m->accepted_present || m->address_present || m->unknown_count))
 			return false;
 		m->resolved.items_count = 0;
 		m->resolved_present = true;
 	}
 	if (!m->effects_present) {
-		if (strict && (m->consent_present || m->accepted_present || m->unknown_count))
+		if (strict && (m->consent_present || m->accepted_present || m->address_present || m->unknown_count))
 			return false;
 		m->effects = gd2_text("");
 		m->effects_present = true;
@@ -710,16 +710,24 @@ static bool complete_command_message(struct gd2_command_message *m, bool strict)
 		return false;
 	}
 	if (!m->consent_present) {
-		if (strict && (m->accepted_present || m->unknown_count))
+		if (strict && (m->accepted_present || m->address_present || m->unknown_count))
 			return false;
 		m->consent.items_count = 0;
 		m->consent_present = true;
 	}
 	if (!m->accepted_present) {
-		if (strict && (m->unknown_count))
+		if (strict && (m->address_present || m->unknown_count))
 			return false;
 		m->accepted.items_count = 0;
 		m->accepted_present = true;
+	}
+	if (!m->address_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->address = gd2_text("");
+		m->address_present = true;
+	} else if (gd2_characters(&m->address) > 255) {
+		return false;
 	}
 	for (size_t i = 0; i < m->expect.items_count; i++)
 		if (!complete_expect_message(&m->expect.items[i], strict))

@@ -104,6 +104,7 @@ static bool decode_repeated_gd2_command_message_consent_items(zcbor_state_t *sta
 static bool decode_gd2_command_message_consent(zcbor_state_t *state, struct gd2_command_message_consent *result);
 static bool decode_repeated_gd2_command_message_accepted_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_command_message_accepted(zcbor_state_t *state, struct gd2_command_message_accepted *result);
+static bool decode_repeated_gd2_command_message_address(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_peer_state_notices(zcbor_state_t *state, struct gd2_peer_state_notices *result);
 static bool decode_gd2_peer_state_undecided(zcbor_state_t *state, struct gd2_peer_state_undecided *result);
 static bool decode_repeated_gd2_peer_state_flapping_items(zcbor_state_t *state, struct zcbor_string *result);
@@ -1290,6 +1291,19 @@ static bool decode_gd2_command_message_accepted(
 	return res;
 }
 
+static bool decode_repeated_gd2_command_message_address(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_gd2_peer_state_notices(
 		zcbor_state_t *state, struct gd2_peer_state_notices *result)
 {
@@ -2077,6 +2091,7 @@ static bool decode_gd2_command_message(
 	&& zcbor_present_decode(&((*result).effects_present), (zcbor_decoder_t *)decode_repeated_gd2_command_message_effects, state, (&(*result).effects))
 	&& ((*result).consent_present = ((decode_gd2_command_message_consent(state, (&(*result).consent)))), 1)
 	&& ((*result).accepted_present = ((decode_gd2_command_message_accepted(state, (&(*result).accepted)))), 1)
+	&& zcbor_present_decode(&((*result).address_present), (zcbor_decoder_t *)decode_repeated_gd2_command_message_address, state, (&(*result).address))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -2085,6 +2100,7 @@ static bool decode_gd2_command_message(
 		 */
 		zcbor_any_skip(state, NULL);
 		decode_repeated_gd2_command_message_effects(state, (&(*result).effects));
+		decode_repeated_gd2_command_message_address(state, (&(*result).address));
 	}
 
 	log_result(state, res, __func__);

@@ -104,6 +104,7 @@ static bool encode_repeated_gd2_command_message_consent_items(zcbor_state_t *sta
 static bool encode_gd2_command_message_consent(zcbor_state_t *state, const struct gd2_command_message_consent *input);
 static bool encode_repeated_gd2_command_message_accepted_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_command_message_accepted(zcbor_state_t *state, const struct gd2_command_message_accepted *input);
+static bool encode_repeated_gd2_command_message_address(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_peer_state_notices(zcbor_state_t *state, const struct gd2_peer_state_notices *input);
 static bool encode_gd2_peer_state_undecided(zcbor_state_t *state, const struct gd2_peer_state_undecided *input);
 static bool encode_repeated_gd2_peer_state_flapping_items(zcbor_state_t *state, const struct zcbor_string *input);
@@ -1122,6 +1123,19 @@ static bool encode_gd2_command_message_accepted(
 	return res;
 }
 
+static bool encode_repeated_gd2_command_message_address(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_gd2_peer_state_notices(
 		zcbor_state_t *state, const struct gd2_peer_state_notices *input)
 {
@@ -1662,7 +1676,7 @@ static bool encode_gd2_command_message(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 77) && (((((((*input).id.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 78) && (((((((*input).id.len >= 0)
 	&& ((*input).id.len <= 4096)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).id))))
 	&& (((((*input).command.len >= 0)
@@ -1690,7 +1704,8 @@ static bool encode_gd2_command_message(
 	&& (!(*input).effects_present || encode_repeated_gd2_command_message_effects(state, (&(*input).effects)))
 	&& (!(*input).consent_present || encode_gd2_command_message_consent(state, (&(*input).consent)))
 	&& (!(*input).accepted_present || encode_gd2_command_message_accepted(state, (&(*input).accepted)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 77))));
+	&& (!(*input).address_present || encode_repeated_gd2_command_message_address(state, (&(*input).address)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 78))));
 
 	log_result(state, res, __func__);
 	return res;

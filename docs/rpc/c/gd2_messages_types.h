@@ -544,6 +544,8 @@ struct gd2_command_message {
 	bool consent_present;
 	struct gd2_command_message_accepted accepted;
 	bool accepted_present;
+	struct zcbor_string address;
+	bool address_present;
 	size_t unknown_count;
 };
 
