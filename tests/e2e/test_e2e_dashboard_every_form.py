@@ -640,7 +640,8 @@ def create_volumes(forms: Forms, pool: Pool) -> None:
         name = f"layout{number}"
         warnings = create(name, **bricks(name, shape[0]), layout=layout, force=number % 2 == 0)
         assert shape_of(peer, name) == shape, layout
-        assert ("split-brain" in warnings) == (layout == "Replica 2:"), (layout, warnings)
+        assert ("no quorum" in warnings) == (layout == "Replica 2:"), (layout, warnings)
+        assert ("no failover" in warnings) == ("quorum" in layout), (layout, warnings)
         if "quorum" in layout:
             assert options(peer, name)["cluster.quorum-type"] == "auto"
         remove(name)
