@@ -45,7 +45,8 @@ def test_a_restricted_user_cannot_set_options_that_reach_beyond_the_volume(
 ) -> None:
     ann = added(pool, "ann", "admin", "mine")
     revision = pool.api.revision()
-    names = [name for name, reach in OPTION_REACH.items() if reach not in ("volume", "process")]
+    permitted = ("volume", "process", "limit")
+    names = [name for name, reach in OPTION_REACH.items() if reach not in permitted]
     short = [name.partition(".")[2] for name in names]
     for name in (*names, *short, "user.xlator.mine", "user.xlator.mine.file"):
         options = {"performance.io-cache": "on", name: "/bricks/other"}

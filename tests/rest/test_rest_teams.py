@@ -107,6 +107,24 @@ def test_an_operator_cannot_lift_the_quota_of_the_whole_volume(rest: Rest) -> No
     assert ann("DELETE", limit, {"path": "/sub"}).status == 200
 
 
+def test_an_operator_cannot_make_bricks_check_the_quota_less_often(rest: Rest) -> None:
+    settings, options = "/v1/quota/mine/settings", "/v1/volumes/mine/options"
+    assert rest.create("mine").status == 201
+    assert rest.ask("POST", "/v1/volumes/mine/start", {}).status == 200
+    assert rest.ask("POST", "/v1/quota/mine", {}).status == 200
+    ann, admin = added(rest, "ann", "operator", "mine"), added(rest, "eve", "admin", "mine")
+    for name in ("soft-timeout", "hard-timeout"):
+        for path, body in (
+            (settings, {name: "60"}),
+            (options, {"options": {name: "59"}}),
+            (options, {"options": {f"features.{name}": "58"}}),
+        ):
+            refused = ann("POST", path, body)
+            assert refused.status == 403 and "exceed its quota" in refused.error["message"]
+            assert admin("POST", path, body).status == 200
+    assert ann("POST", settings, {"alert-time": "1h", "default-soft-limit": "90%"}).status == 200
+
+
 def test_usage_has_growth_snapshots_and_the_last_good_one(rest: Rest) -> None:
     options = {"storage.reserve": "0"}
     assert rest.create("alpha", options=options).status == rest.create("beta").status == 201

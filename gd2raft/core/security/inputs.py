@@ -19,14 +19,16 @@ from typing import Annotated, Any, Literal, NamedTuple
 import msgspec
 from msgspec import inspect
 
-Reach = Literal["volume", "process", "program", "key", "host", "path", "xlator"]
+Reach = Literal["volume", "process", "limit", "program", "key", "host", "path", "xlator"]
 """What an input can name. With `volume`, it names nothing outside the request's volume.
 
 `process` stays within the volume unless one of its bricks shares a process with another volume.
+`limit` decides how strictly the volume's use of shared disks is limited, so it needs the role admin.
 """
 
 NAMED: Mapping[Reach | None, str] = {
     "process": "applies to a brick's whole process",
+    "limit": "can let the volume exceed its quota",
     "program": "names a program that the peers run, or its arguments",
     "key": "names a key that the peers use or trust",
     "host": "names a host to connect to",

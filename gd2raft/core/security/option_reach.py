@@ -18,6 +18,10 @@ _NAMES: Mapping[Reach, str] = {
         diagnostics.brick-log-format diagnostics.brick-log-buf-size
         diagnostics.brick-log-flush-timeout server.event-threads config.brick-threads
     """,
+    # Bricks accept every write for as long as they cache the usage.
+    "limit": """
+        features.soft-timeout features.hard-timeout
+    """,
     "program": """
         nfs.rpc-statd
     """,

@@ -56,7 +56,7 @@ async def _groups_of(call: Call, lines: Sequence[str]) -> dict[str, Mapping[str,
 def _check_reach(options: Iterable[str]) -> None:
     """Refuse the options with which heketi's role `user` could act as root on the peers."""
     for name in options:
-        if (reach := reach_of_option(name)) not in ("volume", "process"):
+        if (reach := reach_of_option(name)) not in ("volume", "process", "limit"):
             raise Forbidden(
                 f"glustervolumeoptions: {name[:200]} {NAMED[reach]}",
                 hint="omit it, or use the role admin",

@@ -137,11 +137,16 @@ def _has_snapshot(call: Call, volume: str) -> bool:
 
 def check_reserved(call: Call, command: Command[Any], request: object) -> None:
     """Refuse a restricted operator a request that would lift a limit on their own volume."""
-    if command.reserved is None or not call.access.volume or call.access.includes("admin"):
+    if command.reserved is None or not call.access.volume:
         return
     if what := command.reserved(call.api.view(), request):
-        why = f"it {what}, and {_restriction(call)}"
-        raise _forbidden(call, "admin", why, "ask an admin")
+        _check_admin(call, f"it {what}")
+
+
+def _check_admin(call: Call, why: str) -> None:
+    """Refuse a restricted user who is not an admin."""
+    if not call.access.includes("admin"):
+        raise _forbidden(call, "admin", f"{why}, and {_restriction(call)}", "ask an admin")
 
 
 def _needs_whole_pool(call: Call, endpoint: Endpoint) -> Forbidden:
@@ -182,6 +187,8 @@ async def _check_inputs(call: Call, endpoint: Endpoint, role: Role) -> None:
         for what, reach in await _reached(call, name, declaration, value):
             if reach == "process":
                 await check_own_processes(call, what, role)
+            elif reach == "limit":
+                _check_admin(call, f"{what[:200]} {NAMED[reach]}")
             elif reach != "volume":
                 why = f"{what[:200]} {NAMED[reach]}, and this user is restricted to one volume"
                 hint = "omit it, or ask a user without a volume restriction to make this request"

@@ -4,10 +4,12 @@ The settings are the default soft limit, how long usage is cached below and abov
 and the interval between alerts.
 """
 
+from typing import Annotated
+
 from gd2raft.commands.option_checks import with_options
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.security.inputs import VolumeText
+from gd2raft.core.security.inputs import VolumeText, reaches
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands import common as quota
 
@@ -17,8 +19,8 @@ class QuotaEdit(Request, frozen=True, kw_only=True):
 
     volume: str
     default_soft_limit: VolumeText = ""
-    soft_timeout: VolumeText = ""
-    hard_timeout: VolumeText = ""
+    soft_timeout: Annotated[str, reaches("limit")] = ""
+    hard_timeout: Annotated[str, reaches("limit")] = ""
     alert_time: VolumeText = ""
 
 
