@@ -108,7 +108,7 @@ def upgrade_removal_and_purge(machine: SystemdMachine) -> None:
         "systemctl cat gd2raft-shutdown"
     )
     created = machine.done(
-        "gd2 -y volume create r replica 2 peer1:/bricks/r1 peer1:/bricks/r2 force accept-split-brain"
+        "gd2 -y volume create r disperse 3 peer1:/bricks/r1 peer1:/bricks/r2 peer1:/bricks/r3 force"
     )
     machine.done("gd2 -y volume delete r")
     machine.done("gd2 volume create v peer1:/bricks/v && gd2 volume start v")

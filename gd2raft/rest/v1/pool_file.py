@@ -150,7 +150,8 @@ async def _simulate(call: Call, simulation: Simulation, action: Action) -> Plann
                 fields={"role": role, "user": call.user},
             )
         in_path, body = _split(command, action.request)
-        if_match = _etag(simulation, in_path)
+        # A job changes its volume's record when it gives the clients their new graph.
+        if_match = "" if action.after_job_of else _etag(simulation, in_path)
         request, accepted = consent.translated(call, command, action.simulate_as or action.request)
         # `warn` comes from a script that runs the plan without looking at its harms.
         will_ask = call.headers.get(consent.OPEN_FILES) != "warn"
