@@ -7,6 +7,7 @@ import pytest
 from kit import checks
 from kit.network import health_says
 from kit.pool import Pool
+from kit.waiting import until
 
 from gd2raft.brick.shared_attributes import RECORDED_TIMES
 
@@ -39,4 +40,5 @@ def test_a_change_time_in_the_future_is_reported_until_the_file_is_replaced(pool
     (mount.path / "copy").write_text("wrong")
     (mount.path / "copy").replace(mount.path / "wrong")
     assert not checks.run(pool, "check", "v")["warnings"]
+    until(lambda: "FILE_TIMES_AHEAD" not in pool[0].gd2("health").out, "the finding has ended")
     mount.detach()

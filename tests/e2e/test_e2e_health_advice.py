@@ -34,6 +34,7 @@ FOLLOWED += " REFILL_TOO_LARGE"  # See test_e2e_room.py.
 FOLLOWED += " BRICKS_OUTDATED"  # See test_e2e_old_export.py.
 FOLLOWED += " BITROT_UNSIGNED"  # See test_e2e_bitrot.py.
 FOLLOWED += " PROCESS_CRASHED"  # See test_e2e_crashed_processes.py.
+FOLLOWED += " FILE_TIMES_AHEAD"  # See test_e2e_future_times.py.
 FOLLOWED += " OLD_DEFAULTS"  # See test_e2e_safe_defaults.py.
 FOLLOWED += " CLIENT_REFUSED POOL_OPEN"  # See test_e2e_clients.py.
 ONLY_INSPECTS = re.compile(

@@ -175,7 +175,9 @@ class Player:
         done, message_text = self.send(request)
         assert not done and self.made, f"{request}: not refused by the pool: {message_text[:400]}"
         of_pool = [made for made in self.made if isinstance(made[1], CommandError)]
-        site, error = (of_pool or self.made)[-1]
+        # With --json, gd2 wraps an error in the words in a Problem, to print it.
+        of_words = [made for made in self.made if isinstance(made[1], WordError)]
+        site, error = (of_pool or of_words or self.made)[-1]
         assert wanted in f"{error.message} {error.hint}", f"{request}: {message_text[:400]}"
         self.followed.add(site)
         self.refused, self.at_refusal = request, self.events.save()

@@ -81,7 +81,12 @@ def test_a_reply_that_only_repeats_the_ids_does_not_count_for_server_quorum() ->
     async def counts(pool_key: bytes | None) -> bool:
         async with client_port_of("peer-b") as client:
             record = peer_record(2, id="peer-b", addresses=(client,), client_addresses=(client,))
-            tester = Probe(ConnectionPool(policy(), {}), Names(), lambda pool_id: pool_id == POOL)
+            tester = Probe(
+                ConnectionPool(policy(), {}),
+                Names(),
+                lambda pool_id: pool_id == POOL,
+                lambda *_: asyncio.sleep(0, False),
+            )
             return await tester.answers_small_request(record, POOL, pool_key)
 
     assert run(counts(None)), "the pool still has peers that do not sign"

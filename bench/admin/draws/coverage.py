@@ -8,7 +8,7 @@ SUBJECTS = (volumes, bricks, features, snapshots, servers, pool, second_site)
 DRAWS: list[Draw] = [draw for subject in SUBJECTS for draw in subject.DRAWS]
 
 UNCHANGING = {
-    "": "status events spec diff support-bundle login",
+    "": "status events usage audit spec diff support-bundle login",
     "alert": "list test",
     "client": "list",
     "cluster": "status openapi export verify",
