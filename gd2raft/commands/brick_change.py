@@ -21,7 +21,7 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
-from gd2raft.core.monitoring import recovery_advice
+from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.volumes import brick_lists, generations, jobs, known_damage, suspect_copies
 from gd2raft.core.wording import counted

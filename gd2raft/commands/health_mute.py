@@ -6,7 +6,7 @@ from msgspec import Meta
 
 from gd2raft.core import plan
 from gd2raft.core.findings import Severity, catalog
-from gd2raft.core.monitoring import mutes
+from gd2raft.core.monitoring.report import mutes
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.transactions.requests import ADDED
 

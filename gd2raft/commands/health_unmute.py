@@ -2,7 +2,7 @@
 
 from gd2raft.core import plan
 from gd2raft.core.findings import catalog
-from gd2raft.core.monitoring import mutes
+from gd2raft.core.monitoring.report import mutes
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
 
 

@@ -11,7 +11,8 @@ from gd2raft.commands.step_kinds import DISMISS_PEER, DismissPeer
 from gd2raft.core import model, plan
 from gd2raft.core.guards import holdings
 from gd2raft.core.guards.effects import DisksGivenUp
-from gd2raft.core.monitoring import conditions, recovery_advice
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import former_peers, secret_rotation
 from gd2raft.core.storage import devices, drains

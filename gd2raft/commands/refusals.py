@@ -6,7 +6,7 @@ This module performs no I/O.
 import contextlib
 from collections.abc import Iterator
 
-from gd2raft.core.monitoring import recovery_advice
+from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.volumes import options
 

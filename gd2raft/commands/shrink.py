@@ -13,8 +13,8 @@ from gd2raft.commands.new_bricks import normalise
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume
-from gd2raft.core.monitoring import recovery_advice
 from gd2raft.core.monitoring.conditions import lost_bricks
+from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.plan import Conflict, Refused, View
 from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import counted, some

@@ -2,7 +2,7 @@
 
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_change import change_volume
-from gd2raft.core.monitoring.throughput import OPTIONS
+from gd2raft.core.monitoring.clients.throughput import OPTIONS
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 
 

@@ -7,7 +7,7 @@ from typing import Annotated
 from gd2raft.core import plan
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.guards.harms import Harm, Kind
-from gd2raft.core.monitoring.webhooks import URL_CHARS_MAX, WEBHOOKS, Webhook
+from gd2raft.core.monitoring.events.webhooks import URL_CHARS_MAX, WEBHOOKS, Webhook
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.transactions.requests import ADDED
 

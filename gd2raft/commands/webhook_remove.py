@@ -2,7 +2,7 @@
 
 from gd2raft.commands.webhook_add import check_url
 from gd2raft.core import plan
-from gd2raft.core.monitoring.webhooks import REACHED, WEBHOOKS
+from gd2raft.core.monitoring.events.webhooks import REACHED, WEBHOOKS
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Request, Route, View
 
 

@@ -1,13 +1,15 @@
 """The types of health codes and findings, and the catalog of all codes.
 
-Each code is defined beside its check, in core/monitoring or in a feature. Codes are stable because
-scripts, alert rules and runbooks rely on them. docs/reference/health.md is generated from them.
+A code is defined in the codes.py of its subject in core/monitoring, or in a feature. Its name is
+stable because scripts, alert rules and runbooks rely on it, and only that name is stored or
+transmitted. docs/reference/health.md is generated from the codes.
 """
 
 import enum
 import functools
 import re
 import shlex
+from dataclasses import dataclass
 from importlib import import_module
 from typing import NamedTuple
 
@@ -15,13 +17,18 @@ from gd2raft.core import model
 
 ASKED_MAX = 50
 """If more peers than this are online, only the voters are queried for their notices."""
-_MODULES = (
-    *("checks.pool", "reachability", "checks.machine", "checks.disk_places", "checks.bricks"),
-    *("checks.crashes", "redundancy", "old_files"),
-    *("checks.volumes", "checks.storage", "checks.operations", "clock_skew", "checks.security"),
-    *("two_servers", "client_reports"),
+SUBJECTS = (
+    "pool",
+    "network",
+    "machine",
+    "bricks",
+    "volumes",
+    "storage",
+    "operations",
+    "security",
+    "clients",
 )
-"""The modules of core/monitoring that define codes. Within a severity, this is their order."""
+"""The packages of core/monitoring that have codes and checks, in the order of their findings."""
 _PLACEHOLDER = re.compile(r"\b(VOLUME|PEER|BRICK|DEVICE|SNAPSHOT)\b")
 
 
@@ -64,7 +71,8 @@ class Events(NamedTuple):
     ends: str
 
 
-class Code(NamedTuple):
+@dataclass(frozen=True, eq=False)
+class Code:
     """One health code and all of its properties.
 
     means: Explains the code. The dashboard uses its first sentence as a summary.
@@ -90,7 +98,7 @@ class Code(NamedTuple):
     command: str = ""
     state: Serving = Serving.FULLY
     remark: str = ""
-    caused_by: tuple[str, ...] = ()
+    caused_by: tuple[Code, ...] = ()
     on_request: bool = False
     always_counts: bool = False
     expected: Expected = Expected.NEVER
@@ -99,14 +107,17 @@ class Code(NamedTuple):
     is_past: bool = False
     is_inherited: bool = False
 
+    def __repr__(self) -> str:
+        return self.name
+
 
 @functools.cache
 def core_codes() -> tuple[Code, ...]:
     """Return the codes that are not those of a feature, most severe first.
 
-    The checks import this module, so they are loaded on first use.
+    The subjects import this module, so they are loaded on first use.
     """
-    modules = (import_module(f"gd2raft.core.monitoring.{name}") for name in _MODULES)
+    modules = (import_module(f"gd2raft.core.monitoring.{name}.codes") for name in SUBJECTS)
     found = (each for module in modules for each in vars(module).values() if isinstance(each, Code))
     return tuple(sorted(found, key=lambda code: list(Severity).index(code.severity)))
 
@@ -156,7 +167,7 @@ class Finding(NamedTuple):
     is the id of a peer that the advice treats as lost. Such advice is withheld while the peer runs.
     """
 
-    code: str
+    code: Code
     what: str
     about: About
     name: str = ""
@@ -166,7 +177,7 @@ class Finding(NamedTuple):
     do: str = ""
     run: str = ""
     volumes: tuple[str, ...] = ()
-    caused_by: tuple[str, ...] = ()
+    caused_by: tuple[Code, ...] = ()
     names: tuple[tuple[str, str], ...] = ()
     peers: tuple[str, ...] = ()
     raised_to: Severity | None = None
@@ -178,7 +189,7 @@ class Finding(NamedTuple):
 
     @property
     def severity(self) -> Severity:
-        return self.raised_to or catalog()[self.code].severity
+        return self.raised_to or self.code.severity
 
     @property
     def advice(self) -> str:
@@ -189,7 +200,7 @@ class Finding(NamedTuple):
         if self.about in (About.PEER, About.BRICK, About.DEVICE):
             names |= {"PEER": self._host, self.about.name: self.name}
         names |= self.names
-        parts = list(_split_advice(catalog()[self.code].do))
+        parts = list(_split_advice(self.code.do))
         parts[1::2] = [shlex.quote(names.get(word) or word) for word in parts[1::2]]
         return "".join(parts)
 
@@ -199,7 +210,7 @@ class Finding(NamedTuple):
         if self.do:
             return self.run
         names = {"name": self.name, "peer": self._host, "volume": self.volume}
-        command = catalog()[self.code].command
+        command = self.code.command
         return command.format(**{k: shlex.quote(v) for k, v in names.items() if k in command})
 
     @property
@@ -209,7 +220,7 @@ class Finding(NamedTuple):
     @property
     def key(self) -> str:
         """Return a key that identifies the problem regardless of how it is worded."""
-        return f"{self.code} {self.peer_id} {self.name}"
+        return f"{self.code.name} {self.peer_id} {self.name}"
 
     @property
     def _host(self) -> str:

@@ -21,7 +21,7 @@ from gd2raft.core.guards import holdings
 from gd2raft.core.monitoring import feature_checks
 from gd2raft.core.plan import BadExtension, Command
 from gd2raft.core.pool import duties, feature_levels
-from gd2raft.core.volumes import known_damage, stale_layouts
+from gd2raft.core.volumes import known_damage
 from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
 from gd2raft.daemon.admission import free_space, last_copies
 from gd2raft.daemon.admission.guards import guarded
@@ -143,7 +143,6 @@ def _built_in() -> Feature:
             *(step for module in step_modules for step in getattr(module, "STEPS", ())),
         ],
         rules=(*last_copies.RULES, *free_space.RULES),
-        health=(stale_layouts.CHECK,),
         replies=REPLIES,
         gluster_cli=PROCEDURES,
         queries=(

@@ -104,7 +104,7 @@ class DaemonApi:
         self.job_progress = queries.job_progress
         self.describe = gluster.volfiles.description
         self.look_up = admission.look_up
-        self.unreachable = network.findings
+        self.probe_network = network.probes
         self.survey_links = links.survey
         self.stale = links.may_be_outdated
 

@@ -13,6 +13,13 @@ from collections.abc import Callable, Iterable, Sequence
 
 import structlog
 
+from gd2raft.core.findings import Code
+from gd2raft.core.monitoring.storage.codes import (
+    DEVICE_MISPLACED,
+    DEVICE_MISSING,
+    DEVICE_RENAMED,
+    THIN_POOL_FULL,
+)
 from gd2raft.core.storage.devices import Device
 from gd2raft.devices import command_lines, lvm_report
 from gd2raft.devices.lvm_report import Disk, Volume
@@ -40,11 +47,11 @@ class LvmWatch:
     ) -> None:
         self._devices = devices
         self._bricks = bricks
-        self._found: dict[str, list[tuple[str, str]]] = {}  # Codes and texts by device id.
+        self._found: dict[str, list[tuple[Code, str]]] = {}  # Codes and texts by device id.
         self._trimmed_at: dict[str, float] = {}  # By brick path.
         self._wake = asyncio.Event()
 
-    def problems(self) -> list[tuple[str, str]]:
+    def problems(self) -> list[tuple[Code, str]]:
         return [found for device in self._devices() for found in self._found.get(device.id, ())]
 
     def check_now(self) -> None:
@@ -64,7 +71,7 @@ class LvmWatch:
         try:
             disks, volumes = await lvm_report.disks(ids), await lvm_report.volumes(ids)
         except ProvisionFailed as error:
-            self._found = {ids[0]: [("DEVICE_MISSING", f"LVM cannot list the disks: {error}")]}
+            self._found = {ids[0]: [(DEVICE_MISSING, f"LVM cannot list the disks: {error}")]}
             return False
         self._found = {device.id: await _disk_problems(device, disks) for device in devices}
         pools = _by_pool(volumes)
@@ -74,7 +81,7 @@ class LvmWatch:
         for brick in bricks:
             members = pools.get(command_lines.thin_pool(brick.storage), [])
             if full := fullness(brick, members):
-                self._found[brick.storage.device].append(("THIN_POOL_FULL", full))
+                self._found[brick.storage.device].append((THIN_POOL_FULL, full))
             pause_s = TRIM_FULL_EVERY_S if full else TRIM_EVERY_S
             if loop_time() - self._trimmed_at[brick.path] >= pause_s:
                 due.append((bool(full), brick, _allocated(brick, members)))
@@ -150,15 +157,15 @@ async def _used(mount: str) -> int:
     return int((await run(command_lines.used_bytes(mount))).split()[-1])
 
 
-async def _disk_problems(device: Device, disks: Iterable[Disk]) -> list[tuple[str, str]]:
+async def _disk_problems(device: Device, disks: Iterable[Disk]) -> list[tuple[Code, str]]:
     group = command_lines.group(device.id)
     own = [disk for disk in disks if disk.vg_name == group]
     names = [disk.pv_name for disk in own]
     if not lvm_report.is_complete(own):
         with contextlib.suppress(ProvisionFailed):
             if why := await lvm_report.why_hidden(device.id):
-                return [("DEVICE_MISPLACED", f"the disk of device {device.path} {why}")]
-        return [("DEVICE_MISSING", f"the disk of device {device.path} ({group}) is missing")]
+                return [(DEVICE_MISPLACED, f"the disk of device {device.path} {why}")]
+        return [(DEVICE_MISSING, f"the disk of device {device.path} ({group}) is missing")]
     if os.path.realpath(device.path) not in map(os.path.realpath, names):
-        return [("DEVICE_RENAMED", f"the disk of device {device.path} is now {', '.join(names)}")]
+        return [(DEVICE_RENAMED, f"the disk of device {device.path} is now {', '.join(names)}")]
     return []

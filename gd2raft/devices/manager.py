@@ -25,7 +25,13 @@ from gd2raft.commands.step_kinds import (
     SetUpDevice,
 )
 from gd2raft.core import model
+from gd2raft.core.findings import Code
 from gd2raft.core.kv import Event, Expect
+from gd2raft.core.monitoring.storage.codes import (
+    BRICK_NOT_GROWN,
+    BRICK_NOT_MOUNTED,
+    SPACE_NOT_FREED,
+)
 from gd2raft.core.plan import Change, make_commit
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import Device, Space
@@ -157,14 +163,14 @@ class Storage:
         await self.copies.close()
         await self._mounter.close()
 
-    def problems(self) -> list[tuple[str, str]]:
+    def problems(self) -> list[tuple[Code, str]]:
         """Return the health code and the text of each known problem. This touches no disk."""
         held = self._leaving() if self._unfreed else {}
         leaving = {key for key, (device, _) in held.items() if not device.lost}
         return [
-            *(("BRICK_NOT_MOUNTED", text) for text in self._mounter.problems()),
-            *(("SPACE_NOT_FREED", text) for key, text in self._unfreed.items() if key in leaving),
-            *(("BRICK_NOT_GROWN", text) for text in self._grower.problems()),
+            *((BRICK_NOT_MOUNTED, text) for text in self._mounter.problems()),
+            *((SPACE_NOT_FREED, text) for key, text in self._unfreed.items() if key in leaving),
+            *((BRICK_NOT_GROWN, text) for text in self._grower.problems()),
             *self._lvm.problems(),
             *self.copies.problems(),
         ]

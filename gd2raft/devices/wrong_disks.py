@@ -8,6 +8,7 @@ from collections.abc import Iterable
 
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.storage.codes import DEVICE_MISSING
 from gd2raft.core.storage import devices
 from gd2raft.devices.run_command import ProvisionFailed, ProvisionRefused, WrongDisk
 
@@ -61,4 +62,4 @@ def _is_shared(view: model.View, device: devices.Device) -> bool:
     if device.provisioner != "lvm" or device.peer_id not in conditions.recorded_online(view):
         return False
     reported = conditions.stored(view, device.peer_id).found
-    return not any(condition.code == "DEVICE_MISSING" for condition in reported)
+    return not any(condition.code == DEVICE_MISSING.name for condition in reported)

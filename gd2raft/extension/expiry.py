@@ -8,7 +8,7 @@ import structlog
 
 from gd2raft.core.wording import listed
 from gd2raft.feature_context import FeatureContext
-from gd2raft.observe import journal
+from gd2raft.observe.events import journal
 
 WITNESSES_MAX = 8
 TOLERANCE_S = 3600.0

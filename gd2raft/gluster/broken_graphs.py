@@ -16,7 +16,6 @@ from gd2raft.process.specs import ProcessStatus
 from gd2volgen.graph import RENAMED_IN_QUOTAD
 from gd2volgen.tables import option_table
 
-VOLUME_NOT_SERVED = "VOLUME_NOT_SERVED"
 _NUMBERED = re.compile(r"(.+)-(?:client|ta|replicate|disperse|readdir-ahead|bit-rot)-\d+")
 _DISTRIBUTING = ("distribute", "nufa", "switch")
 """In quotad, these xlators have the bare name of their volume."""

@@ -12,7 +12,7 @@ import structlog
 
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
-from gd2raft.core.monitoring.client_reports import Reason, Refusal, remedy
+from gd2raft.core.monitoring.clients.client_reports import Reason, Refusal, remedy
 from gd2raft.core.security import client_lists, former_peers
 from gd2raft.core.security.peer_access import ip_addresses
 from gd2raft.core.volumes.shared_storage import is_for_peers_only

@@ -5,7 +5,7 @@ import contextlib
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
-from gd2raft.core.monitoring.client_reports import BrickClient, Holder, Report, Wanted
+from gd2raft.core.monitoring.clients.client_reports import BrickClient, Holder, Report, Wanted
 from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.reconciler import Reconciler

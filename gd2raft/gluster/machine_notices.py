@@ -12,6 +12,17 @@ from typing import NamedTuple
 
 from gd2raft import mount_table
 from gd2raft.core import model
+from gd2raft.core.monitoring.machine.codes import (
+    FOLDER_UNWRITABLE,
+    HOOK_UNUSABLE,
+    MOUNT_SHOWS_PASSWORD,
+    NAMES_NOT_DURABLE,
+    OPTIONS_UNUSABLE,
+    PROCESS_OUTDATED,
+    SOCKET_LOST,
+    TLS_UNUSABLE,
+)
+from gd2raft.core.monitoring.observations import Notice
 from gd2raft.core.security.volume_tls import running
 from gd2raft.core.volumes import option_conflicts
 from gd2raft.core.volumes.option_values import truth
@@ -21,26 +32,10 @@ from gd2raft.devices import durable_names
 from gd2raft.gluster import exposed_mounts, hooks, tls_files
 from gd2raft.process import installed
 
-FOLDER_UNWRITABLE = "FOLDER_UNWRITABLE"
-TLS_UNUSABLE = "TLS_UNUSABLE"
-OPTIONS_UNUSABLE = "OPTIONS_UNUSABLE"
-SOCKET_LOST = "SOCKET_LOST"
-HOOK_UNUSABLE = "HOOK_UNUSABLE"
-PROCESS_OUTDATED = "PROCESS_OUTDATED"
-NAMES_NOT_DURABLE = "NAMES_NOT_DURABLE"
-MOUNT_SHOWS_PASSWORD = "MOUNT_SHOWS_PASSWORD"
 FREE_BYTES_MIN = 16 * 1024
 READ_ONLY = {"ro", "emergency_ro"}
 READ_ONLY_BRICK = "the disk of its brick {} is read-only"
 REFUSALS = {errno.EROFS: "is read-only", errno.EDQUOT: "is over its quota", errno.EIO: "has failed"}
-
-
-class MachineNotice(NamedTuple):
-    """A notice. `code` is its `gd2 health` code. `read_only` has the paths of such bricks."""
-
-    code: str
-    what: str
-    read_only: tuple[str, ...] = ()
 
 
 class Serving(NamedTuple):
@@ -57,7 +52,7 @@ def look(
     directories: Mapping[str, str],
     processes: Sequence[Serving],
     hooksdir: Path,
-) -> list[MachineNotice]:
+) -> list[Notice]:
     """Return at most one notice per code. `directories` maps each directory's purpose to its path."""
     volumes = [
         volume
@@ -88,10 +83,11 @@ def look(
         OPTIONS_UNUSABLE: list(_options(volumes, peer)) if peer else [],
     }
     return [
-        MachineNotice(
+        Notice(
             code,
+            peer.id if peer else "",
             f"peer {peer.name if peer else '(local)'}: {'; '.join(texts)}",
-            tuple(read_only) if code == FOLDER_UNWRITABLE else (),
+            tuple(read_only) if code is FOLDER_UNWRITABLE else (),
         )
         for code, texts in found.items()
         if texts

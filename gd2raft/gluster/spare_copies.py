@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring.bricks.codes import DISK_FAILED
 from gd2raft.core.volumes import availability, stored_evidence
 from gd2raft.core.volumes.rating import Fault, Unconfirmed, copies_of, without_damage
 from gd2raft.feature_context import FeatureContext
@@ -47,7 +48,7 @@ async def _may_work(
     if brick.peer_id not in context.online():
         # Bricks outlive their daemon, so a peer that is offline may still serve.
         return await brick_ports.is_listening(context, volume, brick)
-    if "DISK_FAILED" in stored_evidence.codes_around(context.view(), [volume]).get(brick.id, ()):
+    if DISK_FAILED.name in stored_evidence.codes_around(context.view(), [volume]).get(brick.id, ()):
         return False  # Its process can keep running without serving.
     # A copy that was rolled back never recovers, so two of them must not wait for each other.
     return fault is None or fault.passing or isinstance(fault, Unconfirmed)

@@ -2,7 +2,7 @@
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
-from gd2raft.observe import journal
+from gd2raft.observe.events import journal
 
 
 def record(context: FeatureContext, volume: model.Volume, brick: model.Brick, change: str) -> None:

@@ -29,8 +29,8 @@ from gd2raft.healing import (
     stalled_files,
     xfs_acls,
 )
-from gd2raft.observe.brick_disk import Disk
-from gd2raft.observe.local_watch import LocalWatch
+from gd2raft.observe.bricks.brick_disk import Disk
+from gd2raft.observe.bricks.local_watch import LocalWatch
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.built_in import HEAL_STATISTICS, Nothing
 

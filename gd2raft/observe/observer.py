@@ -4,17 +4,17 @@ from collections.abc import Sequence
 
 from gd2raft.core import model
 from gd2raft.core.kv import Event as Change
-from gd2raft.core.monitoring import webhooks
+from gd2raft.core.monitoring.events import webhooks
 from gd2raft.core.volumes import jobs
 from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
-from gd2raft.observe.brick_history import AskHere, BrickHistory
-from gd2raft.observe.delivery import Delivery
-from gd2raft.observe.disk_watch import CertificateEnds, Notices
-from gd2raft.observe.gluster_events import GlusterEvents
-from gd2raft.observe.local_watch import LocalWatch
-from gd2raft.observe.notebook import Notebook
-from gd2raft.observe.outage_check import AskClients
+from gd2raft.observe.bricks.brick_history import AskHere, BrickHistory
+from gd2raft.observe.bricks.disk_watch import CertificateEnds, Notices
+from gd2raft.observe.bricks.local_watch import LocalWatch
+from gd2raft.observe.events.delivery import Delivery
+from gd2raft.observe.events.gluster_events import GlusterEvents
+from gd2raft.observe.events.notebook import Notebook
+from gd2raft.observe.events.outage_check import AskClients
 from gd2raft.observe.pool_watch import PoolWatch
 from gd2raft.process import ProcessManager
 from gd2raft.sunrpc.server import SunRpcServer

@@ -10,12 +10,14 @@ from collections.abc import Callable, Sequence
 from gd2raft.core import events, model
 from gd2raft.core.events import KINDS, Event
 from gd2raft.core.kv import Event as Change
-from gd2raft.core.monitoring import conditions, webhooks
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.conditions import Condition
+from gd2raft.core.monitoring.events import webhooks
+from gd2raft.core.monitoring.pool.codes import PEER_OFFLINE
 from gd2raft.core.volumes import jobs
 from gd2raft.membership import Membership
-from gd2raft.observe.notebook import Notebook
-from gd2raft.observe.quorum_alarm import raise_alarm
+from gd2raft.observe.events.notebook import Notebook
+from gd2raft.observe.events.quorum_alarm import raise_alarm
 from gd2raft.tasks import Worker, cancel_tasks, start_supervised, wait_event
 from gd2raft.timeouts import scaled
 
@@ -166,7 +168,7 @@ class PoolWatch(Worker):
         offline = [peer_id for peer_id in ids if peer_id not in online][:OFFLINE_MAX]
         if peers_changed:
             self._not_before = time.monotonic() + PAUSE_EACH_S * len(offline) - LOOK_S
-        found = [Condition(code="PEER_OFFLINE", name=peer_id) for peer_id in offline]
+        found = [Condition(code=PEER_OFFLINE.name, name=peer_id) for peer_id in offline]
         well = {c.key for c in self._notebook.found(conditions.POOL).found if c.name in online}
         self._notebook.conditions(conditions.POOL, found, well)
 

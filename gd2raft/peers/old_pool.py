@@ -15,6 +15,7 @@ from collections.abc import Callable
 import structlog
 
 from gd2raft.core import kv, model
+from gd2raft.core.monitoring.pool.codes import UPGRADE_BLOCKED
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
@@ -29,7 +30,6 @@ from gd2raft.rpc.pool import ConnectionPool
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import loop_time, wait_event
 
-UPGRADE_BLOCKED = "UPGRADE_BLOCKED"
 AGAIN_S, DIAL_S, COMMIT_S = 0.5, 2.0, 5.0
 LEADER_FIRST_S = 5.0
 """Other peers leave the conversion to the leader for this long. A leader of 1.4 never makes it."""
@@ -88,7 +88,7 @@ class OldPool:
     def notices(self) -> list[methods.Notice]:
         if not self.is_blocked():
             return []
-        return [methods.Notice(UPGRADE_BLOCKED, self._membership.peer_id, self._obstacle())]
+        return [methods.Notice(UPGRADE_BLOCKED.name, self._membership.peer_id, self._obstacle())]
 
     async def watch(self) -> None:
         """Look for older peers until the pool is converted. This needs no leader."""

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from gd2raft.core import model, plan
-from gd2raft.core.monitoring.reachability import VolumeClients
+from gd2raft.core.monitoring.network.reachability import VolumeClients
 from gd2raft.core.plan import CommandError
 from gd2raft.core.transactions.phases import DISK_HANGS, StepOutcome, StepProblem
 from gd2raft.core.volumes import jobs

@@ -1,7 +1,7 @@
 """Checks whether this machine can resolve a name or reach a port or a brick, and explains any failure.
 
 Only the network is tested, so a slow daemon or a stopped brick is not a failure. This module must
-not depend on which other peers run checks (core/monitoring/reachability.py).
+not depend on which other peers run checks (core/monitoring/network/reachability.py).
 """
 
 import asyncio
@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Iterable, Sequence
 
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, ip_address, is_loopback, join_address, port_of
-from gd2raft.core.monitoring.reachability import find_brick, thin_arbiter_of
+from gd2raft.core.monitoring.network.reachability import find_brick, thin_arbiter_of
 from gd2raft.core.volumes.option_values import integer
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.membership import Membership

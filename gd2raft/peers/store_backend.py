@@ -18,6 +18,7 @@ import structlog
 from gd2raft import tls_clients
 from gd2raft.config import Config
 from gd2raft.core import model
+from gd2raft.core.monitoring.pool.codes import ETCD_FULL, ETCD_NOT_COMPACTED
 from gd2raft.peers.identity import Identity
 from gd2raft.rpc import methods
 from gd2raft.store.interface import Store, StoreError
@@ -154,10 +155,10 @@ async def etcd_notices(store: PoolStore) -> list[methods.Notice]:
     if not isinstance(store, EtcdStore):
         return []
     if await store.is_full():
-        return [methods.Notice("ETCD_FULL", "", "etcd's database is full")]
+        return [methods.Notice(ETCD_FULL.name, "", "etcd's database is full")]
     if await store.lacks_compaction():
         what = "etcd's history is not being compacted, so its database will fill up"
-        return [methods.Notice("ETCD_NOT_COMPACTED", "", what)]
+        return [methods.Notice(ETCD_NOT_COMPACTED.name, "", what)]
     return []
 
 

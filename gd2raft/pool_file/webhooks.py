@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 from gd2raft.commands.webhook_add import WebhookAdd, check_url
 from gd2raft.commands.webhook_remove import WebhookRemove
 from gd2raft.core import model
-from gd2raft.core.monitoring.webhooks import WEBHOOKS, Webhook, without_secrets
+from gd2raft.core.monitoring.events.webhooks import WEBHOOKS, Webhook, without_secrets
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Entry, Invalid, PoolSection, described, located
 from gd2raft.core.security.secret_options import HIDDEN

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal, NotRequired, TypedDict
 
 import msgspec
 
-from gd2raft.core.monitoring import client_reports, throughput
+from gd2raft.core.monitoring.clients import client_reports, throughput
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.queries.kind import QueryKind
 

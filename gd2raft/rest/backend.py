@@ -10,9 +10,9 @@ from typing import Any, Protocol
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.findings import Finding
 from gd2raft.core.guards.consent import NONE, Consent
 from gd2raft.core.kv import Event, Expect
+from gd2raft.core.monitoring.network.reachability import Probes
 from gd2raft.core.plan import Command, CommandError, Request, View
 from gd2raft.core.pool.links import Survey
 from gd2raft.core.pool_file import Section
@@ -263,8 +263,8 @@ class Api(Protocol):
         """
         ...
 
-    async def unreachable(self) -> Sequence[Finding]:
-        """Probe for bricks that peers or clients cannot reach. Never raises."""
+    async def probe_network(self) -> Probes:
+        """Probe for bricks that peers or clients cannot reach, and read the peers' clocks."""
         ...
 
     async def survey_links(self, *, of_voters: bool = False) -> Survey:

@@ -13,7 +13,7 @@ from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.glusterd.takeover import NOT_IN_11
 from gd2raft.core.glusterd.workdir import WORKDIR
-from gd2raft.core.monitoring import two_servers
+from gd2raft.core.monitoring.pool import two_servers
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.features.quota import records as quotas

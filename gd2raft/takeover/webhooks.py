@@ -7,7 +7,7 @@ import msgspec
 
 from gd2raft.commands.webhook_add import WebhookAdd
 from gd2raft.core import model
-from gd2raft.core.monitoring.webhooks import WEBHOOKS, without_secrets
+from gd2raft.core.monitoring.events.webhooks import WEBHOOKS, without_secrets
 from gd2raft.core.plan import Refused
 
 FILE = Path("events") / "webhooks.json"

@@ -1,14 +1,16 @@
 """The pool's list of clients and the volumes' own: editing them, and whom they admit."""
 
 import pytest
+from health_kit import run_checks
 from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 
 from gd2raft.commands.plan_effects import effects_of
 from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
-from gd2raft.core.monitoring import client_reports
-from gd2raft.core.monitoring.client_reports import BrickClient, Holder, Refusal, Report
+from gd2raft.core.monitoring.clients import client_reports
+from gd2raft.core.monitoring.clients.checks import CHECKS
+from gd2raft.core.monitoring.clients.client_reports import BrickClient, Holder, Refusal, Report
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool import new_pool
 from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
@@ -74,7 +76,7 @@ def test_the_pools_list_waits_for_the_end_of_an_upgrade(older: Pool) -> None:
     older.store(model.CLUSTER, model.Cluster(id="pool", feature_level=OLDEST_LEVEL))
     with pytest.raises(Refused, match="upgrade"):
         older.plan("client-allow", addresses=[CLIENT])
-    assert not list(client_reports.findings(older.view(), {}, is_complete=True))
+    assert not run_checks(CHECKS, older.view(), client_reports={})
 
 
 @pytest.mark.parametrize(
@@ -125,7 +127,7 @@ def test_each_mount_is_listed_once_and_services_are_not(older: Pool) -> None:
 def test_the_warning_admits_every_address_in_use_and_no_peer_that_has_the_password(
     older: Pool,
 ) -> None:
-    (finding,) = client_reports.findings(older.view(), reports(), is_complete=True)
+    (finding,) = run_checks(CHECKS, older.view(), client_reports=reports())
     assert finding.command == f"gd2 client allow 10.0.0.2 {CLIENT} {OTHER}"
     assert "`gd2 client remove '*'`" in finding.advice
     assert "`gd2 cluster set rest.plain-http local rest.metrics token`" in finding.advice
@@ -134,7 +136,7 @@ def test_the_warning_admits_every_address_in_use_and_no_peer_that_has_the_passwo
 def test_a_refusal_is_shown_until_its_command_has_run(pool: Pool) -> None:
     pool.do("volume-client-allow", None, volume="v", addresses=[OTHER])
     refused = {peer_id(1): Report(refusals=[Refusal("v", CLIENT, "bricks", 1.0)])}
-    (finding,) = client_reports.findings(pool.view(), refused, is_complete=True)
+    (finding,) = run_checks(CHECKS, pool.view(), client_reports=refused)
     assert finding.command == f"gd2 client allow {CLIENT} volume v"
     pool.do("volume-client-allow", None, volume="v", addresses=[CLIENT])
-    assert not list(client_reports.findings(pool.view(), refused, is_complete=True))
+    assert not run_checks(CHECKS, pool.view(), client_reports=refused)

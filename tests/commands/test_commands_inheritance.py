@@ -144,7 +144,9 @@ def test_a_snapshot_is_served_until_its_last_copy_is_lost() -> None:
     for copy in records.copies_of(pool.view(), snapshot).values():
         pool.store(copy.key, replace(copy, lost=True))
         quorum = volfiles.served(pool.view(), snapshot).volume.options.get("cluster.quorum-type")
-        seen.append((quorum, [f.code for check in health.CHECKS for f in check.find(pool.view())]))
+        seen.append(
+            (quorum, [f.code.name for check in health.CHECKS for f in check.find(pool.view())])
+        )
     assert seen == [(None, []), ("none", []), (None, ["SNAPSHOT_LOST"])]
 
 

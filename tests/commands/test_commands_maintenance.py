@@ -6,7 +6,7 @@ from moves_kit import bricks, ended, job, started
 from pool_kit import Pool, peer_id
 
 from gd2raft.core.events import Event, text_of
-from gd2raft.core.monitoring import two_servers
+from gd2raft.core.monitoring.pool import two_servers
 from gd2raft.core.plan import Ids, Refused
 from gd2raft.core.pool.links import Faults, Link, Pair, State
 from gd2raft.core.pool.links import Survey as LinkSurvey

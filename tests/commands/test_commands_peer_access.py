@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from pool_kit import Pool, host, peer_id, peer_record
 
 from gd2raft.core import model
-from gd2raft.core.monitoring.reachability import BrickClients, VolumeClients, of_clients
+from gd2raft.core.monitoring.network.reachability import BrickClients, VolumeClients, of_clients
 from gd2raft.core.security import exposure, former_peers, peer_access, removed_acls, secret_rotation
 
 pytestmark = pytest.mark.fast
@@ -75,10 +75,10 @@ def test_health_does_not_advise_allowing_a_detached_peer() -> None:
     bricks = {brick.id: BrickClients(1, frozenset(), leaver) for brick in volume.bricks()}
     for report in (VolumeClients(bricks, mounted=leaver), VolumeClients(bricks, gave_up=leaver)):
         (found,) = of_clients(view, volume, [report])
-        assert found.code == "MOUNT_FAILED" and "former peer" in found.what and found.do
+        assert found.code.name == "MOUNT_FAILED" and "former peer" in found.what and found.do
     bricks[min(bricks)] = BrickClients(1, leaver, leaver)
     (found,) = of_clients(view, volume, [VolumeClients(bricks)])
-    assert found.code == "CLIENT_CUT_OFF", "a brick takes it, so it is a client"
+    assert found.code.name == "CLIENT_CUT_OFF", "a brick takes it, so it is a client"
 
 
 def started_with(pool: Pool, options: dict[str, str]) -> None:

@@ -21,7 +21,7 @@ CREATE: dict[str, Any] = {"volname": "v", "snapname": "s"}
 
 
 def findings(pool: Pool) -> list[str]:
-    return [finding.code for check in health.CHECKS for finding in check.find(pool.view())]
+    return [finding.code.name for check in health.CHECKS for finding in check.find(pool.view())]
 
 
 def replace_brick(pool: Pool, old: int, new: int) -> None:
@@ -258,6 +258,6 @@ def test_a_snapshot_of_a_dispersed_volume_is_reported_unless_it_was_drained() ->
     new, old = take(pool, "new"), take(pool, "old")
     pool.store(old.key, old := msgspec.structs.replace(old, drained=False))
     (finding,) = (found for check in health.CHECKS for found in check.find(pool.view()))
-    assert finding.code == "SNAPSHOT_UNSAFE" and finding.what.endswith("corrupt data: old")
+    assert finding.code.name == "SNAPSHOT_UNSAFE" and finding.what.endswith("corrupt data: old")
     assert side_effects(pool.view(), new) == []
     assert "may contain corrupt data" in side_effects(pool.view(), old)[0]

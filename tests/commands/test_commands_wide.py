@@ -13,8 +13,9 @@ from pool_kit import Pool, World
 import gd2volgen
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Result, check_limits
-from gd2raft.core.monitoring import conditions, health_checks
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.conditions import Condition
+from gd2raft.core.monitoring.volumes import heal_questions
 from gd2raft.core.plan import Ids, Step
 from gd2raft.core.transactions.phases import StepProblem
 from gd2raft.core.volumes.heal_sets import healed_on
@@ -89,7 +90,7 @@ def test_health_asks_only_the_sets_of_a_wide_volume_that_are_healing(pool: Limit
     source = volume.subvols[7].bricks[1]
     pending = Condition(code="HEAL_PENDING", name=source.path, volume="archive", brick=source.id)
     pool.store(conditions.key_of(source.peer_id), conditions.Conditions(found=(pending,)))
-    asked = health_checks.healing_peers(model.View(pool.state), volume)
+    asked = heal_questions.healing_peers(model.View(pool.state), volume)
     assert asked == [brick.peer_id for brick in volume.subvols[7].bricks]
 
 

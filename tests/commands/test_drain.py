@@ -14,8 +14,10 @@ from snapshot_kit import take
 from bench.advice.follower import commands_in
 from gd2raft.core import model
 from gd2raft.core.findings import About, Finding, Severity, brick_name
-from gd2raft.core.monitoring import recovery_advice
-from gd2raft.core.monitoring.expected import expected
+from gd2raft.core.monitoring.pool import recovery_advice
+from gd2raft.core.monitoring.pool.codes import PEER_OFFLINE
+from gd2raft.core.monitoring.report.expected import expected
+from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING, VOLUME_DEGRADED
 from gd2raft.core.records import Drain
 from gd2raft.core.storage import devices, drains, zones
 from gd2raft.features.drain import health
@@ -135,7 +137,7 @@ def test_a_working_brick_with_open_files_waits_for_consent(daemon_runs: bool) ->
     (stay,) = status(fleet, 3).stays
     assert not fleet.moved and status(fleet, 3).state == "blocked"
     assert "/db" in stay.what and commands_in(stay.do) == ["peer drain node3 accept v"]
-    assert [each.code for each in findings(fleet)] == ["PEER_DRAINING", "DRAIN_BLOCKED"]
+    assert [each.code.name for each in findings(fleet)] == ["PEER_DRAINING", "DRAIN_BLOCKED"]
     assert refused(fleet.pool, "peer-drain", peers=["node3"], accept=["typo"]).http == 404
 
     fleet.drain(3, accept=["all"])
@@ -266,7 +268,7 @@ def test_a_drain_says_that_it_waits_while_self_heal_is_disabled(heal_is_pending:
     found = status(fleet, 3)
     assert not fleet.moved and found.state == "waiting"
     assert commands_in(found.stays[0].what) == ["volume set v cluster.self-heal-daemon on"]
-    assert findings(fleet)[1].code == "DRAIN_BLOCKED"
+    assert findings(fleet)[1].code.name == "DRAIN_BLOCKED"
 
     set_self_heal(fleet, "on")
     fleet.fill()
@@ -334,10 +336,10 @@ def test_everything_that_stays_has_commands_that_avoid_the_drained_peers() -> No
     }
     assert {stay.reason: commands_in(stay.do) for stay in preview(fleet, 3, 5).stays} == wanted
     fleet.drain(3, 5)
-    assert [each.code for each in findings(fleet)] == ["PEER_DRAINING"]
+    assert [each.code.name for each in findings(fleet)] == ["PEER_DRAINING"]
     finish(fleet)
     assert {stay.reason: commands_in(stay.do) for stay in status(fleet, 3, 5).stays} == wanted
-    assert fleet.moved == ["v"] and findings(fleet)[1].code == "DRAIN_BLOCKED"
+    assert fleet.moved == ["v"] and findings(fleet)[1].code.name == "DRAIN_BLOCKED"
 
 
 def test_one_of_three_servers_is_told_to_probe_its_successor_first() -> None:
@@ -354,10 +356,10 @@ def test_only_the_refill_of_a_drain_is_expected() -> None:
     fleet = one_volume()
     source = brick_name(fleet.view(), fleet.brick(1))
     refill = [
-        Finding("VOLUME_DEGRADED", "", About.VOLUME, "v", volume="v"),
-        Finding("HEAL_PENDING", "", About.BRICK, source, peer_id(1), "v"),
+        Finding(VOLUME_DEGRADED, "", About.VOLUME, "v", volume="v"),
+        Finding(HEAL_PENDING, "", About.BRICK, source, peer_id(1), "v"),
     ]
-    outage = Finding("PEER_OFFLINE", "", About.PEER, "node2", peer_id(2), volumes=("v",))
+    outage = Finding(PEER_OFFLINE, "", About.PEER, "node2", peer_id(2), volumes=("v",))
     fleet.drain(3)
     assert not expected(fleet.view(), refill)
     fleet.rounds()

@@ -10,7 +10,7 @@ from snapshot_kit import do, take
 
 from bench.advice.follower import commands_in
 from gd2raft.core.guards.consent import NONE
-from gd2raft.core.monitoring import recovery_advice
+from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.storage import devices, drains
 from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.core.volumes.open_files import PROTECT
@@ -45,7 +45,7 @@ def preview(fleet: Fleet, number: int = 3, to: str = "") -> DrainPreview:
 
 def blocked(fleet: Fleet) -> str:
     found = (each for check in health.CHECKS for each in check.find(fleet.view()))
-    return "".join(f"{each.what} {each.do}" for each in found if each.code == "DRAIN_BLOCKED")
+    return "".join(f"{each.what} {each.do}" for each in found if each.code.name == "DRAIN_BLOCKED")
 
 
 def in_directories(*names: str, peers: tuple[int, ...] = (1, 2, 3), zones: str = "") -> Fleet:

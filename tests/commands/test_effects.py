@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 from devices_kit import device
 from evacuation_kit import Fleet
+from health_kit import run_checks
 from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 from snapshot_kit import do, refusal, started, take, volume
@@ -63,8 +64,8 @@ def damaged(pool: Pool, name: str = "v") -> list[int]:
 
 
 def reported(pool: Pool) -> list[str]:
-    found = feature_checks.findings(model.View(pool.state))
-    return [finding.volume for finding in found if finding.code == "VOLUME_DAMAGED"]
+    found = run_checks(feature_checks.registered(), model.View(pool.state))
+    return [finding.volume for finding in found if finding.code.name == "VOLUME_DAMAGED"]
 
 
 def storage(pool: Pool, command: str, **fields: Any) -> str:

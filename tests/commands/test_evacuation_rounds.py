@@ -2,11 +2,11 @@
 
 import asyncio
 from typing import Any
-from unittest.mock import Mock
 
 import pytest
 from devices_kit import GIB, device, spaces
 from evacuation_kit import Fleet
+from health_kit import run_checks
 from msgspec.structs import replace
 from pool_kit import peer_id
 from shapes_kit import report
@@ -15,7 +15,7 @@ from bench.advice.follower import commands_in
 from gd2raft.core import model
 from gd2raft.core.findings import Severity
 from gd2raft.core.kv import Event
-from gd2raft.core.monitoring.checks import storage
+from gd2raft.core.monitoring.storage import checks as storage
 from gd2raft.core.plan import Refused
 from gd2raft.core.records import Drain
 from gd2raft.core.storage import devices
@@ -175,7 +175,7 @@ def test_a_failed_device_waits_for_open_files_and_health_has_an_error(fleet, mon
     looks = fleet.queries["open-files"]
     fleet.rounds(2)
     assert not fleet.moved and fleet.queries["open-files"] == looks
-    (found,) = storage.find(fleet.view(), Mock())
+    (found,) = run_checks(storage.CHECKS, fleet.view())
     assert found.raised_to is Severity.ERROR and "/db" in found.what
     assert commands_in(found.do) == ["volume set v user.accept open-files"]
 

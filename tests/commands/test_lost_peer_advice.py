@@ -9,8 +9,10 @@ from pool_kit import Pool, peer_id
 from snapshot_kit import started, volume
 
 from bench.advice.follower import commands_in
-from gd2raft.core.monitoring import health_checks, recovery_advice
+from gd2raft.core.monitoring import health_checks
 from gd2raft.core.monitoring.conditions import COPY_BEHIND, POOL, Condition, Conditions, key_of
+from gd2raft.core.monitoring.observations import PoolObservation
+from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.records import Maintenance
 from gd2raft.core.volumes import heal_blockers
 
@@ -107,11 +109,11 @@ def stopped(pool: Pool, sources: dict[int, float], accused: int = 0) -> str:
             Condition(code=c, name=b, volume="v", brick=b, since=since) for c, b in own.items()
         )
         pool.store(key_of(peer_id(number)), Conditions(found=tuple(found)))
-    seen = health_checks.PoolObservation(
-        quorum=True, leader="l", voters=3, online=pool.online - {LOST}
-    )
+    seen = PoolObservation(quorum=True, leader="l", voters=3, online=pool.online - {LOST})
     texts = [
-        f.what for f in health_checks.findings(pool.view().glance, seen) if f.code == "HEAL_STOPPED"
+        f.what
+        for f in health_checks.findings(pool.view().glance, seen)
+        if f.code.name == "HEAL_STOPPED"
     ]
     causes = [each.cause for each in heal_blockers.of_absent_bricks(pool.view(), volume(pool))]
     assert causes == ["stopped"] * len(texts) + ["brick-absent"]

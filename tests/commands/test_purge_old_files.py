@@ -8,8 +8,8 @@ from pool_kit import Pool, host, peer_id
 from shapes_kit import report_brick, shaped
 
 from gd2raft.core import model
-from gd2raft.core.monitoring import old_files
-from gd2raft.core.monitoring.conditions import LINKS_BROKEN
+from gd2raft.core.monitoring.bricks import old_files
+from gd2raft.core.monitoring.bricks.codes import BRICK_LINKS_BROKEN
 from gd2raft.core.plan import Refused
 from gd2raft.core.volumes import new_copies, suspect_copies
 from gd2raft.core.volumes.suspect_copies import OldFiles, Suspects
@@ -54,7 +54,7 @@ def test_a_new_brick_is_complete_once_it_has_been_compared_unless_it_is_damaged(
     passed = replace(new_copies.comparison_of(pool.view(), "v", bricks[position]), walked=True)
     pool.store(new_copies.COMPARISONS + "v", new_copies.Comparisons(bricks=(passed,)))
     assert pool.plan("volume-reset-brick-purge", **purge).after
-    report_brick(pool, position + 1, LINKS_BROKEN)
+    report_brick(pool, position + 1, BRICK_LINKS_BROKEN.name)
     with pytest.raises(Refused, match="may be the only ones left"):
         pool.plan("volume-reset-brick-purge", **purge)
 
@@ -77,7 +77,7 @@ def test_old_files_are_a_notice_until_their_brick_is_full(pool) -> None:
     old = OldFiles(volume="v", files=2, size=1 << 20, examples=("1/a",))
     pool.store(suspect_copies.key_of(peer_id(1)), Suspects(old_files={first_brick(pool).id: old}))
     (found,) = old_files.find(pool.view().glance)
-    assert found.code == "OLD_FILES" and "2 old files" in found.what and "'1/a'" in found.what
+    assert found.code.name == "OLD_FILES" and "2 old files" in found.what and "'1/a'" in found.what
     report_brick(pool, 1, "BRICK_FULL", percent=99)
     (found,) = old_files.find(pool.view().glance)
-    assert found.code == "OLD_FILES_FILL_BRICK" and found.run.endswith(" purge")
+    assert found.code.name == "OLD_FILES_FILL_BRICK" and found.run.endswith(" purge")

@@ -10,7 +10,9 @@ from pool_kit import host, peer_id
 
 from bench.advice.follower import commands_in
 from gd2raft.core.findings import About, Finding, brick_name
-from gd2raft.core.monitoring import expected, recovery_advice
+from gd2raft.core.monitoring.pool import recovery_advice
+from gd2raft.core.monitoring.report import expected
+from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING
 from gd2raft.core.storage import devices, volume_moves
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.features.drain import health
@@ -166,7 +168,7 @@ def test_the_refill_of_a_move_raises_no_alert(fleet):
     move(fleet)
     fleet.rounds(2)
     name = brick_name(fleet.view(), fleet.brick(2))
-    found = [Finding("HEAL_PENDING", "", About.BRICK, name, volume="v")]
+    found = [Finding(HEAL_PENDING, "", About.BRICK, name, volume="v")]
     assert expected.expected(fleet.view(), found) == set(found)
 
 

@@ -13,7 +13,9 @@ from gd2raft.commands import sizing
 from gd2raft.commands.peer_selection import PeerSelection, selected_peers
 from gd2raft.core.findings import Finding
 from gd2raft.core.guards.consent import NONE
-from gd2raft.core.monitoring import causes, health_checks
+from gd2raft.core.monitoring import health_checks
+from gd2raft.core.monitoring.observations import PoolObservation
+from gd2raft.core.monitoring.report import causes
 from gd2raft.core.plan import NotFound, Refused
 from gd2raft.core.records import Maintenance
 from gd2raft.features.zones.rest import zone_infos
@@ -81,13 +83,15 @@ def test_a_zone_that_breaks_a_set_is_warned_of_and_is_a_notice_unless_strict(
             fleet.examine(fleet.pool.plan("peer-edit", peer="node2", zone=zone), NONE)
         )
         fleet.pool.do("peer-edit", None, peer="node2", zone=zone)
-        seen = health_checks.PoolObservation(
-            quorum=True, leader="l", voters=3, online=fleet.online()
-        )
+        seen = PoolObservation(quorum=True, leader="l", voters=3, online=fleet.online())
         found = health_checks.findings(fleet.view(), seen)
         return (
             remarks,
-            [(each.what, each.severity.value) for each in found if each.code == "ZONE_OVERLAP"],
+            [
+                (each.what, each.severity.value)
+                for each in found
+                if each.code.name == "ZONE_OVERLAP"
+            ],
         )
 
     warnings, findings = edit("a")
@@ -109,15 +113,17 @@ def test_a_request_names_either_peers_or_a_zone() -> None:
 
 
 def findings_of(fleet: Fleet, quorum: bool = True) -> list[Finding]:
-    seen = health_checks.PoolObservation(quorum=quorum, leader="l", voters=3, online=fleet.online())
+    seen = PoolObservation(quorum=quorum, leader="l", voters=3, online=fleet.online())
     found = health_checks.findings(fleet.view(), seen)
-    return [each for each in found if each.code != "PLAIN_HTTP"]  # This pool stores no defaults.
+    return [
+        each for each in found if each.code.name != "PLAIN_HTTP"
+    ]  # This pool stores no defaults.
 
 
 def causes_of(fleet: Fleet, quorum: bool = True) -> list[tuple[str, str]]:
     found = findings_of(fleet, quorum)
     roots = causes.root_causes(found)
-    return [(each.code, each.name) for each in found if each not in roots]
+    return [(each.code.name, each.name) for each in found if each not in roots]
 
 
 def test_a_pool_with_two_zones_gets_no_notice_about_them() -> None:
@@ -135,14 +141,16 @@ def test_a_zone_without_power_is_one_cause_and_nobody_is_advised_to_move_its_bri
     fleet.switch_off(6)
     assert causes_of(fleet) == [("ZONE_OFFLINE", "c")]
     found = findings_of(fleet)
-    assert {"PEER_OFFLINE", "VOLUME_DEGRADED", "VOLUME_UNKNOWN"} < {each.code for each in found}
+    assert {"PEER_OFFLINE", "VOLUME_DEGRADED", "VOLUME_UNKNOWN"} < {
+        each.code.name for each in found
+    }
     assert not any(word in each.advice for each in found for word in ("peer replace", "drain"))
     assert causes_of(fleet, quorum=False) == [("NO_QUORUM", "")]
 
 
 def test_nobody_is_advised_to_leave_the_bricks_of_an_offline_zone_that_is_drained() -> None:
     def of_zone() -> Finding:
-        return next(each for each in findings_of(fleet) if each.code == "ZONE_OFFLINE")
+        return next(each for each in findings_of(fleet) if each.code.name == "ZONE_OFFLINE")
 
     fleet = Fleet(6, "abcabc")
     fleet.create("v", (1, 2, 3), replica=3)
@@ -161,7 +169,7 @@ def test_a_zone_of_one_peer_or_in_maintenance_is_not_reported_as_offline() -> No
     for number in (3, 4):
         fleet.edit_peer(number, maintenance=Maintenance(since=1.0))
     fleet.switch_off(3, 4, 5)
-    assert "ZONE_OFFLINE" not in {each.code for each in findings_of(fleet)}
+    assert "ZONE_OFFLINE" not in {each.code.name for each in findings_of(fleet)}
 
 
 def test_the_list_of_zones_shows_what_the_loss_of_each_would_stop() -> None:

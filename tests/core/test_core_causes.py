@@ -9,9 +9,12 @@ import pytest
 from gd2raft.core import kv, model, plan
 from gd2raft.core.findings import About, Finding, Serving, catalog, core_codes
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.monitoring.causes import VolumeHealth, root_causes, volume_states
 from gd2raft.core.monitoring.conditions import Condition, Conditions
-from gd2raft.core.monitoring.health_checks import Notice, PoolObservation, findings
+from gd2raft.core.monitoring.health_checks import findings
+from gd2raft.core.monitoring.machine.codes import SERVER_QUORUM_LOST, TLS_UNUSABLE
+from gd2raft.core.monitoring.observations import Notice, PoolObservation
+from gd2raft.core.monitoring.report.causes import VolumeHealth, root_causes, volume_states
+from gd2raft.core.monitoring.storage.codes import BRICK_NOT_MOUNTED, DEVICE_OFFLINE
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes import misplaced, suspect_copies
 from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
@@ -62,14 +65,18 @@ def look(
         state.apply(kv.Operation(commit=plan.make_commit(state, (), (change,))))
     well = PoolObservation(quorum=True, leader="p1", voters=3, online=frozenset(PEERS))
     found = findings(model.View(state), msgspec.structs.replace(well, **seen))
-    return [finding for finding in found if finding.code not in ("PLAIN_HTTP", "NEVER_CHECKED")]
+    return [
+        finding for finding in found if finding.code.name not in ("PLAIN_HTTP", "NEVER_CHECKED")
+    ]
 
 
 def entries(found: list[Finding]) -> dict[str, list[str]]:
     """Return the codes of the consequences of each cause."""
     roots = root_causes(found)
     return {
-        f"{cause.code} {cause.name}".strip(): [f.code for f in found if roots.get(f) == cause]
+        f"{cause.code.name} {cause.name}".strip(): [
+            f.code.name for f in found if roots.get(f) == cause
+        ]
         for cause in found
         if cause not in roots
     }
@@ -129,7 +136,7 @@ def test_server_quorum_explains_only_the_bricks_that_depend_on_it() -> None:
     found = look(
         *(on("p2", "BRICK_OFFLINE", name) for name in "ab"),
         options={"cluster.server-quorum-type": "server"},
-        notices=[Notice("SERVER_QUORUM_LOST", "p2", "?")],
+        notices=[Notice(SERVER_QUORUM_LOST, "p2", "?")],
     )
     assert list(entries(found)) == ["SERVER_QUORUM_LOST node2", "BRICK_OFFLINE node2:/b"]
 
@@ -144,7 +151,7 @@ def test_the_advice_for_a_stuck_heal_names_what_holds_it_up() -> None:
 
 def test_unusable_tls_affects_only_the_volumes_that_use_it() -> None:
     tls = {"client.ssl": "on", "server.ssl": "on"}
-    found = look(options=tls, notices=[Notice("TLS_UNUSABLE", "p2", "?")])
+    found = look(options=tls, notices=[Notice(TLS_UNUSABLE, "p2", "?")])
     assert volume_states(found) == {"a": VolumeHealth(Serving.UNAVAILABLE)}
 
 
@@ -161,16 +168,16 @@ def test_a_volume_has_its_worst_state_and_otherwise_a_remark() -> None:
 def test_advice_has_the_names_that_the_finding_knows() -> None:
     for code in core_codes():
         about = About.DEVICE if "DEVICE" in code.do else About.BRICK
-        advice = Finding(code.name, "", about, "node1:/my disk", "p1", "VOLUME2").advice
+        advice = Finding(code, "", about, "node1:/my disk", "p1", "VOLUME2").advice
         assert not PLACEHOLDER.search(advice), code.name
-    assert "set 'n:/a b' online" in Finding("DEVICE_OFFLINE", "", About.DEVICE, "n:/a b").advice
+    assert "set 'n:/a b' online" in Finding(DEVICE_OFFLINE, "", About.DEVICE, "n:/a b").advice
 
 
 def test_a_heal_that_a_full_disk_blocks_is_a_consequence_of_that_disk() -> None:
     full = on("p2", "BRICK_FULL", percent=100, why="100 % used")
     found = look(full, *HEALS)
     assert list(entries(found)) == ["BRICK_FULL node2:/a"]
-    assert {"HEAL_STUCK", "VOLUME_DEGRADED"} <= {each.code for each in root_causes(found)}
+    assert {"HEAL_STUCK", "VOLUME_DEGRADED"} <= {each.code.name for each in root_causes(found)}
     assert any("node2:/a is full" in each.what for each in found)
     orphan = on("p1", "HEAL_STUCK", why="<gfid:1>")
     assert "HEAL_STUCK a" in entries(look(full, orphan, *HEALS)), "room alone would not help"
@@ -195,7 +202,7 @@ def test_advice_for_a_notice_has_the_one_name_that_it_mentions(
         )
         for name in ("sdb", "sdb1")
     }
-    (found,) = look(records=disks, notices=[Notice(code, "p2", what)])
+    (found,) = look(records=disks, notices=[Notice(catalog()[code], "p2", what)])
     assert command in found.advice
 
 
@@ -205,22 +212,14 @@ def test_a_disk_that_another_peer_has_found_explains_the_failing_mount() -> None
         devices.device_key("d"): device,
         misplaced.key_of("p3"): misplaced.Strays(devices={"d": "/mnt"}),
     }
-    notice = Notice("BRICK_NOT_MOUNTED", "p2", "a brick of volume a on device /d is not mounted")
+    notice = Notice(BRICK_NOT_MOUNTED, "p2", "a brick of volume a on device /d is not mounted")
     found = look(records=records, notices=[notice])
     assert entries(found) == {"DEVICE_MISPLACED node2:/d": ["BRICK_NOT_MOUNTED"]}
     assert only_cause(found).command == "gd2 device adopt node2:/d node3:/mnt"
 
 
-def test_each_code_is_defined_once_and_its_causes_exist_and_form_no_cycle() -> None:
+def test_each_code_is_defined_once() -> None:
     assert len({code.name for code in core_codes()}) == len(core_codes())
-
-    def check(name: str, chain: tuple[str, ...]) -> None:
-        assert name not in chain
-        for cause in catalog()[name].caused_by:
-            check(cause, (*chain, name))
-
-    for code in core_codes():
-        check(code.name, ())
 
 
 def test_a_volume_is_degraded_before_the_peers_have_stored_the_heal_of_an_emptied_brick() -> None:
@@ -229,7 +228,7 @@ def test_a_volume_is_degraded_before_the_peers_have_stored_the_heal_of_an_emptie
 
 def test_a_pending_heal_names_the_brick_that_is_behind() -> None:
     def texts(found: list[Finding]) -> list[str]:
-        return [finding.what for finding in found if finding.code == "HEAL_PENDING"]
+        return [finding.what for finding in found if finding.code.name == "HEAL_PENDING"]
 
     behind = [f"volume a: brick node2:/a needs healing from node{n}" for n in (1, 3)]
     assert texts(look(*HEALS)) == behind

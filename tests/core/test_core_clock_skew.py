@@ -4,7 +4,7 @@ import pytest
 
 from gd2raft.core import model
 from gd2raft.core.kv import KeyValueState
-from gd2raft.core.monitoring import clock_skew
+from gd2raft.core.monitoring.network import clock_skew
 
 pytestmark = pytest.mark.fast
 

@@ -8,9 +8,10 @@ import pytest
 from gd2raft.core import events, kv, model
 from gd2raft.core.events import Event, Listed, Place
 from gd2raft.core.findings import core_codes
-from gd2raft.core.monitoring import conditions, webhooks
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.conditions import Condition, Conditions, update
-from gd2raft.core.monitoring.webhooks import Reached
+from gd2raft.core.monitoring.events import webhooks
+from gd2raft.core.monitoring.events.webhooks import Reached
 
 pytestmark = pytest.mark.fast
 

@@ -10,7 +10,7 @@ from gd2raft.core import events, model, plan
 from gd2raft.core.hooks import Hook
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.kv import Commit, Put
-from gd2raft.core.monitoring import webhooks
+from gd2raft.core.monitoring.events import webhooks
 from gd2raft.core.plan import Arguments, Plan, StepKind
 from gd2raft.core.security import volume_authority
 from gd2raft.core.security.export_secrets import without_secrets

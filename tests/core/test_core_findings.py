@@ -4,9 +4,11 @@ import msgspec
 import pytest
 
 from gd2raft.core import kv, model, plan
-from gd2raft.core.findings import Finding, Severity, catalog, core_codes
+from gd2raft.core.findings import Finding, Severity, core_codes
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
-from gd2raft.core.monitoring.health_checks import FailingPart, Notice, PoolObservation, findings
+from gd2raft.core.monitoring.health_checks import findings
+from gd2raft.core.monitoring.observations import FailingPart, Notice, PoolObservation
+from gd2raft.core.monitoring.pool.codes import LOG_LOST, PEER_STRANGER
 from gd2raft.core.security.rest_options import PLAIN_HTTP
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
@@ -48,7 +50,7 @@ def pool(**more: model.Record) -> model.View:
 
 
 def codes(found: list[Finding]) -> list[str]:
-    return [finding.code for finding in found]
+    return [finding.code.name for finding in found]
 
 
 def seen(**changes: object) -> PoolObservation:
@@ -127,7 +129,7 @@ def test_plain_http_on_all_addresses_is_reported_but_is_not_a_problem() -> None:
     (found,) = findings(
         pool(**{model.GLOBAL_OPTIONS: model.GlobalOptions(options={PLAIN_HTTP: "on"})}), WELL
     )
-    assert found.code == "PLAIN_HTTP" and catalog()[found.code].severity is Severity.INFO
+    assert found.code.name == "PLAIN_HTTP" and found.severity is Severity.INFO
 
 
 def test_a_stopped_volume_has_no_bricks_offline() -> None:
@@ -136,11 +138,10 @@ def test_a_stopped_volume_has_no_bricks_offline() -> None:
     assert findings(view, seen(bricks_down={"b1": ""})) == []
 
 
-def test_the_leaders_notices_become_findings_except_for_unknown_codes() -> None:
+def test_the_leaders_notices_become_findings() -> None:
     reported = [
-        Notice("LOG_LOST", "p2", "peer node2 had lost entries"),
-        Notice("PEER_STRANGER", "p2", "node2:24008 answers as another"),
-        Notice("OF_TOMORROW", "p2", "?"),
+        Notice(LOG_LOST, "p2", "peer node2 had lost entries"),
+        Notice(PEER_STRANGER, "p2", "node2:24008 answers as another"),
     ]
     assert codes(findings(pool(), seen(notices=reported))) == ["PEER_STRANGER", "LOG_LOST"]
 
@@ -153,13 +154,13 @@ def test_full_disks_and_a_missing_leader_are_reported() -> None:
 
 def test_no_recovery_is_advised_while_a_voters_disk_is_full() -> None:
     observed = seen(leader="", quorum=False, disks_full={"p1"}, voter_ids=["p1"])
-    found = next(each for each in findings(pool(), observed) if each.code == "NO_QUORUM")
+    found = next(each for each in findings(pool(), observed) if each.code.name == "NO_QUORUM")
     assert "DISK_FULL" in found.advice and "recover" not in found.advice
 
 
 def test_without_a_leader_no_peer_is_called_offline_or_given_up() -> None:
     *_, found = findings(pool(), seen(leader="", online={"p1"}))
-    assert found.code == "PEER_OFFLINE" and "it may still be running" in found.what
+    assert found.code.name == "PEER_OFFLINE" and "it may still be running" in found.what
     assert "force" not in found.do
 
 
@@ -169,7 +170,7 @@ def test_a_job_whose_process_keeps_dying_is_named() -> None:
         commit_hash=1, peers=("p2",), started=5.0,
     )  # fmt: skip
     (found,) = findings(pool(), seen(failing=[FailingPart(job, "p2", "exited with code 1")]))
-    assert found.code == "JOB_FAILING"
+    assert found.code.name == "JOB_FAILING"
     assert found.what == "the remove-brick of volume v1 on peer node2: exited with code 1"
 
 
@@ -195,7 +196,9 @@ def test_only_a_completed_removal_is_said_to_wait_for_its_commit(
         jobs.job_key("j"): job,
         jobs.result_key("j", "p2"): jobs.Progress(status=status),
     }
-    found = [f.command for f in findings(pool(**records), WELL) if f.code == "REMOVAL_UNCOMMITTED"]
+    found = [
+        f.command for f in findings(pool(**records), WELL) if f.code.name == "REMOVAL_UNCOMMITTED"
+    ]
     assert found == (["gd2 volume remove-brick v1 node2:/b commit"] if waits else [])
 
 
@@ -206,7 +209,10 @@ def test_stuck_transactions_and_leftovers_are_reported_with_their_age() -> None:
     left = Leftover(transaction="u", command="volume-create", since=9.0, undo=())
     view = pool(**{f"{model.TRANSACTIONS}t": stuck, f"{model.leftovers_prefix('p2')}u": left})
     found = findings(view, WELL)
-    assert [(f.code, f.since) for f in found] == [("TRANSACTION_STUCK", 7.0), ("UNDO_LEFT", 9.0)]
+    assert [(f.code.name, f.since) for f in found] == [
+        ("TRANSACTION_STUCK", 7.0),
+        ("UNDO_LEFT", 9.0),
+    ]
     assert (
         found[1].what == "peer node2 still has to undo its part of the failed command volume-create"
     )
@@ -234,7 +240,7 @@ def test_devices_that_should_be_empty_but_have_bricks_are_reported() -> None:
             "devices/d": device("d", short=2 << 30),
         }
     )
-    assert [(f.code, f.what) for f in findings(view, WELL)] == [
+    assert [(f.code.name, f.what) for f in findings(view, WELL)] == [
         ("DEVICE_FAILED", "device node1:/srv/b still has 1 brick (volumes: v1): no room elsewhere"),
         (
             "DEVICE_SHORT",

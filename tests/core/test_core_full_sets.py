@@ -3,11 +3,12 @@
 from typing import Any
 
 import pytest
+from health_kit import run_checks
 
 from gd2raft.core import kv, model, plan
-from gd2raft.core.monitoring.checks import bricks
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks import checks as bricks
 from gd2raft.core.monitoring.conditions import Condition
-from gd2raft.core.monitoring.observations import Facts, PoolObservation
 
 pytestmark = pytest.mark.fast
 
@@ -47,17 +48,16 @@ def advice(
         options=options | {"features.shard": shard},
     )
     state = kv.KeyValueState()
-    change = plan.put(plan.View(state), model.volume_key("v"), volume)
-    state.apply(kv.Operation(commit=plan.make_commit(state, (), (change,))))
-    full = {
-        ("BRICK_FULL", name, "/b"): Condition(
+    records = {model.volume_key("v"): volume}
+    for name, percent in used.items():
+        full = Condition(
             code="BRICK_FULL", name="/b", volume="v", brick=name, percent=percent, reason=reason
         )
-        for name, percent in used.items()
-    }
+        records[conditions.key_of(name)] = conditions.Conditions(found=(full,))
+    changes = [plan.put(plan.View(state), key, record) for key, record in records.items()]
+    state.apply(kv.Operation(commit=plan.make_commit(state, (), changes)))
     online = set(sets) - set(roles.get("offline", ""))
-    seen = PoolObservation(quorum=True, leader="a", voters=3, online=online)
-    found = list(bricks.find(model.View(state), Facts(seen, full, {}, [volume])))
+    found = run_checks(bricks.CHECKS, model.View(state), online=online)
     commands = {command for command in (ADD, REBALANCE) for f in found if command in f.advice}
     assert bool(commands) == bool(found)
     return commands

@@ -4,7 +4,7 @@ import pytest
 from pool_kit import Pool, host
 
 from gd2raft.core import kv, model
-from gd2raft.core.monitoring.gluster_events import (
+from gd2raft.core.monitoring.events.gluster_events import (
     DATAGRAM_BYTES_MAX,
     Settling,
     Subject,

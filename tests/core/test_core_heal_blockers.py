@@ -5,7 +5,8 @@ from pool_kit import Pool, peer_id
 from shapes_kit import report, report_brick, report_offline, shaped, with_brick
 
 from gd2raft.core import model
-from gd2raft.core.monitoring.conditions import COPY_BEHIND, LINKS_BROKEN
+from gd2raft.core.monitoring.bricks.codes import BRICK_LINKS_BROKEN
+from gd2raft.core.monitoring.conditions import COPY_BEHIND
 from gd2raft.core.volumes import heal_blockers
 
 pytestmark = pytest.mark.fast
@@ -49,7 +50,7 @@ def test_a_full_brick_blocks_only_the_heals_that_others_have_for_it(source, perc
         ("HEAL_STUCK", "stalled", "stalled", True),
         ("HEAL_STUCK", "", "orphan", False),
         ("SPLIT_BRAIN", "", "split-brain", False),
-        (LINKS_BROKEN, "", "broken-links", True),
+        (BRICK_LINKS_BROKEN.name, "", "broken-links", True),
     ],
 )
 def test_a_fault_of_some_files_leaves_the_others_to_self_heal(code, reason, cause, can_heal):
@@ -87,7 +88,7 @@ def test_an_offline_peer_stops_the_heal_of_an_accused_replica():
 def test_a_set_with_both_stalled_files_and_broken_links_can_still_heal():
     pool = Pool()
     report_brick(pool, 1, "HEAL_STUCK", reason="stalled")
-    report_brick(pool, 2, LINKS_BROKEN)
+    report_brick(pool, 2, BRICK_LINKS_BROKEN.name)
     assert judged(pool, shaped())[1]
 
 

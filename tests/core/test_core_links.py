@@ -7,7 +7,8 @@ from pool_kit import Pool, peer_id
 
 from gd2raft.core import model
 from gd2raft.core.findings import Finding, Severity
-from gd2raft.core.monitoring.health_checks import PoolObservation, findings
+from gd2raft.core.monitoring.health_checks import findings
+from gd2raft.core.monitoring.observations import PoolObservation
 from gd2raft.core.pool.links import Link, Pair, Progress, State, Survey
 
 pytestmark = pytest.mark.fast
@@ -25,7 +26,7 @@ def health(links: dict[tuple[str, str], Link], online: set[str], **more: Any) ->
     survey = Survey(links=tested, missing={A, B, C} - online)
     fields = {"quorum": True, "leader": A, "voters": 3, "voter_ids": (A, B, C)} | more
     seen = PoolObservation(online=online, links=survey, peer_id=A, **fields)
-    return [f for f in findings(model.View(Pool(3).state), seen) if f.code != "PLAIN_HTTP"]
+    return [f for f in findings(model.View(Pool(3).state), seen) if f.code.name != "PLAIN_HTTP"]
 
 
 def advice(found: list[Finding]) -> str:
@@ -35,7 +36,7 @@ def advice(found: list[Finding]) -> str:
 @pytest.mark.parametrize("results", [(SILENT, SILENT), (STRANGER, STALLED)])
 def test_a_peer_that_answers_nobody_may_be_given_up(results: tuple[Link, Link]) -> None:
     found = health({(A, C): results[0], (B, C): results[1]}, {A, B})
-    assert [finding.code for finding in found] == ["PEER_OFFLINE"]
+    assert [finding.code.name for finding in found] == ["PEER_OFFLINE"]
     assert "gd2 peer detach node3 force" in advice(found)
 
 
@@ -44,7 +45,7 @@ def test_a_peer_that_answers_anybody_is_not_given_up_and_the_broken_pair_comes_f
     witnessed: Link,
 ) -> None:
     found = health({(A, C): SILENT, (B, C): witnessed}, {A, B})
-    assert (found[0].code, found[0].severity) == ("PEER_UNREACHABLE", Severity.ERROR)
+    assert (found[0].code.name, found[0].severity) == ("PEER_UNREACHABLE", Severity.ERROR)
     assert "node3 can't be reached from node1: no answer" in found[0].what
     assert "gd2 peer" not in advice(found)
 
@@ -52,7 +53,7 @@ def test_a_peer_that_answers_anybody_is_not_given_up_and_the_broken_pair_comes_f
 @pytest.mark.parametrize("links", [{}, {(A, C): STALLED}])
 def test_a_peer_that_is_untested_or_frozen_is_not_given_up(links: dict[Any, Link]) -> None:
     found = health(links, {A, B})
-    assert [finding.code for finding in found] == ["PEER_OFFLINE"]
+    assert [finding.code.name for finding in found] == ["PEER_OFFLINE"]
     assert "gd2 peer" not in advice(found)
 
 

@@ -2,8 +2,8 @@
 
 from gd2raft.core import model
 from gd2raft.core.kv import Versioned
-from gd2raft.core.monitoring import reachability
-from gd2raft.core.monitoring.reachability import BrickClients, VolumeClients
+from gd2raft.core.monitoring.network import reachability
+from gd2raft.core.monitoring.network.reachability import BrickClients, VolumeClients
 
 
 class Records:

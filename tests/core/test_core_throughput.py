@@ -3,7 +3,7 @@
 import pytest
 
 from gd2raft.core import model
-from gd2raft.core.monitoring.throughput import Load, of_volume, rate
+from gd2raft.core.monitoring.clients.throughput import Load, of_volume, rate
 
 pytestmark = pytest.mark.fast
 

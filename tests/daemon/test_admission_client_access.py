@@ -8,7 +8,7 @@ from shapes_kit import Initiator, shaped
 
 from gd2raft.core import model
 from gd2raft.core.guards.consent import NeedsConsent
-from gd2raft.core.monitoring.reachability import VolumeClients
+from gd2raft.core.monitoring.network.reachability import VolumeClients
 from gd2raft.core.plan import Plan, put
 from gd2raft.daemon.admission import client_access
 from gd2raft.gluster.evidence.mounts import Connection

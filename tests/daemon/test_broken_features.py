@@ -1,14 +1,10 @@
-"""A fault in one feature does not disturb the bricks, the other features or the health report."""
+"""A fault in one feature does not disturb the bricks or the other features."""
 
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from pool_kit import Pool
 
-from gd2raft.core.findings import About, Code, Finding, Severity
-from gd2raft.core.monitoring import feature_checks
-from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.gluster.services import FeatureServices, Service
 from gd2raft.process import ProgramSpec
 
@@ -38,23 +34,3 @@ def test_a_broken_service_keeps_its_last_processes(fault: Exception | ProgramSpe
     for _ in range(2):
         assert [spec.name for spec in features.specs()] == ["a/v1", "b/all"]
     assert answers == []
-
-
-def test_a_broken_health_check_is_reported_beside_the_others(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    def broken(view: object) -> list[Finding]:
-        raise KeyError("bug")
-
-    def sound(view: object) -> list[Finding]:
-        return [Finding("SOUND", "found", About.POOL)]
-
-    checks = {
-        name: HealthCheck(Code(name, Severity.INFO, "", ""), find)
-        for name, find in (("BROKEN", broken), ("SOUND", sound))
-    }
-    monkeypatch.setattr(feature_checks, "_CHECKS", checks)
-    assert [(f.code, f.what) for f in feature_checks.findings(Pool(1).view())] == [
-        ("TASK_FAILING", "the health check BROKEN raised KeyError"),
-        ("SOUND", "found"),
-    ]

@@ -44,7 +44,7 @@ class Leader(SimulatedLeader):
 
 
 def codes(pool: Pool) -> list[str]:
-    return [each.code for check in monitoring.CHECKS for each in check.find(pool.view())]
+    return [each.code.name for check in monitoring.CHECKS for each in check.find(pool.view())]
 
 
 def scheduled(pool: Pool) -> list[str]:

@@ -1,4 +1,4 @@
-"""A peer reports a system disk that hangs, but not one that is only slow."""
+"""A peer reports a system disk that hangs or cannot be checked, but not one that is only slow."""
 
 import asyncio
 import threading
@@ -11,6 +11,7 @@ import pytest
 from pool_kit import Pool, peer_id
 
 from gd2raft.config import Config
+from gd2raft.core.monitoring.machine.codes import CONNECTIONS_REFUSED
 from gd2raft.daemon.monitoring import machine
 from gd2raft.gluster import machine_notices
 
@@ -71,3 +72,11 @@ def test_a_disk_that_has_never_answered_is_reported_at_once(
             answers.set()
 
     asyncio.run(main())
+
+
+def test_a_look_at_the_disks_that_raises_hides_no_other_notice(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(machine_notices, "unwritable", lambda path: {}[path])
+    peer = peer_in(tmp_path)
+    peer.report(CONNECTIONS_REFUSED, lambda: "too many")
+    notices = asyncio.run(peer.notices(patient=True))
+    assert [each.code for each in notices] == ["HEALTH_CHECK_FAILED", "CONNECTIONS_REFUSED"]

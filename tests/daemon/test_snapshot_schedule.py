@@ -35,7 +35,7 @@ class Leader(SimulatedLeader):
 
     def missed(self, code: str = "SNAPSHOT_MISSED") -> list[str]:
         found = (each for check in health.CHECKS for each in check.find(self.view()))
-        return [finding.what for finding in found if finding.code == code]
+        return [finding.what for finding in found if finding.code.name == code]
 
 
 def test_each_period_keeps_its_newest_snapshots_whoever_leads(monkeypatch: Any) -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 import jinja2
 from deploy_machines import DEPLOY, ROOT
 
-from gd2raft.core.monitoring.redundancy import XFS_FSTAB_OPTIONS
+from gd2raft.core.monitoring.volumes.redundancy import XFS_FSTAB_OPTIONS
 from gd2raft.core.volumes.protections import RESTRICTED_MOUNTS
 
 ROLE = DEPLOY / "roles/gd2raft"

@@ -16,6 +16,7 @@ from waiting import until
 from gd2raft.commands.step_kinds import MakeStorage, MeasureDevice
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Event
+from gd2raft.core.monitoring.storage.codes import BRICK_NOT_MOUNTED, SPACE_NOT_FREED
 from gd2raft.core.plan import delete, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space
@@ -203,7 +204,7 @@ async def test_a_hanging_disk_delays_only_its_own_bricks_and_they_are_reported(
     await world.storage.start()
     assert world.disk.mounted == {"good"} and world.notifications == 1
     await until(lambda: world.disk.gone == ["old"])
-    assert [code for code, _ in world.storage.problems()] == ["BRICK_NOT_MOUNTED"] * len(stuck)
+    assert [code for code, _ in world.storage.problems()] == [BRICK_NOT_MOUNTED] * len(stuck)
     world.disk.hanging = set()
     await until(lambda: world.disk.mounted == {"good", *stuck} and not world.storage.problems())
     assert world.notifications == 1 + len(stuck)
@@ -229,7 +230,7 @@ async def test_a_busy_brick_stays_in_the_records_until_it_is_free(world: World) 
     with pytest.raises(ProvisionFailed, match="target is busy"):
         await world.storage.free([devices.space_key("d1", "a")])
     assert world.held() == {"a"}
-    busy = ("SPACE_NOT_FREED", "a former brick of volume v on device /d: target is busy")
+    busy = (SPACE_NOT_FREED, "a former brick of volume v on device /d: target is busy")
     assert world.storage.problems() == [busy]
     world.disk.busy = set()
     await until(lambda: world.held() == set())

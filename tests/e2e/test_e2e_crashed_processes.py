@@ -120,7 +120,7 @@ def test_stops_and_reboots_are_no_crashes_but_a_service_can_crash_too(make_pool:
 
 
 HURRIED = """
-from gd2raft.observe import hung_crashes
+from gd2raft.observe.bricks import hung_crashes
 hung_crashes.LOOK_S, hung_crashes.ANSWER_S = 0.2, 1.0
 """
 

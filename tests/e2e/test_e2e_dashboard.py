@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 NAME = "research_archive_of_the_department_of_computational_biology_2026"
 MARKUP = "<b>\"rack\"&'7'</b>"
 SHORT_SLOTS = """
-from gd2raft.observe import brick_history
+from gd2raft.observe.bricks import brick_history
 from gd2raft.rest.ui import history
 brick_history.SLOT_S = history.SLOT_S = 1.0
 """

@@ -23,17 +23,19 @@ from kit.pool import MakePool, Pool
 from kit.waiting import until
 
 from gd2raft.certificates.orders import Order, fill
-from gd2raft.core.monitoring.gluster_events import START_S
+from gd2raft.core.monitoring.events.gluster_events import START_S
 from gd2raft.gluster.tls_files import certificate_ends
-from gd2raft.observe.brick_disk import INDEX
-from gd2raft.observe.disk_watch import SOON_S
+from gd2raft.observe.bricks.brick_disk import INDEX
+from gd2raft.observe.bricks.disk_watch import SOON_S
 from gd2raft.observe.pool_watch import ELECTION_S, LOOK_S
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 SECRET = "s" * 40
-NO_POLLING = "from gd2raft.observe import disk_watch; disk_watch.POLL_S = 3600.0"
-LONG_AFTER_THE_START = "from gd2raft.observe import gluster_events; gluster_events.SWITCH_S = 0"
+NO_POLLING = "from gd2raft.observe.bricks import disk_watch; disk_watch.POLL_S = 3600.0"
+LONG_AFTER_THE_START = (
+    "from gd2raft.observe.events import gluster_events; gluster_events.SWITCH_S = 0"
+)
 """For a minute after a service has started, the daemon ignores one of its reports anyway."""
 GLUSTER_PORT = 55555
 LOCAL = "127.0.0.1"

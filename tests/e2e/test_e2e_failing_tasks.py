@@ -12,7 +12,7 @@ PLANT_BUGS = """
 import os
 from gd2raft import tasks
 from gd2raft.daemon.controllers.key_rotation import PasswordRotation
-from gd2raft.observe.notebook import Notebook
+from gd2raft.observe.events.notebook import Notebook
 
 def plant(owner, name):
     original = getattr(owner, name)

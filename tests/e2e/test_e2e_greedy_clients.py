@@ -15,7 +15,7 @@ from kit.pool import MakePool
 from kit.waiting import until
 
 from gd2raft.core import events
-from gd2raft.core.monitoring.gluster_events import PORT
+from gd2raft.core.monitoring.events.gluster_events import PORT
 from gd2raft.sunrpc.backend import Limits
 from gd2raft.sunrpc.oncrpc import encode_call
 from gd2raft.sunrpc.records import frame

@@ -15,7 +15,7 @@ from kit.waiting import until
 from gd2raft.features.maintenance.hung_bricks import OPTION
 
 pytestmark = pytest.mark.real
-QUICK = "import gd2raft.observe.hang_watch as h; h.LOOK_S = 0.5"
+QUICK = "import gd2raft.observe.bricks.hang_watch as h; h.LOOK_S = 0.5"
 PATIENT = {"network.ping-timeout": "1000", "storage.health-check-interval": "1000"}
 """Neither the client nor the brick gives up by itself during a test."""
 DATA = os.urandom(1 << 16)

@@ -17,7 +17,7 @@ from kit.waiting import pause, until
 
 pytestmark = pytest.mark.real
 QUICK = """
-import gd2raft.observe.hang_watch as watch, gd2raft.gluster.diagnostics.self_heal as heal
+import gd2raft.observe.bricks.hang_watch as watch, gd2raft.gluster.diagnostics.self_heal as heal
 watch.LOOK_S, heal.COUNT_TIMEOUT_S = 0.5, 3.0
 """
 HANG_AT_PAUSE = """

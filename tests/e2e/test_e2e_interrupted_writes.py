@@ -10,7 +10,7 @@ from kit.pool import MakePool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
-ONLY_STORED = "from gd2raft.core.monitoring import health_checks; health_checks.NOTICED_S = 0.0"
+ONLY_STORED = "import gd2raft.core.monitoring.volumes.heal_questions as q; q.NOTICED_S = 0.0"
 
 
 def test_a_write_that_a_power_cut_interrupts_degrades_the_volume(make_pool: MakePool) -> None:

@@ -71,6 +71,11 @@ def test_the_heal_after_a_bricks_return_is_no_new_problem(site: Site) -> None:
     assert site.incidents == ()
 
 
+def test_nothing_clears_while_a_health_check_fails(site: Site) -> None:
+    assert site.run(120, finding("HEALTH_CHECK_FAILED")) == ["HEALTH_CHECK_FAILED"]
+    assert "BRICK has cleared" in ", ".join(site.run(120))
+
+
 def test_a_consequence_that_stays_becomes_a_problem_of_its_own(site: Site) -> None:
     assert site.run(60, HEALING) == ["DEGRADED, BRICK has cleared"]
 

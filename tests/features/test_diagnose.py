@@ -185,7 +185,11 @@ def test_health_reports_a_brick_after_minutes_until_it_is_measured_as_sound() ->
         key, records.Outliers(layout=records.layout_of(pool.view(), site.volume), outliers=found[6])
     )
     (finding,) = (each for check in health.CHECKS for each in check.find(pool.view()))
-    assert (finding.code, finding.name, finding.peer_id) == ("BRICK_SLOW", "node2:/b", peer_id(2))
+    assert (finding.code.name, finding.name, finding.peer_id) == (
+        "BRICK_SLOW",
+        "node2:/b",
+        peer_id(2),
+    )
     assert is_housekeeping(key)
     do(pool, "volume-set", volume="v", options={records.OPTION: "off"})
     assert list(health.CHECKS[0].find(pool.view())) == []

@@ -20,7 +20,7 @@ from gd2raft.features.check.due_checks import (
     urgent_cause,
 )
 from gd2raft.features.check.records import DUE, FILLING, RUNS, Due, Filling, Run
-from gd2raft.observe.brick_disk import LOCK_S
+from gd2raft.observe.bricks.brick_disk import LOCK_S
 
 pytestmark = pytest.mark.fast
 

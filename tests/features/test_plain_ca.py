@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from kit.receivers import mail_server, web_server
 
-from gd2raft.core.monitoring.webhooks import Webhook
+from gd2raft.core.monitoring.events.webhooks import Webhook
 from gd2raft.features.alerts import delivery
 from gd2raft.features.alerts.records import Message
 from gd2raft.rest.v1 import webhooks

@@ -24,7 +24,7 @@ from gd2raft.core.volumes.rating import copies_of
 from gd2raft.gluster import survey
 from gd2raft.gluster.evidence import heal_marks
 from gd2raft.gluster.marks_search import MarksSearch
-from gd2raft.observe import split_brain_search
+from gd2raft.observe.bricks import split_brain_search
 from gd2raft.queries.kind import Answered
 from gd2raft.steps import brick_redundant
 

@@ -5,14 +5,15 @@ from types import SimpleNamespace
 
 import msgspec
 import pytest
+from health_kit import run_checks
 from memory_store import MemoryStore
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Commit, Put
-from gd2raft.core.monitoring import causes, conditions, feature_checks
-from gd2raft.core.monitoring.checks import volumes
-from gd2raft.core.monitoring.observations import PoolObservation, facts_of
+from gd2raft.core.monitoring import conditions, feature_checks
+from gd2raft.core.monitoring.report import causes
+from gd2raft.core.monitoring.volumes import checks as volumes
 from gd2raft.core.volumes import availability, suspect_copies
 from gd2raft.core.volumes.brick_survey import BrickReport
 from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
@@ -135,9 +136,8 @@ def volume_of(kind: str, state: str) -> model.Volume:
 
 
 def health_of(pool: Pool) -> str:
-    view = pool.view()
-    seen = PoolObservation(quorum=True, leader="a", voters=3, online=pool.online())
-    found = [*volumes.find(view, facts_of(view, seen)), *feature_checks.findings(view)]
+    checks = (*volumes.CHECKS, *feature_checks.registered())
+    found = run_checks(checks, pool.view(), online=pool.online())
     return causes.volume_states(found).get("v", causes.VolumeHealth()).state.value
 
 
@@ -224,8 +224,5 @@ def test_an_outdated_record_of_an_offline_brick_does_not_excuse_interrupted_writ
 @pytest.mark.parametrize(("counts", "shown"), [({"a": 9, "c": 1}, True), ({"c": 1}, False)])
 def test_health_shows_what_is_left_to_heal_only_if_every_source_was_counted(counts, shown) -> None:
     asyncio.run((pool := Pool("replica3", "behind")).fill())
-    seen = PoolObservation(
-        quorum=True, leader="a", voters=3, online=pool.online(), pending_heals=counts
-    )
-    found = volumes.find(pool.view(), facts_of(pool.view(), seen))
+    found = run_checks(volumes.CHECKS, pool.view(), online=pool.online(), pending_heals=counts)
     assert any("left to heal" in finding.what for finding in found) == shown

@@ -1,6 +1,6 @@
 """Tests how a brick's log explains a TLS handshake that has no error line."""
 
-from gd2raft.core.monitoring.reachability import TLS_REFUSALS
+from gd2raft.core.monitoring.network.reachability import TLS_REFUSALS
 from gd2raft.gluster.tls_refusals import refusals
 
 EOF = "E [socket.c:224:ssl_dump_error_stack] 0-v: SSL routines::unexpected eof while reading\n"

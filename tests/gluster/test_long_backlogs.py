@@ -16,7 +16,7 @@ from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX
 from gd2raft.gluster import survey
 from gd2raft.gluster.evidence import heal_marks
-from gd2raft.observe import split_brain_search
+from gd2raft.observe.bricks import split_brain_search
 from gd2raft.steps import brick_redundant
 
 pytestmark = pytest.mark.root

@@ -18,6 +18,7 @@ from gd2raft.brick import heal_index, interrupted_writes, marks
 from gd2raft.commands.step_kinds import BrickOnline, BrickRecoverable, BrickRedundant
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks.codes import BRICK_LINKS_BROKEN
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, UNLISTED_MARKS, handle_of
 from gd2raft.core.volumes.generations import Generation, Rollback
@@ -161,7 +162,7 @@ def test_a_dead_source_is_needed_if_its_last_report_listed_heals(pair):
 
 
 def test_known_damage_is_refused_without_waiting_for_self_heal(tmp_path, heal):
-    report(peer := replica_set(tmp_path), conditions.LINKS_BROKEN, "c")
+    report(peer := replica_set(tmp_path), BRICK_LINKS_BROKEN.name, "c")
     assert "could lose the only good copy" in refusal(peer, "ab")
     assert "too few good copies to outvote" in refusal(peer)
     assert (refusal(peer, "c"), heal.passes) == ("", 0)

@@ -13,8 +13,9 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks.codes import BRICK_LINKS_BROKEN
 from gd2raft.healing import controller
-from gd2raft.observe.brick_disk import Disk
+from gd2raft.observe.bricks.brick_disk import Disk
 
 pytestmark = pytest.mark.fast
 
@@ -125,5 +126,5 @@ def test_no_pass_starts_while_self_heal_is_disabled(monkeypatch, tmp_path):
 def test_self_heal_is_not_asked_to_guess_beside_known_damage(monkeypatch, tmp_path, disk, passes):
     peer = Peer(monkeypatch, tmp_path, "abc")
     peer.disk = disk
-    peer.report("c", conditions.LINKS_BROKEN)
+    peer.report("c", BRICK_LINKS_BROKEN.name)
     assert bool(peer.pauses(200)) == passes

@@ -9,10 +9,11 @@ from pool_kit import Pool, peer_id
 
 from gd2raft.core import model
 from gd2raft.core.findings import Finding, Severity
-from gd2raft.core.monitoring import conditions, health_checks, mutes
+from gd2raft.core.monitoring import conditions, health_checks
 from gd2raft.core.monitoring.conditions import Condition, Conditions
 from gd2raft.core.monitoring.observations import PoolObservation
-from gd2raft.observe import crash_watch
+from gd2raft.core.monitoring.report import mutes
+from gd2raft.observe.bricks import crash_watch
 from gd2raft.process import crashes
 from gd2raft.process.command_line import CommandLine
 from gd2raft.process.handle import Handle
@@ -37,7 +38,7 @@ class Peer:
         self.pool.store(conditions.key_of(peer_id(1)), Conditions(found=tuple(self.stored)))
         seen = PoolObservation(quorum=True, leader=peer_id(1), voters=1, online=self.pool.online)
         found = health_checks.findings(model.View(self.pool.state), seen)
-        return [each for each in found if each.code == "PROCESS_CRASHED"]
+        return [each for each in found if each.code.name == "PROCESS_CRASHED"]
 
 
 def crash(hour: float, key: str = "shd/a", *, pid: int = 7, is_proven: bool = True) -> Crash:
@@ -109,8 +110,8 @@ def test_the_shutdown_of_an_earlier_run_does_not_hide_a_crash_that_no_daemon_saw
 def test_an_acknowledgement_lasts_until_the_next_crash() -> None:
     peer = Peer()
     (found,) = peer.look(1, crash(1))
-    mute = mutes.Mute(code=found.code, since=0, notices=(mutes.digest_of(found.what),))
-    peer.pool.store(mutes.key_of(found.code), mute)
+    mute = mutes.Mute(code=found.code.name, since=0, notices=(mutes.digest_of(found.what),))
+    peer.pool.store(mutes.key_of(found.code.name), mute)
     assert mutes.acknowledged(model.View(peer.pool.state), peer.look(20), 0) == {found}
     assert not mutes.acknowledged(model.View(peer.pool.state), peer.look(21, crash(21)), 0)
 

@@ -16,8 +16,9 @@ from waiting import until
 
 from gd2raft.core import events, model
 from gd2raft.core.kv import Commit, Put
-from gd2raft.core.monitoring import health_checks, webhooks
-from gd2raft.observe import delivery
+from gd2raft.core.monitoring.events import webhooks
+from gd2raft.core.monitoring.operations.checks import of_webhooks
+from gd2raft.observe.events import delivery
 
 KEPT = 10
 
@@ -45,7 +46,7 @@ class Scene:
         return web.Response()
 
     def health(self) -> str:
-        return "".join(found.what for found in health_checks.of_webhooks(self.pool.view()))
+        return "".join(found.what for found in of_webhooks(self.pool.view()))
 
     async def put(self, key: str, record: model.Record) -> None:
         await self.pool.store.commit(Commit(put=(Put(key, model.dump(record)),)), timeout_s=5)

@@ -10,9 +10,9 @@ import pytest
 
 from gd2raft.brick import interrupted_writes
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, handle_of
-from gd2raft.observe import brick_disk
-from gd2raft.observe.brick_disk import INDEX, Disk, WatchedBrick, look_at
-from gd2raft.observe.hang_watch import RECORDED, Stall
+from gd2raft.observe.bricks import brick_disk
+from gd2raft.observe.bricks.brick_disk import INDEX, Disk, WatchedBrick, look_at
+from gd2raft.observe.bricks.hang_watch import RECORDED, Stall
 
 MEMBERS = frozenset({"v-client-0", "v-client-1"})
 

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from gd2raft.observe import hung_crashes
+from gd2raft.observe.bricks import hung_crashes
 from gd2raft.process import procfs
 from gd2raft.process.command_line import CommandLine
 

@@ -11,8 +11,8 @@ import pytest
 
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.observe import link_sample
-from gd2raft.observe.link_sample import Sample
+from gd2raft.observe.bricks import link_sample
+from gd2raft.observe.bricks.link_sample import Sample
 
 pytestmark = pytest.mark.root
 

@@ -9,7 +9,7 @@ from waiting import until
 
 from gd2raft.core import events
 from gd2raft.core.monitoring import conditions
-from gd2raft.observe.notebook import Notebook
+from gd2raft.observe.events.notebook import Notebook
 from gd2raft.observe.pool_watch import PoolWatch
 
 pytestmark = pytest.mark.fast

@@ -10,10 +10,10 @@ from waiting import until
 
 from gd2raft.core import events, kv, model
 from gd2raft.core.events import Event, Listed, Place
-from gd2raft.core.monitoring import webhooks
-from gd2raft.core.monitoring.gluster_events import Taken, parse
-from gd2raft.core.monitoring.report_bursts import SINGLE_MAX, ReportBursts
-from gd2raft.observe.notebook import AT_ONCE_MAX, Notebook
+from gd2raft.core.monitoring.events import webhooks
+from gd2raft.core.monitoring.events.gluster_events import Taken, parse
+from gd2raft.core.monitoring.events.report_bursts import SINGLE_MAX, ReportBursts
+from gd2raft.observe.events.notebook import AT_ONCE_MAX, Notebook
 from gd2raft.store.interface import StoreError
 
 pytestmark = pytest.mark.fast
@@ -89,7 +89,7 @@ class SlowToReturn(MemoryStore):
 
 
 def test_an_outage_of_the_store_is_logged_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gd2raft.observe.notebook.RETRY_S", 0.0)
+    monkeypatch.setattr("gd2raft.observe.events.notebook.RETRY_S", 0.0)
 
     async def main() -> None:
         pool = KnownPool("p", SlowToReturn())

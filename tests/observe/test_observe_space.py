@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from waiting import until
 
-from gd2raft.observe import brick_disk, disk_watch
-from gd2raft.observe.brick_disk import Disk, WatchedBrick
+from gd2raft.observe.bricks import brick_disk, disk_watch
+from gd2raft.observe.bricks.brick_disk import Disk, WatchedBrick
 from gd2raft.tasks import cancel_tasks
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gd2raft.observe.split_brain_search import is_split
+from gd2raft.observe.bricks.split_brain_search import is_split
 
 pytestmark = pytest.mark.fast
 

@@ -17,9 +17,9 @@ from gd2raft.commands.webhook_add import WebhookAdd
 from gd2raft.core import events, model
 from gd2raft.core.findings import catalog
 from gd2raft.core.kv import Commit, Put
-from gd2raft.core.monitoring.webhooks import WEBHOOKS, Webhook
+from gd2raft.core.monitoring.events.webhooks import WEBHOOKS, Webhook
 from gd2raft.core.plan import Refused
-from gd2raft.observe import delivery
+from gd2raft.observe.events import delivery
 from gd2raft.rest.v1.webhooks import TEMPORARY, NotTaken, Sender, proxy_for
 from gd2raft.takeover import webhooks as of_glusterd
 

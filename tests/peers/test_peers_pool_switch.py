@@ -13,9 +13,9 @@ from site_kit import Site, agree, until, virtual
 from gd2raft.commands.cluster_voters import ClusterVoters
 from gd2raft.core import model
 from gd2raft.core.kv import Event
+from gd2raft.core.monitoring.pool.codes import PEER_DETACHED
 from gd2raft.log_shipping.feed import LARGE_POOL
 from gd2raft.peers import identity, pool_switch
-from gd2raft.peers.history.divergence import DETACHED
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft import disk
 from gd2raft.store.raft.commit_index_file import HINT, CommitHint
@@ -196,7 +196,7 @@ async def test_a_detached_peer_keeps_nothing_of_the_pool(site: Site) -> None:
     await leaver.restart()
     assert leaver.member.members() == {new_id} and not leaver.changes()
     assert leaver.pool.pool_key != old.pool_key and leaver.pool.secret != old_secret
-    assert DETACHED not in leaver.notices()
+    assert PEER_DETACHED.name not in leaver.notices()
     await founder.probe(leaver)
     await agree(founder, leaver)
 
@@ -211,8 +211,8 @@ async def test_a_peer_that_was_detached_while_offline_archives_its_log_and_says_
     await until(lambda: old_id not in founder.member.online())
     await founder.detach(leaver, force=True)
     await leaver.start()
-    await until(lambda: DETACHED in leaver.notices())
-    assert founder.pool.pool_id in leaver.notices()[DETACHED]
+    await until(lambda: PEER_DETACHED.name in leaver.notices())
+    assert founder.pool.pool_id in leaver.notices()[PEER_DETACHED.name]
     assert leaver.id != old_id and leaver.archives()
 
 

@@ -5,11 +5,11 @@ import asyncio
 import pytest
 from site_kit import Peer, Site, agree, until, virtual
 
+from gd2raft.core.monitoring.pool.codes import HISTORY_DIVERGED, PEER_DETACHED
 from gd2raft.core.plan import CommandError
 from gd2raft.core.pool import recovered_pools
 from gd2raft.peers import identity
 from gd2raft.peers.history import recovery_notice
-from gd2raft.peers.history.divergence import DETACHED, HISTORY_DIVERGED
 from gd2raft.recovery import recover
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import RemoteError
@@ -45,9 +45,9 @@ async def test_a_peer_with_changes_of_its_own_stops_until_it_is_told_to_rejoin(s
     await survivor.stop()
     await old.change("unseen")
     await recover_offline(survivor)
-    await until(lambda: HISTORY_DIVERGED in old.notices())
+    await until(lambda: HISTORY_DIVERGED.name in old.notices())
     assert old.member.superseded and not old.member.leads() and old.changes() == {"unseen"}
-    assert f"keep {old.host}" not in old.notices()[HISTORY_DIVERGED]
+    assert f"keep {old.host}" not in old.notices()[HISTORY_DIVERGED.name]
     with pytest.raises(recover.RecoveryRefused, match="already recovered"):
         recover.check_not_recovered(old.state, old_pool)
     recover.check_not_recovered(old.state, "another pool")
@@ -77,7 +77,7 @@ async def test_a_peer_that_was_detached_after_the_recovery_leaves_the_old_pool(s
     await recover_offline(survivor)
     await survivor.detach(old, force=True)
     await old.start()
-    await until(lambda: DETACHED in old.notices())
+    await until(lambda: PEER_DETACHED.name in old.notices())
     assert old.id != old_id and old.pool.pool_key != survivor.pool.pool_key
 
 

@@ -10,9 +10,9 @@ from site_kit import Peer, Site, agree, until, virtual
 from gd2raft.commands.cluster_rekey import ClusterRekey
 from gd2raft.commands.cluster_voters import ClusterVoters
 from gd2raft.core import model
+from gd2raft.core.monitoring.pool.codes import HISTORY_DIVERGED, PEER_DETACHED
 from gd2raft.core.plan import CommandError
 from gd2raft.peers.history import continuity, divergence
-from gd2raft.peers.history.divergence import DETACHED, HISTORY_DIVERGED
 from gd2raft.peers.history.history_client import Other, proof_of_secret
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import RemoteError, RpcRefusal
@@ -39,7 +39,7 @@ async def diverged(site: Site) -> tuple[Peer, Peer]:
     await voter.start()
     await voter.change("forked")
     await learner.start()
-    await until(lambda: all(HISTORY_DIVERGED in peer.notices() for peer in (voter, learner)))
+    await until(lambda: all(HISTORY_DIVERGED.name in peer.notices() for peer in (voter, learner)))
     return voter, learner
 
 
@@ -145,11 +145,11 @@ async def test_a_restored_peer_that_was_detached_since_leaves_the_pool(site: Sit
     await other.detach(founder, keep_secret=True)
     await founder.restore(backup)
     await founder.start()
-    await until(lambda: DETACHED in founder.notices())
+    await until(lambda: PEER_DETACHED.name in founder.notices())
     assert founder.id != old_id and founder.pool.pool_id != other.pool.pool_id
     assert founder.archives() and other.member.members() == {other.id}
     await founder.probe(await site.peer())
-    assert DETACHED not in founder.notices()
+    assert PEER_DETACHED.name not in founder.notices()
 
 
 @virtual
@@ -216,7 +216,7 @@ async def test_a_fork_with_changes_on_both_sides_stops_changes_and_loses_none(si
         await assert_takes_no_change(peer)
         assert not peer.member.superseded and other.id in peer.member.online()
         for side in (peer, other):
-            assert f"gd2 cluster recover keep {side.host}" in peer.notices()[HISTORY_DIVERGED]
+            assert f"gd2 cluster recover keep {side.host}" in peer.notices()[HISTORY_DIVERGED.name]
     with pytest.raises(CommandError) as refused:
         await learner.recover("begin", "")
     assert refused.value.code == "diverged"
@@ -252,7 +252,7 @@ async def test_a_peer_that_has_yielded_is_free_even_if_the_other_side_then_fails
     await voter.do(voter.member.continuity.keep(Other(learner.id, learner.address)))
     learner.isolate()
     await until(voter.pool.leads)
-    assert voter.changes() == {"later"} and HISTORY_DIVERGED not in voter.notices()
+    assert voter.changes() == {"later"} and HISTORY_DIVERGED.name not in voter.notices()
 
 
 @virtual
@@ -279,11 +279,11 @@ async def test_a_divergence_ends_when_the_other_side_has_given_up_its_changes(si
     await voter.start()
     await voter.change("forked")
     await learner.start()
-    await until(lambda: HISTORY_DIVERGED in voter.notices())
+    await until(lambda: HISTORY_DIVERGED.name in voter.notices())
     await learner.restore(backups[1])
     await learner.start()
     await agree(voter, learner)
-    assert learner.changes() == {"forked"} and HISTORY_DIVERGED not in voter.notices()
+    assert learner.changes() == {"forked"} and HISTORY_DIVERGED.name not in voter.notices()
 
 
 @pytest.mark.parametrize("kept_change", ["forked", "later"])
@@ -311,7 +311,7 @@ async def test_the_chosen_history_is_kept_after_a_preview_that_changes_nothing(
         await peer.stop()
     for peer in peers:
         await peer.start()
-        assert HISTORY_DIVERGED not in peer.notices()
+        assert HISTORY_DIVERGED.name not in peer.notices()
 
 
 @virtual
@@ -334,7 +334,7 @@ async def test_a_history_cannot_be_kept_unless_it_is_online_and_has_diverged(sit
     assert refused.value.code == "not-diverged"
 
     await learner.start()
-    await until(lambda: HISTORY_DIVERGED in voter.notices())
+    await until(lambda: HISTORY_DIVERGED.name in voter.notices())
     assert learner.changes() == {"later"}
 
 
@@ -366,11 +366,11 @@ async def test_a_peer_that_the_chosen_history_does_not_know_leaves_the_pool(site
     await founder.start()
     await founder.change("forked")
     newcomer.reconnect()
-    await until(lambda: HISTORY_DIVERGED in founder.notices())
+    await until(lambda: HISTORY_DIVERGED.name in founder.notices())
     preview = await founder.recover("preview", newcomer.id)
     assert [each.peer for each in preview.discarded] == [founder.host]
     await founder.recover("keep", founder.host)
-    await until(lambda: DETACHED in newcomer.notices())
+    await until(lambda: PEER_DETACHED.name in newcomer.notices())
     assert newcomer.pool.pool_id != founder.pool.pool_id and newcomer.archives()
     await founder.change("next")
 
@@ -385,7 +385,9 @@ async def test_a_peer_without_the_secret_cannot_change_a_restored_peer(site: Sit
     newcomer.pool.secret = "0" * 64
     await founder.start()
     await asyncio.sleep(15)
-    assert founder.member.members() == {founder.id} and HISTORY_DIVERGED not in founder.notices()
+    assert (
+        founder.member.members() == {founder.id} and HISTORY_DIVERGED.name not in founder.notices()
+    )
     client = newcomer.member.continuity.client
     restored = Other(founder.id, founder.address)
     with pytest.raises(RemoteError, match="only for members"):
@@ -490,6 +492,6 @@ async def test_a_divergence_stops_changes_even_if_its_file_is_unusable(site: Sit
     (learner.log_directory / divergence.FILE).mkdir()
     await learner.start()
     await voter.start()
-    await until(lambda: HISTORY_DIVERGED in learner.notices())
+    await until(lambda: HISTORY_DIVERGED.name in learner.notices())
     for peer in (voter, learner):
         await assert_takes_no_change(peer)

@@ -7,9 +7,8 @@ import pytest
 from site_kit import Peer, Site, agree, until, virtual
 
 from gd2raft.commands.cluster_voters import ClusterVoters
+from gd2raft.core.monitoring.pool.codes import HISTORY_DIVERGED, SINGLE_COPY
 from gd2raft.core.plan import CommandError
-from gd2raft.peers.history.divergence import HISTORY_DIVERGED
-from gd2raft.peers.history.second_copy import SINGLE_COPY
 from gd2raft.rpc import methods
 from gd2raft.store.raft.mirror import PROMISE_S, STALLED_S
 from gd2raft.tasks import loop_time
@@ -53,16 +52,16 @@ async def test_the_voter_continues_alone_and_says_so_while_the_learner_is_offlin
     site: Site,
 ) -> None:
     voter, learner = await site.pool(2)
-    assert SINGLE_COPY not in voter.notices()
+    assert SINGLE_COPY.name not in voter.notices()
     await learner.stop()
     began = loop_time()
     await voter.change("alone")
     assert loop_time() - began < 1
-    assert f"peer {learner.host} is offline" in voter.notices()[SINGLE_COPY]
+    assert f"peer {learner.host} is offline" in voter.notices()[SINGLE_COPY.name]
     await learner.start()
     await agree(voter, learner)
-    await until(lambda: SINGLE_COPY not in voter.notices())
-    assert SINGLE_COPY not in learner.notices()
+    await until(lambda: SINGLE_COPY.name not in voter.notices())
+    assert SINGLE_COPY.name not in learner.notices()
 
 
 @virtual
@@ -73,7 +72,7 @@ async def test_a_learner_whose_disk_hangs_delays_the_voter_only_once(site: Site)
     await voter.change("first")
     await voter.change("second")
     assert STALLED_S <= loop_time() - began < STALLED_S + 1
-    assert "does not confirm" in voter.notices()[SINGLE_COPY]
+    assert "does not confirm" in voter.notices()[SINGLE_COPY.name]
 
 
 @virtual
@@ -93,7 +92,7 @@ async def test_a_larger_pool_with_one_voter_waits_for_no_learner(site: Site) -> 
     learner.isolate()
     began = loop_time()
     await voter.change("unmirrored")
-    assert loop_time() - began < 0.1 and SINGLE_COPY not in voter.notices()
+    assert loop_time() - began < 0.1 and SINGLE_COPY.name not in voter.notices()
 
 
 @virtual
@@ -170,9 +169,9 @@ async def test_a_voter_that_kept_working_during_a_recovery_is_superseded(site: S
     must_stop_bricks: list[bool] = []
     voter.parts.local.gluster.changed = lambda _: must_stop_bricks.append(voter.member.superseded)
     voter.reconnect()
-    await until(lambda: all(HISTORY_DIVERGED in peer.notices() for peer in (voter, learner)))
+    await until(lambda: all(HISTORY_DIVERGED.name in peer.notices() for peer in (voter, learner)))
     assert must_stop_bricks[-1] and not learner.member.superseded
-    assert "has stopped its bricks" in voter.notices()[HISTORY_DIVERGED]
+    assert "has stopped its bricks" in voter.notices()[HISTORY_DIVERGED.name]
     await voter.restart()
     assert voter.member.superseded and voter.changes() == {"old side"}
     await learner.recover("keep", learner.host)
@@ -271,7 +270,7 @@ async def test_one_of_two_voters_is_no_majority(site: Site) -> None:
     await first.do(first.member.log.add_voter(second.id, 10))
     await agree(first, second)
     await first.change("on both voters")
-    assert SINGLE_COPY not in first.notices() and not first.member.log.mirror.is_waiting
+    assert SINGLE_COPY.name not in first.notices() and not first.member.log.mirror.is_waiting
     await second.stop()
     assert (await first.recover("begin", "")).needed
     await first.change("alone")

@@ -12,7 +12,8 @@ import pytest
 from releases import HERE, RELEASES, Release
 
 from gd2raft.core import events, kv, model, users
-from gd2raft.core.monitoring import conditions, mutes
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.report import mutes
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, OLDEST_LEVEL
 from gd2raft.core.security import invitations, secret_rotation, volume_authority
 from gd2raft.core.storage import devices

@@ -25,6 +25,7 @@ from gd2raft.commands.peer_edit import PeerEdit
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.core import kv, model, plan
+from gd2raft.core.monitoring.network.reachability import Probes
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, marks
 from gd2raft.core.pool.links import Link, Pair, State, Survey
 from gd2raft.core.security.volume_authority import Authority
@@ -189,8 +190,8 @@ class MemoryApi:
     full: frozenset[str] = frozenset()
     noticed: list[dict[str, str]] = []
 
-    async def unreachable(self) -> list[Any]:
-        return []
+    async def probe_network(self) -> Probes:
+        return Probes()
 
     async def survey_links(self, *, of_voters: bool = False) -> Survey:
         """Return tests in which no offline peer has answered."""

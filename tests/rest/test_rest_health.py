@@ -1,5 +1,6 @@
 """GET /v1/health, and codes that are muted."""
 
+import pytest
 from rest_kit import OTHER, PEER, Rest
 
 from gd2raft.core import model
@@ -160,3 +161,38 @@ def test_health_waits_for_the_report_of_a_peer_that_has_just_returned(rest: Rest
     was_offline = Conditions(found=(Condition(code="PEER_OFFLINE", name=OTHER),))
     rest.do(lambda: rest.api.put(key_of(POOL), was_offline))
     assert [each["code"] for each in health(rest)["findings"]] == ["CHECK_PENDING"]
+
+
+def test_a_notice_with_the_code_of_a_newer_daemon_is_left_out(rest: Rest):
+    rest.api.noticed = [
+        {"code": code, "peer": OTHER, "what": "?"} for code in ("OF_TOMORROW", "LOG_LOST")
+    ]
+    assert [each["code"] for each in health(rest)["findings"]] == ["LOG_LOST"]
+
+
+async def broken(*_, **__):
+    raise KeyError("bug")
+
+
+@pytest.mark.parametrize("observation", ["peer_reports", "probe_network", "survey_links"])
+def test_an_observation_that_raises_is_reported_beside_the_findings(rest, monkeypatch, observation):
+    offline(rest)
+    monkeypatch.setattr(rest.api, observation, broken)
+    codes = {each["code"] for each in health(rest)["findings"]}
+    assert {"BRICK_OFFLINE", "HEALTH_CHECK_FAILED"} <= codes
+
+
+def test_a_volume_is_unknown_without_the_notices_of_its_peers(rest: Rest, monkeypatch):
+    rest.create()
+    assert rest.ask("POST", "/v1/volumes/v1/start").status == 200
+    monkeypatch.setattr(rest.api, "peer_reports", broken)
+    report = health(rest)
+    assert not report["healthy"]
+    assert report["volume-states"]["v1"]["state"] == "unknown"
+
+
+def test_no_peer_is_given_up_after_the_test_of_links_has_raised(rest: Rest, monkeypatch):
+    rest.api.pids = {PEER: 1}
+    monkeypatch.setattr(rest.api, "survey_links", broken)
+    (found,) = (each for each in health(rest)["findings"] if each["code"] == "PEER_OFFLINE")
+    assert "gd2 peer detach" not in found["do"]

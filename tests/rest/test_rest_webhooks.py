@@ -8,7 +8,7 @@ from rest_kit import Rest
 
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.certificates.own_certificate import server_context
-from gd2raft.core.monitoring.webhooks import WEBHOOKS, Webhook
+from gd2raft.core.monitoring.events.webhooks import WEBHOOKS, Webhook
 
 TEST = "/v1/events/webhook/test"
 

@@ -11,8 +11,8 @@ from aiohttp.test_utils import RawTestServer
 
 from gd2raft.core import events, model
 from gd2raft.core.kv import ABSENT, COMMIT_ITEMS_MAX, Commit, Expect, Put
-from gd2raft.core.monitoring import webhooks
-from gd2raft.observe import delivery
+from gd2raft.core.monitoring.events import webhooks
+from gd2raft.observe.events import delivery
 from gd2raft.peers.store_backend import etcd_notices
 from gd2raft.store.etcd import store as etcd_store
 from gd2raft.store.etcd.errors import EtcdError

@@ -199,7 +199,7 @@ def texts(pool: Pool) -> Iterator[tuple[str, str]]:
             if field == "key" or not has_ended:
                 yield f"{key} {field}", json.dumps(value)
     seen = PoolObservation(now=1000.0, quorum=True, leader=peer_id(1), voters=3, online=pool.online)
-    yield from ((f.code, f"{f.what} {f.advice}") for f in findings(view, seen))
+    yield from ((f.code.name, f"{f.what} {f.advice}") for f in findings(view, seen))
 
 
 def change(pool: Pool, command: str, request: dict[str, Any]) -> None:

@@ -20,13 +20,15 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.events import KINDS, Event, Severity
-from gd2raft.core.findings import Expected, catalog
+from gd2raft.core.findings import Code, Expected, catalog
+from gd2raft.core.monitoring.bricks.codes import BRICK_OFFLINE, DISK_FAILED, SERVICE_OFFLINE
+from gd2raft.core.monitoring.pool.codes import PEER_OFFLINE
+from gd2raft.core.monitoring.security.codes import CERTIFICATE_ENDS
 
 FOUND = "health/found/"
 POOL = "pool"
 MACHINE = "machine"
 """The name of conditions that are notices about a peer's machine. They produce no events."""
-LINKS_BROKEN = "BRICK_LINKS_BROKEN"
 WRITES_INTERRUPTED = "WRITES_INTERRUPTED"
 """A condition without a finding of its own: it degrades a volume, but names no brick as the source."""
 COPY_BEHIND = "COPY_BEHIND"
@@ -137,15 +139,17 @@ def lost_bricks(view: model.View, bricks: Iterable[model.Brick]) -> set[str]:
         brick.id
         for brick in bricks
         if offline.about(brick.peer_id)
-        or any(found.code in ("BRICK_OFFLINE", "DISK_FAILED") for found in of_brick(view, brick))
+        or any(
+            found.code in (BRICK_OFFLINE.name, DISK_FAILED.name) for found in of_brick(view, brick)
+        )
     }
 
 
-def is_expected_of(peer: model.Peer | None, code: str) -> bool:
+def is_expected_of(peer: model.Peer | None, code: Code) -> bool:
     """Return whether the peer's maintenance explains a problem of that peer with this code."""
     if peer is None or not peer.in_maintenance:
         return False
-    when = catalog()[code].expected
+    when = code.expected
     return when is not Expected.NEVER and (when is Expected.IN_MAINTENANCE or peer.bricks_suspended)
 
 
@@ -187,18 +191,19 @@ def event_of(view: model.View, peer_id: str, transition: tuple[Condition, str], 
     """Build the event for a condition that `peer_id` recorded, with glustereventsd's field names."""
     condition, name = transition
     host = view.host(peer_id)
-    if condition.code == "PEER_OFFLINE":
+    if condition.code == PEER_OFFLINE.name:
         data = {"host": view.host(condition.name), "uuid": condition.name}
-    elif condition.code == "SERVICE_OFFLINE":
+    elif condition.code == SERVICE_OFFLINE.name:
         data = {"peer": host, "volume": condition.volume, "svc_name": condition.name}
-    elif condition.code == "CERTIFICATE_ENDS":
+    elif condition.code == CERTIFICATE_ENDS.name:
         data = {"peer": host, "volume": condition.volume}
     else:
         data = {"peer": host, "volume": condition.volume, "brick": condition.name}
-    if (names := catalog()[condition.code].events) and name == names.begins and condition.why:
+    code = catalog()[condition.code]
+    if code.events and name == code.events.begins and condition.why:
         data["error"] = condition.why
-    subject = view.peer(condition.name if condition.code == "PEER_OFFLINE" else peer_id)
-    planned = is_expected_of(subject, condition.code)
+    subject = view.peer(condition.name if condition.code == PEER_OFFLINE.name else peer_id)
+    planned = is_expected_of(subject, code)
     return Event(
         name=name,
         at=at,

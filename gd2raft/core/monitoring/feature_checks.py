@@ -1,44 +1,76 @@
-"""The health checks of features.
+"""`HealthCheck`, the one way in which the core and the features report problems.
 
-Their codes join the one table of codes, so they are listed, muted and counted like the others.
+The codes of features join the catalog, so they are listed, muted and counted like the others.
 """
 
+import traceback
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
-from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, catalog
+from gd2raft.core.monitoring.observations import ObservedView
+from gd2raft.core.monitoring.operations.codes import HEALTH_CHECK_FAILED
 from gd2raft.core.plan import BadExtension
+
+FRAMES_MAX = 3
 
 
 class HealthCheck(NamedTuple):
-    code: Code
-    find: Callable[[model.View], Iterable[Finding]]
-    """Returns the findings with this code. It is a pure function of the state, so let a controller
-    store what only one peer can see. It runs in a thread, on a view that cannot change.
+    """A function that finds problems, and the code that it reports.
+
+    `find` must be pure, so let a controller store what only one peer can see. It runs in a thread,
+    on a view that cannot change. If the same work also yields other codes of the catalog, `code` is
+    the one that says most about a volume's state, because a failure makes that state unknown.
     """
+
+    code: Code
+    find: Callable[[ObservedView], Iterable[Finding]]
+
+    def run(self, view: ObservedView) -> Iterator[Finding]:
+        """Yield the findings with `Code` objects, and raise if they cannot be shown."""
+        tried: set[Code] = set()
+        for found in self.find(view):
+            # A check may pass the name of its own code, as the porting guide's example does.
+            finding = found if isinstance(found.code, Code) else found._replace(code=self.code)
+            if finding.code not in tried:
+                tried.add(finding.code)
+                _check_code(finding)
+            yield finding
+
+
+def _check_code(finding: Finding) -> None:
+    if catalog().get(finding.code.name) is not finding.code:
+        raise LookupError(f"no health check has registered the code {finding.code.name}")
+    _ = finding.command  # This raises if the code's command has an unknown placeholder.
 
 
 _CHECKS: dict[str, HealthCheck] = {}
 
 
 def register(checks: Iterable[HealthCheck]) -> None:
-    """Add the checks while the daemon starts. Raises BadExtension if a code is taken."""
+    """Add the checks of features while the daemon starts. Raises BadExtension if a code is taken."""
     for check in checks:
         name = check.code.name
         if name in catalog() and _CHECKS.get(name) != check:
             raise BadExtension(
                 f"the health code {name} is defined twice; rename one, or uninstall its package"
             )
-        _CHECKS[name], catalog()[name] = check, check.code
+        _CHECKS[name] = check
+        catalog()[name] = check.code
 
 
-def findings(view: model.View) -> Iterator[Finding]:
-    """Run all checks. A broken check becomes a finding, so that it does not hide the others."""
-    for name, check in _CHECKS.items():
-        try:
-            found = [finding._replace(code=name) for finding in check.find(view)]
-        except Exception as error:
-            what = f"the health check {name} raised {type(error).__name__}"
-            found = [Finding("TASK_FAILING", what, About.POOL, name)]
-        yield from found
+def registered() -> tuple[HealthCheck, ...]:
+    return tuple(_CHECKS.values())
+
+
+def describe_failure(part: str, error: Exception) -> str:
+    """Say where a part of health has raised. The error's message is left out, as it may be secret."""
+    frames = list(traceback.walk_tb(error.__traceback__))[-FRAMES_MAX:]
+    places = [f"{frame.f_globals.get('__name__')}:{line}" for frame, line in reversed(frames)]
+    return f"{part} raised {type(error).__name__} in {', called from '.join(places)}"
+
+
+def failure(part: str, error: Exception, volumes: Iterable[str] = ()) -> Finding:
+    """Report a part of health that has raised, and the volumes whose state is therefore unknown."""
+    what = describe_failure(part, error)
+    return Finding(HEALTH_CHECK_FAILED, what, About.POOL, part, volumes=tuple(volumes))

@@ -2,14 +2,17 @@
 
 from collections.abc import Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.findings import Code, Finding
+from gd2raft.core.monitoring.bricks.codes import BRICK_OFFLINE, DISK_FAILED
+from gd2raft.core.monitoring.clients.client_reports import Reports
 from gd2raft.core.monitoring.conditions import POOL, Condition, of_peers
+from gd2raft.core.monitoring.network.reachability import Probes
 from gd2raft.core.pool.links import Survey
 from gd2raft.core.volumes import jobs, suspect_copies
 
@@ -20,12 +23,13 @@ StoredConditions = Mapping[tuple[str, str, str], Condition]
 class Notice(NamedTuple):
     """A problem that a peer reports about its machine, or that the leader reports about a peer.
 
-    A newer daemon may send a `code` that is not in the catalog.
+    `read_only` has the paths of the bricks that it reports as read-only.
     """
 
-    code: str
+    code: Code
     peer_id: str
     what: str
+    read_only: tuple[str, ...] = ()
 
 
 class FailingPart(NamedTuple):
@@ -52,6 +56,9 @@ class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     peer_id: The observing peer.
     cut_off: That peer cannot reach `leader`, so `online` holds only what it has observed itself.
     links: The tests of the links between peers, or None if there were none, as for metrics.
+    probes: The tests of the connections to bricks, and the peers' clocks.
+    client_reports: What the peers know about client machines, or None if they were not asked.
+    failures: The findings about the observations that have raised an error.
     """
 
     quorum: bool
@@ -72,16 +79,57 @@ class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     peer_id: str = ""
     cut_off: bool = False
     links: Survey | None = None
+    probes: Probes = Probes()
+    client_reports: Reports | None = None
+    failures: Sequence[Finding] = ()
 
 
-@dataclass(frozen=True)
-class Facts:
-    """What every check receives. `down` maps the id of each offline brick to the reason."""
+class ObservedView(model.View):
+    """What every check receives: the state, and in `seen` what this peer has observed.
 
-    seen: PoolObservation
-    conditions: StoredConditions
-    down: Mapping[str, str]
-    started: Sequence[model.Volume]
+    What several checks derive from both is computed on first use, so that a fault in it fails only
+    those checks.
+    """
+
+    def __init__(self, view: model.View, seen: PoolObservation) -> None:
+        super().__init__(
+            view.reader,
+            view.cache,
+            here=view.here,
+            resolved=view.resolved,
+            changed_keys=view.changed_keys,
+        )
+        self._view = view  # A frozen view remembers its records, which is faster.
+        self.seen = seen
+
+    def record[R: model.Record](self, key: str, type_: type[R]) -> R | None:
+        return self._view.record(key, type_)
+
+    def records[R: model.Record](self, prefix: str, type_: type[R]) -> list[R]:
+        return self._view.records(prefix, type_)
+
+    @cached_property
+    def conditions(self) -> StoredConditions:
+        """The stored conditions, except those of offline peers, which may be stale."""
+        return {
+            (condition.code, whose, condition.name): condition
+            for whose, conditions in of_peers(self).items()
+            if whose == POOL or whose in self.seen.online
+            for condition in conditions.found
+        }
+
+    @cached_property
+    def down(self) -> Mapping[str, str]:
+        """The reason why each offline brick is offline, by its id."""
+        down = {each.brick: "its disk has failed" for each in self.with_code(DISK_FAILED.name)}
+        down |= self.seen.bricks_down
+        down |= {each.brick: each.why for each in self.with_code(BRICK_OFFLINE.name)}
+        down |= suspect_copies.held_bricks(self)
+        return down
+
+    @cached_property
+    def started(self) -> Sequence[model.Volume]:
+        return [volume for volume in self.volumes() if volume.state is model.VolumeState.STARTED]
 
     def absent(self, volume: model.Volume) -> set[str]:
         """Return the ids of the volume's bricks that are offline or on offline peers."""
@@ -90,6 +138,10 @@ class Facts:
 
     def with_code(self, code: str) -> Sequence[Condition]:
         return self._by_code.get(code, ())
+
+    def with_owners(self, code: Code) -> list[tuple[str, Condition]]:
+        """Return the conditions with this code, each after the id of the peer that has stored it."""
+        return [(key[1], each) for key, each in self.conditions.items() if key[0] == code.name]
 
     def of_brick(self, code: str, brick_id: str) -> Condition | None:
         return self._by_brick.get((code, brick_id))
@@ -104,21 +156,6 @@ class Facts:
     @cached_property
     def _by_brick(self) -> Mapping[tuple[str, str], Condition]:
         return {(each.code, each.brick): each for each in self.conditions.values()}
-
-
-def facts_of(view: model.View, seen: PoolObservation) -> Facts:
-    stored = {
-        (condition.code, whose, condition.name): condition
-        for whose, conditions in of_peers(view).items()
-        if whose == POOL or whose in seen.online  # An offline peer's conditions may be stale.
-        for condition in conditions.found
-    }
-    down = {c.brick: "its disk has failed" for c in stored.values() if c.code == "DISK_FAILED"}
-    down |= seen.bricks_down
-    down |= {c.brick: c.why for c in stored.values() if c.code == "BRICK_OFFLINE"}
-    down |= suspect_copies.held_bricks(view)
-    started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
-    return Facts(seen, stored, down, started)
 
 
 def peer_name(view: model.View, peer_id: str) -> str:

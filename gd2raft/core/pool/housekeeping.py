@@ -5,7 +5,8 @@ change (store/raft/history.py). A key that is missing here only makes that decis
 """
 
 from gd2raft.core import model
-from gd2raft.core.monitoring import conditions, webhooks
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.events import webhooks
 from gd2raft.core.transactions import walks
 from gd2raft.core.volumes import brick_lists, jobs, misplaced, refills, suspect_copies
 

@@ -17,7 +17,7 @@ from gd2raft.core import model
 from gd2raft.core.events import Event
 from gd2raft.core.keyspace import KeySpace, hide_secrets
 from gd2raft.core.kv import Frozen, Versioned
-from gd2raft.core.monitoring import webhooks
+from gd2raft.core.monitoring.events import webhooks
 from gd2raft.core.plan import Barrier, Change, StepKind
 from gd2raft.core.security import invitations, secret_rotation, volume_authority
 from gd2raft.core.storage import heketi

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks.codes import BRICK_HANGS, BRICK_OFFLINE, DISK_FAILED
 from gd2raft.core.storage import device_choice, devices
 from gd2raft.core.storage.placement import Spot, cost
 from gd2raft.core.volumes import availability, new_copies
@@ -21,7 +22,7 @@ from gd2raft.core.volumes.rating import Fault, copies_of
 
 PER_PEER = "evacuation.per-peer"
 PER_PEER_DEFAULT = 2
-DEAD_CODES = ("BRICK_OFFLINE", "DISK_FAILED", "BRICK_HANGS")
+DEAD_CODES = (BRICK_OFFLINE.name, DISK_FAILED.name, BRICK_HANGS.name)
 PAUSED = "all moves are paused until you run `gd2 cluster set evacuation.per-peer 2`"
 
 

@@ -5,8 +5,8 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.core.events import VALUE_CHARS_MAX, Event, Severity
-from gd2raft.core.monitoring.mutes import MUTES
-from gd2raft.core.monitoring.webhooks import WEBHOOKS, without_secrets
+from gd2raft.core.monitoring.events.webhooks import WEBHOOKS, without_secrets
+from gd2raft.core.monitoring.report.mutes import MUTES
 from gd2raft.core.plan import Change, Plan
 from gd2raft.core.security.secret_options import shown_value
 from gd2raft.core.transactions.phases import Remembered, Transaction

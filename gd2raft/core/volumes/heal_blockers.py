@@ -8,7 +8,10 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.monitoring import conditions, redundancy
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks.codes import BRICK_FULL, BRICK_LINKS_BROKEN
+from gd2raft.core.monitoring.volumes import redundancy
+from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING, HEAL_STUCK, SPLIT_BRAIN
 from gd2raft.core.volumes import stopped_heals, suspect_copies
 from gd2raft.core.volumes.free_space import HOLES
 from gd2raft.core.volumes.option_values import truth
@@ -158,14 +161,14 @@ def _of_set(
     reported: dict[tuple[str, str], conditions.Condition],
 ) -> Iterator[HealBlocker]:
     repair = f"`gd2 volume repair {volume.name} --wait`"
-    sources = {brick.id for brick in subvol.bricks if ("HEAL_PENDING", brick.id) in reported}
+    sources = {brick.id for brick in subvol.bricks if (HEAL_PENDING.name, brick.id) in reported}
     for brick in subvol.bricks:
-        name, full = brick_name(view, brick), reported.get(("BRICK_FULL", brick.id))
+        name, full = brick_name(view, brick), reported.get((BRICK_FULL.name, brick.id))
         suspect = suspect_copies.find(view, brick)
         if suspect and suspect.is_outdated and not suspect.is_being_compared:
             what = f"brick {name} {suspect_copies.describe(view, volume, suspect)}"
             yield HealBlocker("stale-copy", what, redundancy.repair(view, volume, brick))
-        if (conditions.LINKS_BROKEN, brick.id) in reported:
+        if (BRICK_LINKS_BROKEN.name, brick.id) in reported:
             what = f"brick {name} has files that have lost their hard links in .glusterfs"
             yield HealBlocker(BROKEN_LINKS, what, f"Run {repair}.")
         if sources - {brick.id} and full and full.percent >= NO_ROOM_PERCENT:
@@ -179,7 +182,7 @@ def _of_set(
             if volume.kind == "disperse" and not full.reason:
                 what += f", and can need more than the other bricks, because {HOLES}"
             yield HealBlocker("brick-full", what, do)
-        if (files := reported.get(("HEAL_STUCK", brick.id))) and files.reason == STALLED:
+        if (files := reported.get((HEAL_STUCK.name, brick.id))) and files.reason == STALLED:
             what = f"self-heal keeps failing on {files.why}"
             behind = [other for other in subvol.bricks if other.id not in sources]
             yield HealBlocker(
@@ -191,6 +194,6 @@ def _of_set(
         if busy := reported.get((conditions.FILES_BUSY, brick.id)):
             what = f"a program keeps changing {busy.name} faster than self-heal can follow"
             yield HealBlocker(BUSY_FILE, what, "Pause that program for about ten seconds.")
-        if ("SPLIT_BRAIN", brick.id) in reported:
+        if (SPLIT_BRAIN.name, brick.id) in reported:
             do = f"Run {repair}, which lists the copies of each file to choose from."
             yield HealBlocker("split-brain", "some files are in split-brain", do)

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks.codes import BRICK_LINKS_BROKEN
 from gd2raft.core.plan import Refused
 
 
@@ -39,7 +40,7 @@ def _broken_links(view: model.View, volume: model.Volume) -> Iterator[Damage]:
     do = f"run `gd2 volume repair {volume.name} --wait`"
     for brick in volume.bricks():
         for condition in conditions.of_brick(view, brick):
-            if condition.code == conditions.LINKS_BROKEN:
+            if condition.code == BRICK_LINKS_BROKEN.name:
                 yield Damage(brick.id, why, do, spreads=brick.type is not model.BrickType.ARBITER)
 
 

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.monitoring.bricks.codes import BRICK_HANGS
 from gd2raft.core.volumes.availability import Copies, Copy
 from gd2raft.core.volumes.known_damage import Damage
 from gd2raft.core.volumes.new_copies import NOT_COMPARED
@@ -135,7 +136,7 @@ _UNCOMPARED = Uncompared(Copy.STALE, NOT_COMPARED, passing=True)
 RULES: Sequence[Rule] = (
     _rolled_back,
     when(lambda own: own.reset, _RESET),
-    when(lambda own: "BRICK_HANGS" in own.conditions and not own.is_absent, HANGS),
+    when(lambda own: BRICK_HANGS.name in own.conditions and not own.is_absent, HANGS),
     lambda own, _: own.seen,
     _accused,
     when(lambda own: own.unread, _UNREAD),

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING
 from gd2raft.core.volumes import heal_sources, new_copies, rating, stored_evidence, suspect_copies
 from gd2raft.core.volumes.heal_sources import Found
 from gd2raft.core.volumes.known_damage import Damage
@@ -97,7 +98,7 @@ def _doubts(view: model.View, subvol: model.Subvolume) -> dict[str, str]:
         condition.brick
         for peer_id in {brick.peer_id for brick in subvol.bricks}
         for condition in conditions.stored(view, peer_id).found
-        if condition.code == "HEAL_PENDING"
+        if condition.code == HEAL_PENDING.name
     } & {brick.id for brick in subvol.bricks}
     for brick in subvol.bricks:  # The heal index of a rolled-back brick describes the past.
         if (suspect := suspect_copies.find(view, brick)) and suspect.rollback:

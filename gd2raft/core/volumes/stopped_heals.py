@@ -11,6 +11,9 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks.codes import BRICK_OFFLINE, DISK_FAILED
+from gd2raft.core.monitoring.pool.codes import PEER_OFFLINE
+from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING
 from gd2raft.core.wording import some
 
 
@@ -76,7 +79,7 @@ def _behind(
     pending_since = {}
     for brick in subvol.bricks:
         for found in conditions.of_brick(view, brick):
-            if found.code == "HEAL_PENDING":
+            if found.code == HEAL_PENDING.name:
                 pending_since[brick.id] = found.since
     earlier_sources = {brick_id for brick_id, since in pending_since.items() if since < outage}
     if subvol.type is model.SubvolumeType.DISPERSE:
@@ -96,10 +99,10 @@ def _outage_start(view: model.View, gone: list[model.Brick]) -> float:
     times = []
     for brick in gone:
         for found in pool_conditions.about(brick.peer_id):
-            if found.code == "PEER_OFFLINE":
+            if found.code == PEER_OFFLINE.name:
                 times.append(found.since)
         for found in conditions.of_brick(view, brick):
-            if found.code in ("BRICK_OFFLINE", "DISK_FAILED"):
+            if found.code in (BRICK_OFFLINE.name, DISK_FAILED.name):
                 times.append(found.since)
     return min(times, default=0.0)
 

@@ -15,7 +15,6 @@ from gd2raft.core.volumes.option_conflicts import ORDERED
 from gd2raft.core.volumes.option_effects import SHARD, UNSHARDED
 from gd2raft.core.volumes.option_values import truth
 
-MISFIT = "FORMAT_MISMATCH"
 """The health code for a brick that is served under settings that do not fit its files."""
 LAYOUT_NAME = "cluster.dht-xattr-name"
 PLACEMENT = (LAYOUT_NAME, *HASH_PATTERNS)

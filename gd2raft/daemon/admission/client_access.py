@@ -17,7 +17,7 @@ from gd2raft.core import model
 from gd2raft.core.addresses import canonical, hosts_of, is_loopback
 from gd2raft.core.guards.effects import OptionsChanged
 from gd2raft.core.guards.harms import Concern, Harm, Kind
-from gd2raft.core.monitoring.reachability import VolumeClients
+from gd2raft.core.monitoring.network.reachability import VolumeClients
 from gd2raft.core.security import client_lists
 from gd2raft.core.volumes.client_addresses import (
     ALLOW,

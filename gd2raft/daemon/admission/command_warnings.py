@@ -6,7 +6,7 @@ Warnings about the reachability of peers are in connectivity.py.
 from gd2raft.commands.cluster_rekey import ClusterRekey
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
-from gd2raft.core.monitoring import recovery_advice
+from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.security import exposure
 from gd2raft.core.storage import devices
 from gd2raft.extension.admission import Admission

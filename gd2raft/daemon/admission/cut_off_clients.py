@@ -6,8 +6,8 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.guards.effects import BricksGivenUp, NewGraph
 from gd2raft.core.guards.harms import Harm, Kind
-from gd2raft.core.monitoring import reachability
-from gd2raft.core.monitoring.reachability import NAMED_MAX
+from gd2raft.core.monitoring.network import reachability
+from gd2raft.core.monitoring.network.reachability import NAMED_MAX
 from gd2raft.core.wording import listed
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.extension.rule import Caller, Rule

@@ -14,7 +14,7 @@ import msgspec
 from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.guards.effects import BricksFilled
-from gd2raft.core.monitoring.reachability import MEMBERS_MAX, NEWCOMERS_MAX
+from gd2raft.core.monitoring.network.reachability import MEMBERS_MAX, NEWCOMERS_MAX
 from gd2raft.core.plan import Refused
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.daemon.volume_queries import VolumeQueries

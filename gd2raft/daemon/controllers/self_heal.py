@@ -3,7 +3,7 @@
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.healing.controller import NAME, Healing
-from gd2raft.observe.local_watch import LocalWatch
+from gd2raft.observe.bricks.local_watch import LocalWatch
 
 
 def controller(context: FeatureContext, local: LocalWatch) -> KeyedController:

@@ -5,13 +5,24 @@ does not delay the answer.
 
 import asyncio
 import contextlib
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from pathlib import Path
 
 from gd2raft import tasks
 from gd2raft.certificates import own_certificate
 from gd2raft.config import Config
+from gd2raft.core.findings import Code, catalog
+from gd2raft.core.monitoring.feature_checks import describe_failure
+from gd2raft.core.monitoring.machine.codes import (
+    CONNECTIONS_REFUSED,
+    FOLDER_UNWRITABLE,
+    HTTPS_CERTIFICATE,
+    SERVER_QUORUM_LOST,
+    TASK_FAILING,
+)
+from gd2raft.core.monitoring.observations import Notice, peer_name
+from gd2raft.core.monitoring.operations.codes import HEALTH_CHECK_FAILED
 from gd2raft.core.security.connection_shares import TurnedAway
 from gd2raft.core.wording import some
 from gd2raft.devices.manager import Storage
@@ -27,10 +38,6 @@ from gd2raft.rpc.fields import cut
 LOOK_S = 0.5
 HANG_S = 5.0
 """Until a disk has been silent for this long, it counts as busy, and the previous result applies."""
-TASK_FAILING = "TASK_FAILING"
-HTTPS_CERTIFICATE = "HTTPS_CERTIFICATE"
-CONNECTIONS_REFUSED = "CONNECTIONS_REFUSED"
-SERVER_QUORUM_LOST = "SERVER_QUORUM_LOST"
 
 
 class Machine:
@@ -52,7 +59,7 @@ class Machine:
         }
         self._state_dir = Path(config.localstatedir)
         self._may_have_crashed = True
-        self._on_disks: list[machine.MachineNotice] | None = None
+        self._on_disks: list[Notice] | None = None
         self._silent_since: float | None = None
         self._looks = tasks.Tasks()
         self._hooksdir = Path(config.hooksdir)
@@ -62,9 +69,9 @@ class Machine:
         self._processes = processes
         self._quorum = quorum
         self._storage = storage
-        self._sources: list[tuple[str, Callable[[], str]]] = []
+        self._sources: list[tuple[Code, Callable[[], str]]] = []
 
-    def report(self, code: str, problem: Callable[[], str]) -> None:
+    def report(self, code: Code, problem: Callable[[], str]) -> None:
         """Add a source of notices. `problem` must not block, and returns "" if there is none."""
         self._sources.append((code, problem))
 
@@ -74,29 +81,56 @@ class Machine:
     async def notices(self, *, patient: bool = False) -> list[methods.Notice]:
         """Return the notices. A `patient` caller waits until a silent disk counts as hung."""
         me = self._pool.peer_id
-        peer = self._pool.view().peer(me)
-        found, _ = await asyncio.gather(self._of_disks(patient), self._check_certificate())
-        if found is None:
-            text = (
-                f"a disk of peer {peer.name if peer else me} does not answer; it holds one of "
-                f"{', '.join(self._directories.values())}"
-            )
-            found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
-        found = [*found, *_failing_tasks(peer.name if peer else me)]
-        reported = [(code, text) for code, source in self._sources if (text := source())]
-        found += _by_code(peer.name if peer else me, [*self._storage.problems(), *reported])
-        if problem := self._quorum.problem():
-            text = f"peer {peer.name if peer else me} {problem}"
-            found.append(machine.MachineNotice(SERVER_QUORUM_LOST, text))
-        if self._certificate_problem:
-            text = f"peer {peer.name if peer else me}: {self._certificate_problem}"
-            found.append(machine.MachineNotice(HTTPS_CERTIFICATE, text))
+        parts = await asyncio.gather(
+            self._isolated("the check of its disks", self._of_machine(patient)),
+            self._isolated("the check of its HTTPS certificate", self._of_certificate()),
+            self._isolated("the check of its devices and processes", self._of_sources()),
+        )
         return [
-            methods.Notice(code, me, cut(what), [*map(cut, paths[: methods.NOTICE_PATHS_MAX])])
-            for code, what, paths in found
+            methods.Notice(code.name, me, cut(what), [*map(cut, paths[: methods.NOTICE_PATHS_MAX])])
+            for part in parts
+            for code, _, what, paths in part
         ]
 
-    async def _of_disks(self, patient: bool) -> list[machine.MachineNotice] | None:
+    async def _isolated(self, part: str, looking: Awaitable[list[Notice]]) -> list[Notice]:
+        """Turn an error into a notice, so that the peer still answers with the others."""
+        try:
+            return await looking
+        except Exception as error:
+            return [self._notice(HEALTH_CHECK_FAILED, describe_failure(part, error))]
+
+    def _name(self) -> str:
+        return peer_name(self._pool.view(), self._pool.peer_id)
+
+    def _notice(self, code: Code, text: str) -> Notice:
+        return Notice(code, self._pool.peer_id, f"peer {self._name()}: {text}")
+
+    async def _of_sources(self) -> list[Notice]:
+        """Return one notice per code, because a peer stores only one condition for each."""
+        me, name = self._pool.peer_id, self._name()
+        found = []
+        if failing := list(dict.fromkeys(map(str, tasks.failures()))):
+            text = f"a background task failed on peer {name} and is being retried"
+            found.append(Notice(TASK_FAILING, me, f"{text}: {some(failing, 5)}"))
+        reported = [(code, text) for code, source in self._sources if (text := source())]
+        texts: dict[Code, list[str]] = {}
+        for code, text in (*self._storage.problems(), *reported):
+            texts.setdefault(code, []).append(text)
+        found += [self._notice(code, some(each, 3)) for code, each in texts.items()]
+        if problem := self._quorum.problem():
+            found.append(Notice(SERVER_QUORUM_LOST, me, f"peer {name} {problem}"))
+        return found
+
+    async def _of_machine(self, patient: bool) -> list[Notice]:
+        if (found := await self._of_disks(patient)) is not None:
+            return found
+        text = (
+            f"a disk of peer {self._name()} does not answer; it holds one of "
+            f"{', '.join(self._directories.values())}"
+        )
+        return [Notice(FOLDER_UNWRITABLE, self._pool.peer_id, text)]
+
+    async def _of_disks(self, patient: bool) -> list[Notice] | None:
         """Return the notices that need a disk, or None if one hangs or has never answered."""
         if self._silent_since is None:
             self._silent_since = tasks.loop_time()
@@ -109,7 +143,7 @@ class Machine:
         hangs = self._silent_since is not None and (patient or tasks.loop_time() >= hangs_at)
         return None if hangs else self._on_disks
 
-    async def _look(self) -> list[machine.MachineNotice]:
+    async def _look(self) -> list[Notice]:
         view = self._pool.view()
         peer = view.peer(self._pool.peer_id)
         looking = DISKS.run(
@@ -128,7 +162,7 @@ class Machine:
         self._on_disks = [*found, *crash]
         return self._on_disks
 
-    async def _crash(self) -> list[machine.MachineNotice]:
+    async def _crash(self) -> list[Notice]:
         """Report a crash from the daemon's first answer until the pool's state has it."""
         if not self._may_have_crashed:
             return []
@@ -139,12 +173,12 @@ class Machine:
             return []
         has = "may have" if note.unproven else "has"
         text = f"peer {view.host(me)} {has} crashed, and its bricks have not been checked yet"
-        return [machine.MachineNotice(crash_note.CHECK_PENDING, text)]
+        return [Notice(catalog()[crash_note.CHECK_PENDING], me, text)]
 
-    async def _check_certificate(self) -> None:
+    async def _of_certificate(self) -> list[Notice]:
         """Check cert-file and key-file. If that is slow, the previous result remains."""
         if not self._cert_file:
-            return
+            return []
         checking = DISKS.run(
             self._cert_file,
             own_certificate.problem,
@@ -154,6 +188,8 @@ class Machine:
         )
         with contextlib.suppress(TimeoutError):
             self._certificate_problem = await asyncio.wait_for(checking, LOOK_S)
+        problem = self._certificate_problem
+        return [self._notice(HTTPS_CERTIFICATE, problem)] if problem else []
 
     def _serving(self) -> list[machine.Serving]:
         """Return the online processes, except rebalances, which remove their sockets when done."""
@@ -164,20 +200,3 @@ class Machine:
             and not status.key.startswith("rebalance")
             and (socket := self._processes.socket_of(status.key))
         ]
-
-
-def _by_code(peer_name: str, problems: list[tuple[str, str]]) -> list[machine.MachineNotice]:
-    """Return one notice per code, because a peer stores only one condition for each."""
-    texts: dict[str, list[str]] = {}
-    for code, text in problems:
-        texts.setdefault(code, []).append(text)
-    return [
-        machine.MachineNotice(code, f"peer {peer_name}: {some(found, 3)}")
-        for code, found in texts.items()
-    ]
-
-
-def _failing_tasks(peer_name: str) -> list[machine.MachineNotice]:
-    failing = list(dict.fromkeys(map(str, tasks.failures())))
-    text = f"a background task failed on peer {peer_name} and is being retried: {some(failing, 5)}"
-    return [machine.MachineNotice(TASK_FAILING, text)] if failing else []

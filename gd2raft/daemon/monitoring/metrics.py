@@ -13,10 +13,11 @@ from typing import NamedTuple
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
 from gd2raft.core.findings import catalog
-from gd2raft.core.monitoring import mutes
-from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.exposition import gauge, head, sample
-from gd2raft.core.monitoring.health_checks import PoolObservation, findings
+from gd2raft.core.monitoring.health_checks import examine
+from gd2raft.core.monitoring.observations import PoolObservation
+from gd2raft.core.monitoring.operations.codes import HEALTH_CHECK_FAILED
+from gd2raft.core.monitoring.report import mutes
 from gd2raft.core.storage import zones
 from gd2raft.core.transactions.phases import Phase, Transaction
 from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
@@ -191,15 +192,18 @@ def _of_health(view: model.View, seen: PoolObservation, *, leads: bool) -> str:
     family = head(HEALTH, "gauge", text)
     if not leads:
         return family
-    found = findings(view, seen)
-    explained = expected(view, found) | mutes.acknowledged(view, found, seen.now)
-    number = Counter({(code.name, code.severity): 0 for code in catalog().values()})
-    number.update((each.code, each.severity) for each in found if each not in explained)
+    found, expected = examine(view, seen)
+    explained = expected | mutes.acknowledged(view, found, seen.now)
     muted = _muted(view)
+    # After a check has failed, a code without a finding is unknown, so it gets no zero.
+    failed = any(each.code is HEALTH_CHECK_FAILED for each in found)
+    known = () if failed and HEALTH_CHECK_FAILED.name not in muted else catalog().values()
+    number = Counter({(code, code.severity): 0 for code in known})
+    number.update((each.code, each.severity) for each in found if each not in explained)
     return family + "".join(
-        sample(HEALTH, count, code=code, severity=severity.value)
+        sample(HEALTH, count, code=code.name, severity=severity.value)
         for (code, severity), count in number.items()
-        if code not in muted and not catalog()[code].on_request
+        if code.name not in muted and not code.on_request
     )
 
 

@@ -1,7 +1,7 @@
 """Runs connectivity checks on peers, and answers such requests for this peer.
 
 The checks run only on demand: for `health`, after a probe, and after bricks were started. A peer
-that cannot be queried, or is too old, reports nothing. core/monitoring/reachability.py chooses the
+that cannot be queried, or is too old, reports nothing. core/monitoring/network/reachability.py chooses the
 checks, and peers/reach.py performs them. The links between daemons belong to peers/links.
 """
 
@@ -15,8 +15,8 @@ import msgspec
 from gd2raft.beside_loop import beside_loop, frozen
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
-from gd2raft.core.monitoring import clock_skew, reachability
-from gd2raft.core.monitoring.reachability import Check, VolumeClients
+from gd2raft.core.monitoring.network import clock_skew, reachability
+from gd2raft.core.monitoring.network.reachability import Check, ClientSurvey, Probes, VolumeClients
 from gd2raft.core.pool.links import Pair
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.peer_clocks import PeerClocks
@@ -58,18 +58,19 @@ class NetworkChecks:
         self._clocks = PeerClocks(pool, lambda peer_id: self._ask(peer_id, ()))
         links.heard_clock = self._clocks.heard
         self._allowance = Allowance()
-        self._running: asyncio.Task[list[Finding]] | None = None
+        self._running: asyncio.Task[Probes] | None = None
 
     async def close(self) -> None:
         if self._running is not None:
             self._running.cancel()
 
-    async def findings(self) -> list[Finding]:
-        """Return the connectivity findings for `health`. Concurrent callers share one run."""
+    async def probes(self) -> Probes:
+        """Run the connectivity checks for `health`. Concurrent callers share one run."""
         if self._running is None or self._running.done():
             self._running = asyncio.create_task(self._find())
         found, _ = await asyncio.gather(asyncio.shield(self._running), self._links.survey())
-        return [*found, *await self._clocks.findings()]  # The survey's answers carry the clocks.
+        # The survey's answers carry the clocks.
+        return found._replace(ahead_s=await self._clocks.offsets())
 
     async def clock_offset(self, peer_id: str) -> float | None:
         """Return the seconds by which a peer's clock is ahead, or None if it does not answer."""
@@ -80,7 +81,8 @@ class NetworkChecks:
     async def clients_without_daemon(self, volume: model.Volume) -> list[Finding]:
         """Return a finding for the mounts of a volume that are not connected to any daemon."""
         peers = reachability.sample_volumes([volume], self._online()).get(volume.name, [])
-        return await self._without_daemon(volume, await self.reports(peers, volume))
+        of_pool = await self._with_other_peers(volume, await self.reports(peers, volume))
+        return reachability.without_daemon(self._pool.view(), volume, of_pool)
 
     async def check_peers(self, peer_ids: Sequence[str]) -> list[str]:
         """Return warnings about connections that fail between these new peers and the others.
@@ -137,18 +139,18 @@ class NetworkChecks:
         others = random.sample(list(online), len(online))
         return list(dict.fromkeys((self._pool.peer_id, *voters, *others)))
 
-    async def _find(self) -> list[Finding]:
+    async def _find(self) -> Probes:
         checks, volumes = await self._sample() if self._allowance.is_available() else ([], {})
         checks += list(filter(self._is_possible, self._failed))[: reachability.BRICK_CHECKS_MAX]
         volumes |= self._troubled
         self._failed, of_clients = await asyncio.gather(self._run(checks), self._clients(volumes))
         if of_clients:
             await asyncio.sleep(CONFIRM_S)
-            of_clients = await self._clients({f.volume: volumes[f.volume] for f in of_clients})
-        troubled = list(dict.fromkeys(f.volume for f in of_clients))[: reachability.VOLUMES_MAX]
+            of_clients = await self._clients({name: volumes[name] for name in of_clients})
+        troubled = list(of_clients)[: reachability.VOLUMES_MAX]
         self._troubled = {name: volumes[name] for name in troubled}
         failed = {check: why for check, why in self._failed.items() if self._is_possible(check)}
-        return [*reachability.of_checks(self._pool.view(), failed), *of_clients]
+        return Probes(failed, of_clients)
 
     async def _sample(self) -> tuple[list[Check], dict[str, list[str]]]:
         view = frozen(self._pool.view(), self._pool.store.revision)
@@ -195,30 +197,30 @@ class NetworkChecks:
         addresses = list(peer.addresses) if peer is not None else []
         return methods.ReachCheck(check.kind, check.target, check.volume, addresses)
 
-    async def _clients(self, volumes: Mapping[str, Sequence[str]]) -> list[Finding]:
+    async def _clients(self, volumes: Mapping[str, Sequence[str]]) -> dict[str, ClientSurvey]:
+        """Ask these peers of each volume about its clients. Return the surveys that show a problem."""
         view, online = self._pool.view(), self._pool.online()
 
-        async def of_volume(volume: model.Volume) -> Iterable[Finding]:
+        async def survey(volume: model.Volume) -> ClientSurvey:
             reports = await self.reports([p for p in volumes[volume.name] if p in online], volume)
-            cut_off = list(reachability.of_clients(view, volume, list(reports.values())))
-            return cut_off + await self._without_daemon(volume, reports)
+            return ClientSurvey(reports, await self._with_other_peers(volume, reports))
 
-        there = filter(None, map(view.volume, sorted(volumes)))
-        return [one for found in await asyncio.gather(*map(of_volume, there)) for one in found]
+        there = list(filter(None, map(view.volume, sorted(volumes))))
+        surveys = zip(there, await asyncio.gather(*map(survey, there)), strict=True)
+        return {volume.name: each for volume, each in surveys if each.findings(view, volume)}
 
-    async def _without_daemon(
+    async def _with_other_peers(
         self, volume: model.Volume, reports: dict[str, VolumeClients]
-    ) -> list[Finding]:
-        """Return findings about mounts that are not connected to any daemon.
+    ) -> dict[str, VolumeClients]:
+        """Return the reports of all peers if a mount seems to have no daemon, and otherwise none.
 
-        Any peer may serve a mount, so the other peers are queried if `reports` leaves some
-        unexplained.
+        Any peer may serve a mount, also one without a brick of the volume.
         """
         view, online = self._pool.view(), self._pool.online()
         if len(online) > ASKED_MAX or not reachability.without_daemon(view, volume, reports):
-            return []
+            return {}
         others = await self.reports([peer for peer in online if peer not in reports], volume)
-        return reachability.without_daemon(view, volume, reports | others)
+        return reports | others
 
     async def reports(self, peers: Sequence[str], volume: model.Volume) -> dict[str, VolumeClients]:
         reports = await asyncio.gather(*(self._report(peer, volume) for peer in peers))

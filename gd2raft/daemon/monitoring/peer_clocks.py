@@ -1,14 +1,13 @@
 """Measures other peers' clock offsets from the timestamps in their connectivity check replies.
 
-core/monitoring/clock_skew.py decides which clock is wrong.
+core/monitoring/network/clock_skew.py decides which clock is wrong.
 """
 
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
 
-from gd2raft.core.findings import Finding
-from gd2raft.core.monitoring import clock_skew, reachability
+from gd2raft.core.monitoring.network import clock_skew, reachability
 from gd2raft.membership import Membership
 
 
@@ -23,13 +22,13 @@ class PeerClocks:
     def heard(self, peer_id: str, time_s: float, asked_at: float) -> None:
         self._ahead_s[peer_id] = clock_skew.ahead_s(time_s, asked_at, time.time())
 
-    async def findings(self) -> list[Finding]:
-        """Return clock skew findings, measuring again first if any clock differed."""
+    async def offsets(self) -> dict[str, float]:
+        """Measure again and return each clock's lead in seconds, but only if a clock differed."""
         online = self._membership.online()
         known = [peer for peer in self._ahead_s if peer in online][-reachability.GROUP_MAX :]
         self._ahead_s = {peer: self._ahead_s[peer] for peer in known}
         if all(abs(skew_s) <= clock_skew.SKEW_S for skew_s in self._ahead_s.values()):
-            return []
+            return {}
         self._ahead_s = {}
         await asyncio.gather(*map(self._ask, known))
-        return clock_skew.findings(self._membership.view(), self._membership.peer_id, self._ahead_s)
+        return dict(self._ahead_s)

@@ -20,6 +20,7 @@ from gd2raft.core import model
 from gd2raft.core.addresses import host_of, hosts_of
 from gd2raft.core.changes import Changes, Listener, Listeners, OwnVolumes, volumes_in
 from gd2raft.core.kv import Event
+from gd2raft.core.monitoring.machine.codes import VOLUME_NOT_SERVED
 from gd2raft.core.security import secret_rotation
 from gd2raft.core.storage import heketi
 from gd2raft.daemon import heap
@@ -62,7 +63,7 @@ from gd2raft.daemon.step_context import StepDependencies
 from gd2raft.devices.manager import MOUNTS, Storage
 from gd2raft.extension.controller import AnyController, Controller
 from gd2raft.gluster import tls_files
-from gd2raft.gluster.broken_graphs import VOLUME_NOT_SERVED, BrokenGraphs
+from gd2raft.gluster.broken_graphs import BrokenGraphs
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.glusterd_files import keeper
 from gd2raft.gluster.hooks import Hooks
@@ -72,7 +73,7 @@ from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.healing import controller as healing
 from gd2raft.migrations import stored_state
 from gd2raft.migrations.controllers import of_features as conversions_of
-from gd2raft.observe import split_brain_search
+from gd2raft.observe.bricks import split_brain_search
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.history.recovery_listener import RecoveryListener
 from gd2raft.peers.joining.probed import Probed

@@ -12,6 +12,8 @@ from weakref import WeakValueDictionary
 
 import structlog
 
+from gd2raft.core.findings import Code
+from gd2raft.core.monitoring.storage.codes import BRICK_NOT_MOUNTED, SPACE_NOT_FREED
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
@@ -62,10 +64,10 @@ class Keeper:
     def copies(self) -> list[DiskCopy]:
         return disk_copies.of_peer(self._membership.view(), self._membership.peer_id)
 
-    def problems(self) -> list[tuple[str, str]]:
+    def problems(self) -> list[tuple[Code, str]]:
         """Return the health code and the text of each known problem. This touches no disk."""
         failed = [
-            ("BRICK_NOT_MOUNTED" if copy.mounted else "SPACE_NOT_FREED", text)
+            (BRICK_NOT_MOUNTED if copy.mounted else SPACE_NOT_FREED, text)
             for copy, text in self._failures.values()
             if self._record(copy.id) == copy and (copy.leaving or not copy.lost)
         ]

@@ -10,6 +10,8 @@ from typing import NamedTuple
 
 from gd2raft import mount_table
 from gd2raft.core import model, plan
+from gd2raft.core.findings import Code
+from gd2raft.core.monitoring.storage.codes import DISK_COPY_LOST, SPACE_NOT_FREED, THIN_POOL_FULL
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.devices import Space
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
@@ -31,7 +33,7 @@ REMOVAL = {"btrfs": "btrfs subvolume delete", "loop": "rm", "lvm": "lvremove"}
 class Problem(NamedTuple):
     """A health code and its text. A problem with a `copy` ends when that copy is deleted."""
 
-    code: str
+    code: Code
     text: str
     copy: DiskCopy | None = None
 
@@ -101,7 +103,7 @@ class CopyWatch(Worker):
             for copy in copies
             if copy.location and copy.location.backend == "lvm" and not self._has_brick(copy.space)
         ]
-        found = [Problem("THIN_POOL_FULL", text) for text in thin.filling_pools(volumes, unwatched)]
+        found = [Problem(THIN_POOL_FULL, text) for text in thin.filling_pools(volumes, unwatched)]
         for group in groups:
             try:
                 found += self._compare(group, thin.copies_among(volumes, group), copies)
@@ -116,7 +118,7 @@ class CopyWatch(Worker):
 
         The keeper reports the bricks of clones, and the copies that it cannot delete.
         """
-        found = [Problem("SPACE_NOT_FREED", _describe(stray)) for stray in self._strays(present)]
+        found = [Problem(SPACE_NOT_FREED, _describe(stray)) for stray in self._strays(present)]
         names = {each.name for each in present}
         for copy in before:
             location = None if copy.is_brick or copy.leaving else copy.location
@@ -127,7 +129,7 @@ class CopyWatch(Worker):
             if location.name not in names:
                 cause = why or f"{_where(location)} no longer exists"
                 text = f"{copy.owner} has lost its copy of brick {copy.source} ({cause})"
-                found.append(Problem("DISK_COPY_LOST", text, copy))
+                found.append(Problem(DISK_COPY_LOST, text, copy))
         return found
 
     def _copies(self) -> list[DiskCopy]:

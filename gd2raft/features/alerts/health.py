@@ -31,7 +31,7 @@ HEARTBEAT_FAILING = Code(
 
 
 def _failure(name: str, why: str = "", since: float = 0.0) -> Finding:
-    return Finding(FAILING.name, f"alert receiver {name} {why}", About.POOL, name, since=since)
+    return Finding(FAILING, f"alert receiver {name} {why}", About.POOL, name, since=since)
 
 
 def id_of_failure(name: str) -> str:
@@ -52,7 +52,7 @@ def _failing_receivers(view: model.View) -> Iterator[Finding]:
 def _failing_heartbeat(view: model.View) -> Iterator[Finding]:
     if found := records.missed_beat(view):
         what = f"the request for the heartbeat URL failed: {found.error}"
-        yield Finding(HEARTBEAT_FAILING.name, what, About.POOL, since=found.since)
+        yield Finding(HEARTBEAT_FAILING, what, About.POOL, since=found.since)
 
 
 CHECKS = (

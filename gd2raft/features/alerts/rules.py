@@ -11,6 +11,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from gd2raft.core.findings import catalog
+from gd2raft.core.monitoring.operations.codes import HEALTH_CHECK_FAILED
 from gd2raft.features.alerts.records import RANK, Incident
 from gd2raft.rest.v1.health import FindingInfo
 
@@ -108,13 +109,15 @@ def review(
     }
     unreported = causes.keys() - {each.id for each in known.values() if not each.cleared}
     reports, aftermath = [], set[str]()
+    # A finding that is absent may only be hidden by a check that has failed.
+    is_complete = all(c.finding.code != HEALTH_CHECK_FAILED.name for c in seen.causes.values())
     for each in [each for each in known.values() if not each.cleared]:
         absent_s, left = seen.absent_s(each.id), unreported.intersection(each.consequences)
         if each.unlisted:
             left |= {id_ for id_ in unreported if causes[id_].finding.code in each.unlisted}
         if left and 0 < absent_s < AFTERMATH_S and not _is_worse(each, [causes[i] for i in left]):
             aftermath |= left
-        elif absent_s >= (FLAP_S if each.flapping else CLEAR_S):
+        elif is_complete and absent_s >= (FLAP_S if each.flapping else CLEAR_S):
             known[each.id] = replace(each, cleared=True, reported=now, consequences=(), unlisted=())
             reports.append(Report(Change.CLEARED, each))
     for id_, cause in causes.items():

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from gd2raft.brick import heal_index
 from gd2raft.core import model
-from gd2raft.core.monitoring import throughput
+from gd2raft.core.monitoring.clients import throughput
 from gd2raft.core.monitoring.exposition import Families
 from gd2raft.core.storage import devices
 from gd2raft.feature_context import FeatureContext

@@ -57,7 +57,7 @@ def _findings(view: model.View) -> Iterator[Finding]:
     for run in records.all_runs(view):
         if text := warning(view, run):
             what = f"volume {run.volume}: {text}"
-            yield Finding(TIMES_AHEAD.name, what, About.VOLUME, run.volume, "", run.volume)
+            yield Finding(TIMES_AHEAD, what, About.VOLUME, run.volume, "", run.volume)
 
 
 CHECK = HealthCheck(TIMES_AHEAD, _findings)

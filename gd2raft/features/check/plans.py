@@ -8,6 +8,7 @@ from gd2raft.core import model
 from gd2raft.core.copies.entries import readable
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks.codes import BRICK_LINKS_BROKEN
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.features.check import explanations
@@ -89,7 +90,7 @@ def is_current(
 ) -> bool:
     """Return whether a check lists everything that health could have sent an administrator for."""
     stored = (each for peer in volume.peer_ids() for each in conditions.stored(view, peer).found)
-    broken = any(c.code == conditions.LINKS_BROKEN and c.volume == volume.name for c in stored)
+    broken = any(c.code == BRICK_LINKS_BROKEN.name and c.volume == volume.name for c in stored)
     return check.whole and (not broken or any(f.problem.kind == "gfid-link" for f in findings))
 
 

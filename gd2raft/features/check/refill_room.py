@@ -72,7 +72,7 @@ def _find(view: model.View) -> Iterator[Finding]:
     for run in records.all_runs(view):
         if run.unfillable:
             what = f"volume {run.volume}: {run.unfillable}"
-            yield Finding(CODE.name, what, About.VOLUME, run.volume, volume=run.volume)
+            yield Finding(CODE, what, About.VOLUME, run.volume, volume=run.volume)
 
 
 CHECK = HealthCheck(CODE, _find)

@@ -30,7 +30,7 @@ from gd2raft.features.check.records import Run
 from gd2raft.features.check.rules.plan import make as make_plan
 from gd2raft.features.check.scan.requests import Impossible
 from gd2raft.features.check.stages import Stages
-from gd2raft.observe import journal
+from gd2raft.observe.events import journal
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks
 

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import exchanged, unescaped
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.volumes.stored_format import MISFIT
+from gd2raft.core.monitoring.volumes.codes import FORMAT_MISMATCH
 from gd2raft.features.check import damaged_bricks, future_times, majority_watch, refill_room
 from gd2raft.features.check.bricks import FILES_AT_ONCE, Bricks
 from gd2raft.features.check.cases import Case, Finding
@@ -57,7 +57,7 @@ class Stages(Ledger):
         """Do not call a volume consistent whose copies are equal, but are read in the wrong way."""
         for peer_id in bricks.volume.peer_ids():
             for found in conditions.stored(bricks.context.view(), peer_id).found:
-                if (found.code, found.volume) == (MISFIT, self.run.volume):
+                if (found.code, found.volume) == (FORMAT_MISMATCH.name, self.run.volume):
                     self.note_gap(f"clients do not read what was compared, because {found.why}")
 
     async def _files(self, examiner: Examiner, walk: Walk) -> None:

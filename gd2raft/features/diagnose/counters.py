@@ -11,7 +11,7 @@ from collections import defaultdict
 from pathlib import Path
 
 from gd2raft.core import model
-from gd2raft.core.monitoring.throughput import is_profiled
+from gd2raft.core.monitoring.clients.throughput import is_profiled
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.diagnose.samples import Calls
 from gd2raft.gluster.diagnostics.bricks import INFO_OPS

@@ -4,7 +4,9 @@ from collections.abc import Iterator
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
+from gd2raft.core.monitoring.bricks.codes import BRICK_HANGS, BRICK_OFFLINE
 from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.monitoring.pool.codes import PEER_OFFLINE
 from gd2raft.features.diagnose import records
 
 _MEASURED = "A volume is measured once a minute while it is in use."
@@ -17,7 +19,7 @@ BRICK_SLOW = Code(
     "Run `gd2 volume diagnose VOLUME` for the present figures. Check the brick's disk, and look "
     "for other load on its peer. If the disks differ on purpose, mute the finding.",
     _COMMAND,
-    caused_by=("BRICK_HANGS", "BRICK_OFFLINE", "PEER_OFFLINE"),
+    caused_by=(BRICK_HANGS, BRICK_OFFLINE, PEER_OFFLINE),
 )
 LINK_SLOW = Code(
     "LINK_SLOW",
@@ -28,7 +30,7 @@ LINK_SLOW = Code(
     "Run `gd2 volume diagnose VOLUME` for the present figures. Check the peer's negotiated speed, "
     "cable and switch port. If the peer is distant on purpose, mute the finding.",
     _COMMAND,
-    caused_by=("PEER_OFFLINE",),
+    caused_by=(PEER_OFFLINE,),
 )
 
 
@@ -44,7 +46,7 @@ def _find(view: model.View, code: Code, kind: str, about: About) -> Iterator[Fin
         host = subject.partition(":/")[0].partition(" ")[0]
         peer, is_brick = view.find_peer(host), about is About.BRICK
         yield Finding(
-            code.name,
+            code,
             each.what[:1].lower() + each.what[1:].removesuffix("."),
             about,
             subject if is_brick else host,

@@ -60,7 +60,7 @@ def _find_drains(view: model.View) -> Iterator[Finding]:
     if left or filling:
         what = f"the drain of {_names(peers)} has {counted(left, 'brick')} to move and {filling} to fill"
     since = min(peer.drain.since for peer in peers if peer.drain)
-    yield Finding(PEER_DRAINING.name, what, About.POOL, SUBJECT, since=since)
+    yield Finding(PEER_DRAINING, what, About.POOL, SUBJECT, since=since)
 
 
 def _find_blocked(view: model.View) -> Iterator[Finding]:
@@ -88,9 +88,7 @@ def _find_blocked(view: model.View) -> Iterator[Finding]:
     if len(staying) > 1:
         what += f" (and {len(staying) - 1} more)"
     do = advice.Adviser(view, blocked, online).advise(first)
-    finding = Finding(
-        DRAIN_BLOCKED.name, what, About.POOL, SUBJECT, do=do, run=DRAIN_BLOCKED.command
-    )
+    finding = Finding(DRAIN_BLOCKED, what, About.POOL, SUBJECT, do=do, run=DRAIN_BLOCKED.command)
     yield finding._replace(raised_to=Severity.ERROR) if urgent else finding
 
 
@@ -100,7 +98,7 @@ def _find_blocked_moves(view: model.View) -> Iterator[Finding]:
             what = f"the move of volume {volume.name} needs you: {stays[0].what}"
             if len(stays) > 1:
                 what += f" (and {len(stays) - 1} more)"
-            found = Finding(MOVE_BLOCKED.name, what, About.VOLUME, volume.name, volume=volume.name)
+            found = Finding(MOVE_BLOCKED, what, About.VOLUME, volume.name, volume=volume.name)
             yield found._replace(do=stays[0].do, run=found.command)
 
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity, brick_name
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks.codes import BRICK_FULL
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.storage.placement import shown
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
@@ -57,11 +58,11 @@ def _held(view: model.View) -> dict[str, Held]:
 
 def _is_full(view: model.View, brick: model.Brick) -> bool:
     found = conditions.stored(view, brick.peer_id).found
-    return any(each.code == "BRICK_FULL" and each.brick == brick.id for each in found)
+    return any(each.code == BRICK_FULL.name and each.brick == brick.id for each in found)
 
 
 def _volume_finding(code: Code, volume: str, what: str) -> Finding:
-    return Finding(code.name, f"volume {volume}: {what}", About.VOLUME, volume, volume=volume)
+    return Finding(code, f"volume {volume}: {what}", About.VOLUME, volume, volume=volume)
 
 
 def _kept(view: model.View) -> Iterator[Finding]:

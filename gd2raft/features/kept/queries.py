@@ -18,7 +18,7 @@ from gd2raft.features.kept.removal import Removed
 from gd2raft.features.kept.shelves import Shelves, Slow, Unreadable
 from gd2raft.features.kept.upkeep import Upkeep
 from gd2raft.gluster.diagnostics.query import PeerQuery, Query, QueryFailed
-from gd2raft.observe import journal
+from gd2raft.observe.events import journal
 from gd2raft.store.interface import StoreError
 
 DISK_S = 10.0

@@ -23,7 +23,7 @@ from gd2raft.core.wording import counted, listed
 from gd2raft.features.kept import catalog, items, queries, records
 from gd2raft.features.kept.commands import PATH
 from gd2raft.features.kept.items import Item
-from gd2raft.observe import journal
+from gd2raft.observe.events import journal
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import Gone, ReplyKind

@@ -27,7 +27,7 @@ from gd2raft.features.kept.records import Restore
 from gd2raft.features.kept.sources import Interrupted
 from gd2raft.features.kept.worker import Job, Message
 from gd2raft.gluster.diagnostics.query import Query
-from gd2raft.observe import journal
+from gd2raft.observe.events import journal
 from gd2raft.process.mount import UNCACHED, MountFailed
 from gd2raft.store.interface import StoreError
 

@@ -21,7 +21,7 @@ from gd2raft.features.kept import brick_index, items, records
 from gd2raft.features.kept.brick_files import Shelf
 from gd2raft.features.kept.records import BrickKey, BrickUsage, Usage, key_of
 from gd2raft.features.kept.shelves import Shelves, Unreadable
-from gd2raft.observe import journal
+from gd2raft.observe.events import journal
 
 NAME = "upkeep of kept copies"
 BRICKS_AT_ONCE = 8

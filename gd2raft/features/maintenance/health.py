@@ -4,8 +4,9 @@ from collections.abc import Iterator
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Advice, Code, Finding, Severity
-from gd2raft.core.monitoring import conditions, recovery_advice
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.storage import zones
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.wording import some
@@ -33,7 +34,7 @@ def _find(view: model.View) -> Iterator[Finding]:
             if volumes:
                 what += f", which leaves these volumes degraded: {some([v.name for v in volumes])}"
             since = peer.maintenance.since
-            found = Finding(CODE.name, what, About.PEER, peer.name, peer.id, since=since)
+            found = Finding(CODE, what, About.PEER, peer.name, peer.id, since=since)
             offline = {each.name for each in conditions.stored(view, conditions.POOL).found}
             if peer.id in offline:  # Its PEER_OFFLINE is muted.
                 ways = recovery_advice.advise_on_lost_peer(
@@ -51,7 +52,7 @@ def _of_zone(view: model.View, name: str, peers: list[model.Peer]) -> Finding:
     since = max(peer.maintenance.since for peer in peers if peer.maintenance is not None)
     purpose = "When the work is done, return the zone to service"
     do, run = Advice.to_run(purpose, "peer", "maintenance", "zone", name, "exit", "--wait")
-    return Finding(CODE.name, what, About.ZONE, name, since=since, do=do, run=run)
+    return Finding(CODE, what, About.ZONE, name, since=since, do=do, run=run)
 
 
 CHECK = HealthCheck(CODE, _find)

@@ -5,6 +5,7 @@ import structlog
 from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks.codes import BRICK_HANGS
 from gd2raft.core.plan import CommandError
 from gd2raft.core.volumes import own_options
 from gd2raft.extension.controller import Controller
@@ -25,7 +26,7 @@ class HungBricks:
     async def reconcile(self) -> float | None:
         context, again = self._context, False
         found = conditions.stored(context.view(), context.peer_id).found
-        hanging = {each.brick for each in found if each.code == "BRICK_HANGS"}
+        hanging = {each.brick for each in found if each.code == BRICK_HANGS.name}
         for volume in filter(_is_unattended, context.started_volumes()) if hanging else ():
             for brick in context.bricks(volume):
                 if brick.id in hanging and context.processes.status(brick.path).online:

@@ -8,7 +8,10 @@ from collections.abc import Set as AbstractSet
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.monitoring import conditions, redundancy
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.bricks.codes import DISK_FAILED
+from gd2raft.core.monitoring.volumes import redundancy
+from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING
 from gd2raft.core.pool import duties
 from gd2raft.core.transactions import walks
 from gd2raft.core.volumes.availability import Copy
@@ -139,7 +142,7 @@ def _not_resumed(view: model.View, peer_ids: AbstractSet[str]) -> list[Pending]:
 def _in_health(view: model.View, volume: model.Volume) -> dict[str, Fault]:
     """Return the bricks that `gd2 health` reports as incomplete. It lags behind a survey."""
     stored = (c for peer_id in volume.peer_ids() for c in conditions.stored(view, peer_id).found)
-    sources = {condition.brick for condition in stored if condition.code == "HEAL_PENDING"}
+    sources = {condition.brick for condition in stored if condition.code == HEAL_PENDING.name}
     down = conditions.lost_bricks(view, volume.bricks())
     copies = redundancy.copies_of(volume, down, set(volume.peer_ids()), sources)
     why = "is still reported as incomplete by `gd2 health`"
@@ -149,7 +152,7 @@ def _in_health(view: model.View, volume: model.Volume) -> dict[str, Fault]:
 def _pending(view: model.View, volume: model.Volume, brick: model.Brick, fault: Fault) -> Pending:
     name = brick_name(view, brick)
     stored = conditions.stored(view, brick.peer_id).found
-    disk_failed = any((each.code, each.brick) == ("DISK_FAILED", brick.id) for each in stored)
+    disk_failed = any((each.code, each.brick) == (DISK_FAILED.name, brick.id) for each in stored)
     if repair := redundancy.repair(view, volume, brick):
         do = repair
     elif brick.reset and not walks.command_at(view.reader, brick):

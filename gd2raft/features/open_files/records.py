@@ -56,7 +56,7 @@ def _find(view: model.View) -> Iterator[Finding]:
                 f"these can lose changes until they are closed: {found.open.describe()}"
             )
             yield Finding(
-                CODE.name, what, About.VOLUME, volume.name, volume=volume.name, since=found.since
+                CODE, what, About.VOLUME, volume.name, volume=volume.name, since=found.since
             )
 
 

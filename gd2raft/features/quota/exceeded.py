@@ -64,9 +64,7 @@ def find(view: model.View) -> Iterator[Finding]:
             raising = shlex.join((*quota, f"limit-{kind}", limit.path, value))
             do = f"Delete files in that directory, or raise the limit with `{raising}`."
             run = shlex.join((*quota, "list-objects" if reached.objects else "list"))
-            yield Finding(
-                CODE.name, what, About.VOLUME, name, volume=reached.volume, do=do, run=run
-            )
+            yield Finding(CODE, what, About.VOLUME, name, volume=reached.volume, do=do, run=run)
 
 
 async def reconcile(context: FeatureContext) -> float | None:

@@ -37,7 +37,7 @@ def _problem(view: model.View, name: str) -> str:
 def _find(view: model.View) -> Iterator[Finding]:
     for name in sorted({key.split("/")[1] for key, _ in view.reader.list(model.QUOTAS)}):
         if what := _problem(view, name):
-            yield Finding(CODE.name, what, About.VOLUME, name, volume=name)
+            yield Finding(CODE, what, About.VOLUME, name, volume=name)
 
 
 async def _remark(context: FeatureContext, effect: OptionsChanged, caller: Caller) -> list[str]:

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING
 from gd2raft.core.volumes import new_copies, refills
 from gd2raft.core.volumes.refills import PROGRESS, Refill, Refills
 from gd2raft.extension.controller import Key, KeyedController
@@ -64,7 +65,7 @@ async def _measure(
     if (tally := tallies.values.get(brick.peer_id)) is None:
         return known
     reported = ((b, c) for b in bricks for c in conditions.stored(view, b.peer_id).found)
-    healing = any((c.code, c.brick) == ("HEAL_PENDING", b.id) for b, c in reported)
+    healing = any((c.code, c.brick) == (HEAL_PENDING.name, b.id) for b, c in reported)
     known = known or Refill(brick=brick.id, peer_id=brick.peer_id, epoch=brick.epoch)
     return progress.advance(known, tally, sample.scale, time.time(), healing=healing)
 

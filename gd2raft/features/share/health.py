@@ -120,7 +120,7 @@ def _stored(view: model.View, kind: str) -> list[Problem]:
 def _unserved(view: model.View) -> Iterator[Finding]:
     for each in _stored(view, "address"):
         what = f"no peer serves the SMB address {each.name}"
-        yield Finding(ADDRESS_UNSERVED.name, what, About.POOL, each.name, since=each.since)
+        yield Finding(ADDRESS_UNSERVED, what, About.POOL, each.name, since=each.since)
 
 
 def _unhealthy(view: model.View) -> Iterator[Finding]:
@@ -132,13 +132,11 @@ def _unhealthy(view: model.View) -> Iterator[Finding]:
         names = ",".join([*sorted(map(view.host, present)), "NEW_PEER"])
         do = f"Name the peers that should serve with `{command} peers {names}`."
         what = "a peer that served SMB shares has left the pool, and no peer has taken its place"
-        yield Finding(PEER_UNHEALTHY.name, what, About.POOL, do=do, run="gd2 share status")
+        yield Finding(PEER_UNHEALTHY, what, About.POOL, do=do, run="gd2 share status")
     for each in _stored(view, "peer"):
         if peer := view.peer(each.name):
             what = f"peer {peer.name} has a problem with SMB shares: {each.why}"
-            yield Finding(
-                PEER_UNHEALTHY.name, what, About.PEER, peer.name, peer.id, since=each.since
-            )
+            yield Finding(PEER_UNHEALTHY, what, About.PEER, peer.name, peer.id, since=each.since)
 
 
 def _unavailable(view: model.View) -> Iterator[Finding]:
@@ -146,7 +144,7 @@ def _unavailable(view: model.View) -> Iterator[Finding]:
         if share := records.share(view, each.name):
             what = f"share {share.name} cannot be opened {each.why}"
             yield Finding(
-                UNAVAILABLE.name, what, About.SERVICE, share.name, "", share.volume, each.since
+                UNAVAILABLE, what, About.SERVICE, share.name, "", share.volume, each.since
             )
 
 
@@ -154,7 +152,7 @@ def _open(view: model.View) -> Iterator[Finding]:
     for name in sorted(records.shared_volumes(view)):
         if what := advice.open_volume(view, name):
             do, run = advice.how_to_close(name), f"gd2 volume status {name} clients"
-            yield Finding(VOLUME_OPEN.name, what, About.VOLUME, name, volume=name, do=do, run=run)
+            yield Finding(VOLUME_OPEN, what, About.VOLUME, name, volume=name, do=do, run=run)
 
 
 CHECKS = (

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity, brick_name
-from gd2raft.core.monitoring import redundancy
 from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.monitoring.volumes import redundancy
 from gd2raft.core.wording import listed
 from gd2raft.features.smart import records
 from gd2raft.features.smart.records import Disk
@@ -36,7 +36,7 @@ def _find(view: model.View) -> Iterator[Finding]:
         if not (held := _held(view, disk, bricks)):
             continue
         yield Finding(
-            FAILING.name,
+            FAILING,
             f"disk {disk.device} ({disk.model or 'unknown model'}, serial number "
             f"{disk.serial or 'unknown'}) of peer {host} is failing: {'; '.join(disk.problems)}. "
             f"It holds {held}",

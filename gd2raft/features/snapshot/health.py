@@ -59,7 +59,7 @@ def _missed(view: model.View) -> Iterator[Finding]:
         if schedules.is_failing(schedule):
             name = schedule.volume
             what = f"a scheduled snapshot of volume {name} was missed: {schedule.missed}"
-            yield Finding(MISSED.name, what, About.VOLUME, name, "", name, schedule.missed_at)
+            yield Finding(MISSED, what, About.VOLUME, name, "", name, schedule.missed_at)
 
 
 def _late(view: model.View) -> Iterator[Finding]:
@@ -67,7 +67,7 @@ def _late(view: model.View) -> Iterator[Finding]:
         if schedule.missed and not schedules.is_failing(schedule):
             name = schedule.volume
             what = f"the latest scheduled snapshot of volume {name} was taken late"
-            yield Finding(LATE.name, what, About.VOLUME, name, "", name, schedule.missed_at)
+            yield Finding(LATE, what, About.VOLUME, name, "", name, schedule.missed_at)
 
 
 def _near_limit(view: model.View) -> Iterator[Finding]:
@@ -76,7 +76,7 @@ def _near_limit(view: model.View) -> Iterator[Finding]:
         if count > records.soft_limit(view, name):
             limit = records.hard_limit(view, name)
             what = f"volume {name} has {counted(count, 'snapshot')}, and its limit is {limit}"
-            yield Finding(LIMIT.name, what, About.VOLUME, name, volume=name)
+            yield Finding(LIMIT, what, About.VOLUME, name, volume=name)
 
 
 def _lost(view: model.View) -> Iterator[Finding]:
@@ -86,7 +86,7 @@ def _lost(view: model.View) -> Iterator[Finding]:
             damaged.setdefault(snapshot.volume, []).append(snapshot.name)
     for name, snapshots in damaged.items():
         what = f"these snapshots of volume {name} have lost too many bricks: {some(snapshots, 5)}"
-        yield Finding(LOST.name, what, About.VOLUME, name, volume=name)
+        yield Finding(LOST, what, About.VOLUME, name, volume=name)
 
 
 def _unsafe(view: model.View) -> Iterator[Finding]:
@@ -96,7 +96,7 @@ def _unsafe(view: model.View) -> Iterator[Finding]:
             unsafe.setdefault(snapshot.volume, []).append(snapshot.name)
     for name, snapshots in unsafe.items():
         what = f"these snapshots of volume {name} may contain corrupt data: {some(snapshots, 5)}"
-        yield Finding(UNSAFE.name, what, About.VOLUME, name, volume=name)
+        yield Finding(UNSAFE, what, About.VOLUME, name, volume=name)
 
 
 CHECKS = (

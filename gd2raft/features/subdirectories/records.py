@@ -53,7 +53,7 @@ def _find(view: model.View) -> Iterator[Finding]:
                 f"client {state} the subdirectory {listed(mounted.paths, 3)}"
             )
             do = TOO_LATE if mounted.has_shards else ""
-            yield Finding(CODE.name, what, About.VOLUME, name, volume=name, do=do)
+            yield Finding(CODE, what, About.VOLUME, name, volume=name, do=do)
 
 
 def delete_volume(view: plan.View, request: VolumeDelete, made: plan.Plan) -> plan.Plan:

@@ -31,7 +31,7 @@ from gd2raft.core.volumes.jobs import Job
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import QueryFailed
-from gd2raft.observe import journal
+from gd2raft.observe.events import journal
 from gd2raft.process.disk_calls import DISKS
 
 CLIENT_PID = -4

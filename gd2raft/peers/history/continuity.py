@@ -20,11 +20,12 @@ import msgspec
 import structlog
 
 from gd2raft.core import model
+from gd2raft.core.monitoring.pool.codes import HISTORY_DIVERGED, PEER_DETACHED
 from gd2raft.core.pool.liveness import Liveness
 from gd2raft.log_shipping.follower import Follower, Upstream
 from gd2raft.log_shipping.snapshot_transfer import SnapshotServer
 from gd2raft.membership import Membership
-from gd2raft.peers.history.divergence import DETACHED, HISTORY_DIVERGED, Diverged, Divergence
+from gd2raft.peers.history.divergence import Diverged, Divergence
 from gd2raft.peers.history.history_client import UNREACHABLE, HistoryClient, Other, Report
 from gd2raft.peers.identity import Identity
 from gd2raft.rpc import methods
@@ -133,13 +134,13 @@ class Continuity(Worker):
             return self._detached_notices()
         name = self.own_name
         text = f"{self.divergence.describe(name)}. To continue, {self.divergence.advice(name)}"
-        return [methods.Notice(HISTORY_DIVERGED, self._member.peer_id, cut(text))]
+        return [methods.Notice(HISTORY_DIVERGED.name, self._member.peer_id, cut(text))]
 
     def _detached_notices(self) -> list[methods.Notice]:
         member = self._member
         unused = len(member.members()) == 1 and self._store.get(model.VOLUMES_GUARD) is None
         note = self.divergence.detached_note() if unused else ""
-        return [methods.Notice(DETACHED, member.peer_id, cut(note))] if note else []
+        return [methods.Notice(PEER_DETACHED.name, member.peer_id, cut(note))] if note else []
 
     def require_one_history(self) -> None:
         """Raise Unavailable while this peer's history has diverged from another's."""

@@ -18,8 +18,6 @@ from gd2raft.durable_files import write_durably
 FILE = "diverged.json"
 DETACHED_NOTE = "detached"
 """Explains why this peer is in a pool of its own, if it found out that it had been detached."""
-DETACHED = "PEER_DETACHED"
-HISTORY_DIVERGED = "HISTORY_DIVERGED"
 
 log = structlog.get_logger("history")
 

@@ -10,8 +10,8 @@ from collections.abc import Set as AbstractSet
 from gd2raft.core import model
 from gd2raft.core.addresses import usual_addresses
 from gd2raft.core.findings import ASKED_MAX
-from gd2raft.core.monitoring.checks.pool import PEER_BEHIND
-from gd2raft.core.monitoring.reachability import GROUP_MAX, peer_checks
+from gd2raft.core.monitoring.network.reachability import GROUP_MAX, peer_checks
+from gd2raft.core.monitoring.pool.codes import PEER_BEHIND
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.links import Link, Pair, State, Survey, both_ways, pairs_among
 from gd2raft.core.storage import zones

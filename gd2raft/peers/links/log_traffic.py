@@ -2,8 +2,8 @@
 
 from typing import Protocol
 
-from gd2raft.core.monitoring.checks.pool import PEER_BEHIND
 from gd2raft.core.monitoring.observations import peer_name
+from gd2raft.core.monitoring.pool.codes import PEER_BEHIND
 from gd2raft.core.pool.links import Progress
 from gd2raft.membership import Membership
 from gd2raft.peers.membership.online_peers import STATE_VALID_S, OnlinePeers

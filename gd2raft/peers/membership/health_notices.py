@@ -21,6 +21,7 @@ import structlog
 
 from gd2raft.commands.join_advice import NEEDS_TOKEN, invite_line
 from gd2raft.core import model
+from gd2raft.core.monitoring.pool.codes import LOG_LOST, PEER_STRANGER
 from gd2raft.membership import Membership
 from gd2raft.peers.joining.probe import parse_address
 from gd2raft.peers.membership.standing import other_key
@@ -33,9 +34,6 @@ EVERY_S = 5.0
 ASK_S = 2.0
 ASKED_MAX = 32
 """Maximum number of offline peers queried in one round. The rest are queried in later rounds."""
-PEER_STRANGER = "PEER_STRANGER"
-"""The health code for a daemon of another pool that answers at an offline peer's address."""
-LOG_LOST = "LOG_LOST"
 
 Ask = Callable[[str, int, float], Awaitable[tuple[methods.AskReply, str]]]
 
@@ -135,12 +133,12 @@ class HealthNotices:
             if self._instance_of(peer_id) != lost.instance or not self._name_of(peer_id):
                 del self._lost[peer_id]
         found = [
-            methods.Notice(LOG_LOST, peer_id, cut(self._lost_text(peer_id, lost)))
+            methods.Notice(LOG_LOST.name, peer_id, cut(self._lost_text(peer_id, lost)))
             for peer_id, lost in sorted(self._lost.items())
         ]
         missing = self._member.missing()  # A peer may have been replaced since the last check.
         found += [
-            methods.Notice(PEER_STRANGER, peer_id, cut(text))
+            methods.Notice(PEER_STRANGER.name, peer_id, cut(text))
             for peer_id, text in sorted(self._other_services.items())
             if peer_id in missing
         ]

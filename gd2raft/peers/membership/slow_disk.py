@@ -1,10 +1,10 @@
 """Reports this peer's state disk to `gd2 health` while its flushes are slow or one does not finish."""
 
 from gd2raft.core import model
+from gd2raft.core.monitoring.pool.codes import STATE_DISK_SLOW
 from gd2raft.rpc import methods
 from gd2raft.store.raft.pace import Pace
 
-STATE_DISK_SLOW = "STATE_DISK_SLOW"
 WAITING_S = 3.0
 """A write that is still running after this time is reported, unless the disk is always that slow."""
 
@@ -19,4 +19,4 @@ def notices(pace: Pace | None, peer_id: str, view: model.View) -> list[methods.N
     else:
         return []
     what = f"the state disk of peer {view.host(peer_id)} {problem}"
-    return [methods.Notice(STATE_DISK_SLOW, peer_id, what)]
+    return [methods.Notice(STATE_DISK_SLOW.name, peer_id, what)]

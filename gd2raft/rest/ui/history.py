@@ -1,6 +1,6 @@
 """A volume's throughput and latency over the last hour, for the dashboard.
 
-The peers of the bricks record the figures (see observe/brick_history.py). This module queries those
+The peers of the bricks record the figures (see observe/bricks/brick_history.py). This module queries those
 peers and adds up their figures.
 """
 
@@ -8,8 +8,8 @@ from collections import defaultdict
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.monitoring import throughput
-from gd2raft.core.monitoring.throughput import SLOT_S, SLOTS_KEPT, Load
+from gd2raft.core.monitoring.clients import throughput
+from gd2raft.core.monitoring.clients.throughput import SLOT_S, SLOTS_KEPT, Load
 from gd2raft.queries.built_in import HISTORY
 from gd2raft.rest.call import Call
 from gd2raft.rest.peer_queries import of_brick

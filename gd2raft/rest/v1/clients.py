@@ -5,9 +5,9 @@ from typing import Any
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.findings import ASKED_MAX, Finding
-from gd2raft.core.monitoring import client_reports
-from gd2raft.core.monitoring.client_reports import Reason, Wanted
+from gd2raft.core.findings import ASKED_MAX
+from gd2raft.core.monitoring.clients import client_reports
+from gd2raft.core.monitoring.clients.client_reports import Reason, Wanted
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security import client_lists
 from gd2raft.core.volumes.client_addresses import ALLOW
@@ -152,19 +152,13 @@ def _refused(view: model.View, refusal: client_reports.Refusal) -> RefusedInfo:
     )
 
 
-async def findings(call: Call) -> list[Finding]:
-    """Return health's findings about clients. A large pool queries only this peer."""
+async def reports_for_health(call: Call) -> client_reports.Reports | None:
+    """Return what the peers know about clients, or None before the upgrade. A large pool queries only this peer."""
     view, online = call.view(), call.api.online()
     if not feature_levels.enabled(view, client_lists.FEATURE):
-        return []
+        return None
     asked = list(online) if len(online) <= ASKED_MAX else [call.api.peer_id]
     wanted = Wanted(mounts=client_reports.is_inherited_open(view), bricks_s=HEALTH_BRICKS_S)
     timeout_s = HEALTH_BRICKS_S + SPARE_S
-    reports = (
-        await CLIENT_REPORT.send(call, None, wanted, peers=asked, timeout_s=timeout_s)
-    ).values
-    view = call.view()
-    is_complete = wanted.mounts and all(
-        peer.id in reports and reports[peer.id].is_complete for peer in view.peers()
-    )
-    return list(client_reports.findings(view, reports, is_complete=is_complete))
+    replies = await CLIENT_REPORT.send(call, None, wanted, peers=asked, timeout_s=timeout_s)
+    return replies.values

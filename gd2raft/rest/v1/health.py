@@ -6,7 +6,7 @@ import hashlib
 import math
 import re
 import time
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Awaitable, Callable, Mapping, Sequence, Set
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
@@ -15,9 +15,14 @@ from msgspec.structs import replace
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core import findings, model
 from gd2raft.core.findings import Finding, catalog
-from gd2raft.core.monitoring import causes, health_checks, mutes
-from gd2raft.core.monitoring.expected import expected
-from gd2raft.core.monitoring.health_checks import FailingPart, Notice, PoolObservation
+from gd2raft.core.monitoring import health_checks
+from gd2raft.core.monitoring.feature_checks import failure
+from gd2raft.core.monitoring.network.reachability import Probes
+from gd2raft.core.monitoring.observations import FailingPart, Notice, PoolObservation
+from gd2raft.core.monitoring.operations.codes import HEALTH_CHECK_FAILED
+from gd2raft.core.monitoring.report import causes, mutes
+from gd2raft.core.monitoring.volumes import heal_questions
+from gd2raft.core.pool.links import Survey
 from gd2raft.core.volumes import jobs
 from gd2raft.queries.built_in import HEAL_COUNT, EntryCount
 from gd2raft.rest.backend import PeerReports
@@ -141,15 +146,20 @@ class HealthRoutes:
         """Show the pool's problems, when each began, and what to do about it."""
         status = call.api.cluster_status()
         if status["quorum"]:
-            self._settled_at = min(self._settled_at, time.monotonic() + health_checks.NOTICED_S)
+            self._settled_at = min(self._settled_at, time.monotonic() + heal_questions.NOTICED_S)
         booting = status["quorum"] and time.monotonic() < self._settled_at
-        looking = look(call, status, self._quorum_lost_at(), booting=booting)
-        seen, unreachable, links, of_clients = await asyncio.gather(
-            looking, call.api.unreachable(), call.api.survey_links(), clients.findings(call)
+        attempts = Attempts(call)
+        seen, probes, links, of_clients = await asyncio.gather(
+            look(call, status, self._quorum_lost_at(), attempts, booting=booting),
+            attempts.run("the test of connections", call.api.probe_network(), Probes()),
+            # An empty survey withholds the advice to give up a peer, which None would not.
+            attempts.run("the test of links", call.api.survey_links(), Survey()),
+            attempts.run("the query for clients", clients.reports_for_health(call), None),
         )
-        seen = replace(seen, links=links)
-        asked = [*unreachable, *of_clients]
-        return await beside_loop(self._report, call, call.frozen_view(), status, seen, asked)
+        seen = replace(
+            seen, links=links, probes=probes, client_reports=of_clients, failures=attempts.failures
+        )
+        return await beside_loop(self._report, call, call.frozen_view(), status, seen)
 
     def _report(
         self,
@@ -157,24 +167,21 @@ class HealthRoutes:
         view: model.View,
         status: Mapping[str, Any],
         seen: PoolObservation,
-        unreachable: Sequence[Finding],
     ) -> Reply:
         now = time.time()
         volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
-        found = health_checks.findings(view, seen, unreachable)
+        found, explained = health_checks.examine(view, seen)
         keys = [finding.key for finding in found]
         self._first_seen = {key: self._first_seen.get(key, now) for key in keys}
-        explained = expected(view, found)
         states = causes.volume_states(found)
         if call.access.volume:
-            visible = {volume.name for volume in volumes}
-            found = [f for f in found if f.volume in visible]
+            found = _concerning(found, {volume.name for volume in volumes})
         page, headers = paged_in_groups(call, found, place_of)
         muted = mutes.holding(view, now)
         quiet = {mute.code for mute in muted}
         accepted = mutes.acknowledged(view, found, now)
         excused = explained | accepted
-        silent = excused | {f for f in found if f.code in quiet}
+        silent = excused | {f for f in found if f.code.name in quiet}
         # A muted cause must not hide its consequences, so each list is related on its own.
         roots = causes.root_causes([f for f in found if f not in silent])
         roots |= causes.root_causes([f for f in found if f in silent])
@@ -227,17 +234,48 @@ class HealthRoutes:
         )
 
 
+def _concerning(found: Sequence[Finding], volumes: Set[str]) -> list[Finding]:
+    """Return the findings for a user who may see only these volumes."""
+    own = []
+    for finding in found:
+        if finding.volume in volumes:
+            own.append(finding)
+        elif finding.code is HEALTH_CHECK_FAILED and (unrated := volumes & set(finding.volumes)):
+            own.append(finding._replace(volumes=tuple(sorted(unrated))))
+    return own
+
+
 def place_of(finding: Finding) -> tuple[int, str]:
     return list(findings.Severity).index(finding.severity), finding.key
 
 
 def counts(finding: Finding, muted: Set[str]) -> bool:
     """Return whether a finding makes the pool unhealthy."""
-    if catalog()[finding.code].always_counts:
+    if finding.code.always_counts:
         return True
-    if catalog()[finding.code].is_inherited:
+    if finding.code.is_inherited:
         return False
-    return finding.code not in muted and finding.severity is not findings.Severity.INFO
+    return finding.code.name not in muted and finding.severity is not findings.Severity.INFO
+
+
+class Attempts:
+    """Runs the observations for one request, and turns each that raises into a finding."""
+
+    def __init__(self, call: Call) -> None:
+        self._call = call
+        self.failures: list[Finding] = []
+
+    async def run[T](
+        self, part: str, work: Awaitable[T], otherwise: T, *, rates_volumes: bool = False
+    ) -> T:
+        """`rates_volumes` means that the volumes' states are unknown without the result."""
+        try:
+            return await work
+        except Exception as error:
+            volumes = self._call.view().volumes() if rates_volumes else []
+            started = (each.name for each in volumes if each.state is model.VolumeState.STARTED)
+            self.failures.append(failure(part, error, started))
+            return otherwise
 
 
 class _Questions(NamedTuple):
@@ -252,21 +290,26 @@ class _Questions(NamedTuple):
 
 
 def _questions(view: model.View, online: Set[str], booting: bool) -> _Questions:
-    emptied = health_checks.just_emptied_volumes(view, time.time())
-    unsettled = health_checks.replicated_volumes(view, online) if booting else []
+    emptied = heal_questions.just_emptied_volumes(view, time.time())
+    unsettled = heal_questions.replicated_volumes(view, online) if booting else []
     whole = {volume.id for volume in (*emptied, *unsettled)}
-    wanted = {v.id: v for v in (*emptied, *health_checks.healing_volumes(view), *unsettled)}
+    wanted = {v.id: v for v in (*emptied, *heal_questions.healing_volumes(view), *unsettled)}
     heals: list[tuple[model.Volume, Sequence[str]]] = []
     for volume in list(wanted.values())[:HEALING_ASKED_MAX]:
         if volume.id in whole:
             heals.append((volume, volume.peer_ids()))
         else:
-            heals.append((volume, health_checks.healing_peers(view, volume)))
-    return _Questions(heals, emptied, health_checks.reset_bricks(view))
+            heals.append((volume, heal_questions.healing_peers(view, volume)))
+    return _Questions(heals, emptied, heal_questions.reset_bricks(view))
 
 
 async def look(
-    call: Call, status: Mapping[str, Any], quorum_lost_at: float, *, booting: bool = False
+    call: Call,
+    status: Mapping[str, Any],
+    quorum_lost_at: float,
+    attempts: Attempts,
+    *,
+    booting: bool = False,
 ) -> PoolObservation:
     """Collect this peer's observations of the pool and the reports of other peers.
 
@@ -274,13 +317,22 @@ async def look(
     """
     api = call.api
     online_before = set(api.online())
-    questions = await beside_loop(_questions, call.frozen_view(), online_before, booting)
-    reports, failing, heals = await asyncio.gather(
-        api.peer_reports(),
-        failing_parts(call),
-        heal_counts(call, questions.heals),
+    choosing = beside_loop(_questions, call.frozen_view(), online_before, booting)
+    questions = await attempts.run(
+        "the choice of heals to count", choosing, _Questions([], [], []), rates_volumes=True
     )
-    reports = await _with_returned_peers(call, reports, online_before)
+    no_reports = PeerReports(full_disks=frozenset(), notices=())
+    no_parts: list[FailingPart] = []
+    no_counts: dict[str, EntryCount] = {}
+    counting = heal_counts(call, questions.heals)
+    reports, failing, heals = await asyncio.gather(
+        attempts.run("the query for notices", api.peer_reports(), no_reports, rates_volumes=True),
+        attempts.run("the query for jobs", failing_parts(call), no_parts),
+        attempts.run("the count of heals", counting, no_counts, rates_volumes=True),
+    )
+    if reports is not no_reports:
+        waiting = _with_returned_peers(call, reports, online_before)
+        reports = await attempts.run("the wait for peers", waiting, reports, rates_volumes=True)
     online = api.online().keys()
     pending = {brick: count["entries"] for brick, count in heals.items() if "entries" in count}
     return PoolObservation(
@@ -294,7 +346,11 @@ async def look(
         asked=online if len(online) <= findings.ASKED_MAX else {api.peer_id},
         quorum_lost_at=quorum_lost_at,
         disks_full=reports.full_disks,
-        notices=[Notice(n["code"], n["peer"], n["what"]) for n in reports.notices],
+        notices=[
+            Notice(catalog()[each["code"]], each["peer"], each["what"])
+            for each in reports.notices
+            if each["code"] in catalog()  # A newer daemon may send another code.
+        ],
         bricks_down=dict.fromkeys(questions.reset_bricks, ""),
         failing=failing,
         voter_ids=status["voters"],
@@ -313,7 +369,7 @@ async def _with_returned_peers(call: Call, reports: PeerReports, asked: set[str]
         time.monotonic() < deadline and len(online := set(call.api.online())) <= findings.ASKED_MAX
     ):
         if silent := online & reports.silent:
-            silent &= health_checks.just_returned_peers(call.view(), time.time())
+            silent &= heal_questions.just_returned_peers(call.view(), time.time())
         if online <= asked and not silent:
             break
         await asyncio.sleep(ASK_AGAIN_S)
@@ -347,7 +403,7 @@ async def failing_parts(call: Call) -> list[FailingPart]:
 
 def finding_info(finding: Finding, first_seen: float, cause: Finding | None) -> FindingInfo:
     return FindingInfo(
-        code=finding.code,
+        code=finding.code.name,
         severity=finding.severity,
         what=finding.what,
         do=finding.advice,

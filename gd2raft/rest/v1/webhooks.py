@@ -22,8 +22,9 @@ from gd2raft.commands.webhook_add import WebhookAdd
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.events import Event, Listed, Place
-from gd2raft.core.monitoring import health_checks, webhooks
-from gd2raft.core.monitoring.webhooks import Webhook, body_of
+from gd2raft.core.monitoring.events import webhooks
+from gd2raft.core.monitoring.events.webhooks import Webhook, body_of
+from gd2raft.core.monitoring.operations.checks import of_webhooks
 from gd2raft.core.plan import Failed
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
@@ -154,7 +155,7 @@ async def list_webhooks(call: Call) -> Reply:
     """List the URLs that events are sent to."""
     return Reply(
         body=[hook.webhook.url for hook in webhooks.hooks(call.view())],
-        warnings=[found.what for found in health_checks.of_webhooks(call.view())],
+        warnings=[found.what for found in of_webhooks(call.view())],
     )
 
 

@@ -1,0 +1,1 @@
+"""The health of bricks and services."""

@@ -1,0 +1,1 @@
+"""The health of the machines that may mount volumes."""

@@ -1,0 +1,1 @@
+"""The rules for GlusterFS's events and for their delivery to webhooks."""

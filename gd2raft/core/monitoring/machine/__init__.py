@@ -1,0 +1,1 @@
+"""The health of a peer's own machine."""

@@ -1,0 +1,1 @@
+"""The health of the connections between peers, bricks and clients, and the peers' clocks."""

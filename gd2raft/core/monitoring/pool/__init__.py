@@ -1,0 +1,1 @@
+"""The health of the pool's store and its peers."""

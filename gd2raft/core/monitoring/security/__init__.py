@@ -1,0 +1,1 @@
+"""The health of certificates, keys and unencrypted traffic."""

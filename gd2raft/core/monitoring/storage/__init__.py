@@ -1,0 +1,1 @@
+"""The health of devices and zones."""

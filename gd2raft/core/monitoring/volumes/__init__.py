@@ -1,0 +1,1 @@
+"""The health of volumes and their copies."""

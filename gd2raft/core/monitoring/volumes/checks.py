@@ -1,0 +1,210 @@
+"""Whether clients can use each started volume and read all of its files."""
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.core.findings import (
+    About,
+    Advice,
+    Finding,
+)
+from gd2raft.core.monitoring.bricks.codes import BRICK_FULL, BRICK_OFFLINE
+from gd2raft.core.monitoring.conditions import FILES_BUSY, POOL, WRITES_INTERRUPTED, of_peers
+from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.monitoring.observations import ObservedView
+from gd2raft.core.monitoring.pool import recovery_advice
+from gd2raft.core.monitoring.pool.codes import NO_QUORUM, PEER_OFFLINE
+from gd2raft.core.monitoring.volumes import redundancy
+from gd2raft.core.monitoring.volumes.codes import (
+    FORMAT_MISMATCH,
+    HEAL_PENDING,
+    HEAL_STOPPED,
+    HEAL_STUCK,
+    LAYOUTS_STALE,
+    OLD_DEFAULTS,
+    SHARD_WRITES_UNORDERED,
+    SPLIT_BRAIN,
+    TIMEOUTS_UNSAFE,
+    VOLUME_OFFLINE,
+    VOLUME_UNKNOWN,
+)
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.volumes import (
+    heal_blockers,
+    jobs,
+    protections,
+    rating,
+    stale_layouts,
+    stopped_heals,
+    stored_evidence,
+    tcp_timeouts,
+)
+from gd2raft.core.volumes.availability import usable
+from gd2raft.core.volumes.option_conflicts import has_unordered_shards
+from gd2raft.core.volumes.option_effects import SHARD
+from gd2raft.core.wording import counted, listed
+
+NAMED_MAX = 10
+
+
+def _of_copies(view: ObservedView) -> Iterator[Finding]:
+    """Rate each started volume's copies, and report what that means for clients and self-heal."""
+    sources = {condition.brick for condition in view.with_code(HEAL_PENDING.name)}
+    sources |= view.seen.new_sources
+    interrupted = {c.brick for c in view.with_code(WRITES_INTERRUPTED)} | view.seen.interrupted
+    codes = stored_evidence.codes_of(view.conditions.values())
+    blocked = _full_or_stuck_bricks(view)
+    for volume in view.started:
+        if view.down and not usable(volume, view.down.keys()):
+            yield _unavailable(view, volume)
+        else:
+            yield from _of_unknown_bricks(view, volume)
+        # The feature that knows of damage reports it under its own code.
+        known = stored_evidence.of_volume(view, volume, codes, with_damage=False)
+        absent = view.absent(volume)
+        stopped = list(stopped_heals.find(view, volume, absent))
+        if stopped and usable(volume, absent):
+            yield _of_stopped_heal(view, volume, stopped[0])
+        known |= {b.id: replace(known[b.id], accused=True) for s in stopped for b in s.behind}
+        evidence = redundancy.evidence_of(
+            volume, view.down.keys(), view.seen.online, sources, interrupted, known
+        )
+        faults = rating.rate_volume(volume, evidence)
+        copies = rating.copies_of(faults)
+        brick_ids = set(evidence)
+        own_sources = brick_ids & sources
+        counts = view.seen.pending_heals
+        if not own_sources <= counts.keys():
+            counts = {}  # The other bricks' counts would understate what is left.
+        yield from redundancy.degraded(view, volume, copies, counts, faults)
+        is_healing = own_sources or brick_ids & interrupted
+        if is_healing and brick_ids & blocked:
+            yield from _of_stuck_heals(view, volume)
+
+
+def _of_shards(view: ObservedView) -> Iterator[Finding]:
+    for volume in view.started:
+        if has_unordered_shards(volume.options):
+            name = volume.name
+            what = f"volume {name} is sharded, and its growing files can get a wrong size"
+            yield Finding(SHARD_WRITES_UNORDERED, what, About.VOLUME, name, volume=name)
+
+
+def _of_old_defaults(view: model.View) -> Iterator[Finding]:
+    if not feature_levels.enabled(view, protections.FEATURE):
+        return  # No volume can be upgraded yet.
+    if names := [volume.name for volume in view.volumes() if protections.missing(volume)]:
+        what = f"these volumes lack the safe defaults of a new volume: {listed(names, NAMED_MAX)}"
+        yield Finding(OLD_DEFAULTS, what, About.POOL)
+
+
+def _of_stopped_heal(
+    view: ObservedView, volume: model.Volume, heal: stopped_heals.StoppedHeal
+) -> Finding:
+    name, online = volume.name, view.seen.online
+    what = f"self-heal of volume {name} has stopped, and files may be unreadable: "
+    what += heal.describe(view)
+    if volume.kind == "disperse":
+        what += ". Do not rename directories or files now, because self-heal would destroy them"
+    found = Finding(HEAL_STOPPED, what, About.VOLUME, name, volume=name)
+    lost = next((brick.peer_id for brick in heal.absent if brick.peer_id not in online), "")
+    if not lost or not view.seen.quorum:
+        return found._replace(caused_by=(NO_QUORUM, BRICK_OFFLINE))
+    found = found._replace(gives_up=lost)
+    do = f"Bring {view.host(lost)} back if you can. {recovery_advice.advise_peer_replacement(view, lost)} "
+    if heal.complete < heal.subvol.data_count:
+        return found._replace(do=f"{do}Without its disk, the data that was not healed is lost.")
+    without = recovery_advice.advise_volume_without_peer(view, volume, lost, online)
+    return found._replace(do=f"{do}To heal without a new machine, {without}.")
+
+
+def _of_formats(view: ObservedView) -> Iterator[Finding]:
+    for name, found in {each.volume: each for each in view.with_code(FORMAT_MISMATCH.name)}.items():
+        what, advice = f"volume {name} returns wrong data: {found.why}", Advice()
+        if found.reason == SHARD:
+            purpose = "Stop all writers, and turn sharding on again"
+            advice = Advice.to_run(purpose, "volume", "set", name, SHARD, "on")
+        yield Finding(FORMAT_MISMATCH, what, About.VOLUME, name, "", name, found.since, *advice)
+
+
+def _of_timeouts(view: ObservedView) -> Iterator[Finding]:
+    for volume in view.started:
+        if what := tcp_timeouts.danger(volume):
+            found = Finding(TIMEOUTS_UNSAFE, what, About.VOLUME, volume.name, volume=volume.name)
+            yield found._replace(do=TIMEOUTS_UNSAFE.do, run=tcp_timeouts.reset_command(volume))
+
+
+def _unavailable(view: ObservedView, volume: model.Volume) -> Finding:
+    """Report the volume as offline since the last of its bricks went offline."""
+    offline = (view.of_brick(BRICK_OFFLINE.name, brick.id) for brick in volume.bricks())
+    lost = (each.since for each in offline if each is not None)
+    name, what = volume.name, f"volume {volume.name}: some of its files are inaccessible"
+    return Finding(VOLUME_OFFLINE, what, About.VOLUME, name, "", name, max(lost, default=0.0))
+
+
+def _of_unknown_bricks(view: ObservedView, volume: model.Volume) -> Iterator[Finding]:
+    seen = view.seen
+    away = {b.id: b.peer_id for b in volume.bricks() if b.peer_id not in seen.online}
+    if away and not usable(volume, view.absent(volume)):
+        went = [
+            view.conditions.get((PEER_OFFLINE.name, POOL, peer_id)) for peer_id in away.values()
+        ]
+        since = max(condition.since if condition else seen.quorum_lost_at for condition in went)
+        what = f"volume {volume.name} has {counted(len(away), 'brick')} on offline peers"
+        yield Finding(VOLUME_UNKNOWN, what, About.VOLUME, volume.name, "", volume.name, since)
+
+
+def _of_split_brains(view: ObservedView) -> Iterator[Finding]:
+    """Yield one finding per volume, because each replica reports the same files."""
+    since: dict[str, float] = {}
+    for found in view.with_code(SPLIT_BRAIN.name):
+        since[found.volume] = min(found.since, since.get(found.volume, found.since))
+    for volume, at in sorted(since.items()):
+        what = f"volume {volume}: some files are in split-brain and cannot be read"
+        yield Finding(SPLIT_BRAIN, what, About.VOLUME, volume, volume=volume, since=at)
+
+
+def _full_or_stuck_bricks(view: model.View) -> set[str]:
+    """Return the ids of the bricks that can cause a finding of `_of_stuck_heals`."""
+    stored = (each for peer in of_peers(view).values() for each in peer.found)
+    return {
+        each.brick for each in stored if each.code in (BRICK_FULL.name, HEAL_STUCK.name, FILES_BUSY)
+    }
+
+
+def _of_stuck_heals(view: model.View, volume: model.Volume) -> Iterator[Finding]:
+    """Yield one finding for the blockers of self-heal that have no code of their own."""
+    blockers = heal_blockers.of_volume(view, volume)
+    own = ("brick-full", "orphan", "stalled", heal_blockers.BUSY_FILE)
+    if blockers := [each for each in blockers if each.cause in own][:3]:
+        causes = "; ".join(each.what for each in blockers)
+        what = f"self-heal of volume {volume.name} cannot finish: {causes}"
+        do = " ".join(dict.fromkeys(("Waiting will not help.", *(each.do for each in blockers))))
+        found = Finding(HEAL_STUCK, what, About.VOLUME, volume.name, volume=volume.name, do=do)
+        if all(each.cause == heal_blockers.BUSY_FILE for each in blockers):
+            found = found._replace(run=f"gd2 volume heal {volume.name} --wait")
+        only_full = all(each.cause == "brick-full" for each in blockers)
+        yield found._replace(caused_by=(BRICK_FULL,)) if only_full else found
+
+
+def _of_stale_layouts(view: model.View) -> Iterator[Finding]:
+    for job in model.read_all(view.reader, jobs.JOBS, jobs.Job):
+        if job.graph_withheld and stale_layouts.is_graph_owed(job):
+            what = (
+                f"programs can lose saves in their working directories on volume {job.volume}, "
+                f"because its new graph is withheld: {job.graph_withheld}"
+            )
+            yield Finding(LAYOUTS_STALE, what, About.VOLUME, job.volume, volume=job.volume)
+
+
+CHECKS = (
+    HealthCheck(VOLUME_OFFLINE, _of_copies),
+    HealthCheck(SPLIT_BRAIN, _of_split_brains),
+    HealthCheck(FORMAT_MISMATCH, _of_formats),
+    HealthCheck(SHARD_WRITES_UNORDERED, _of_shards),
+    HealthCheck(TIMEOUTS_UNSAFE, _of_timeouts),
+    HealthCheck(OLD_DEFAULTS, _of_old_defaults),
+    HealthCheck(LAYOUTS_STALE, _of_stale_layouts),
+)

@@ -1,0 +1,1 @@
+"""Receives events, stores them, and delivers them to webhooks."""
