@@ -21,7 +21,7 @@ from gd2raft.core.guards import holdings
 from gd2raft.core.monitoring import feature_checks
 from gd2raft.core.plan import BadExtension, Command
 from gd2raft.core.pool import duties, feature_levels
-from gd2raft.core.volumes import known_damage
+from gd2raft.core.volumes import known_damage, own_options
 from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
 from gd2raft.daemon.admission import free_space, last_copies
 from gd2raft.daemon.admission.guards import guarded
@@ -113,6 +113,7 @@ def registry() -> Registry:
     for feature in installed:
         check_feature(feature)
     features = [_built_in(), *(manifest.FEATURE for manifest in manifests), *installed]
+    own_options.register(option for feature in features for option in feature.options)
     feature_checks.register(check for feature in features for check in feature.health)
     known_damage.register(source for feature in features for source in feature.damage)
     holdings.register(source for feature in features for source in feature.holdings)

@@ -14,6 +14,7 @@ from gd2raft.core.plan import Command
 from gd2raft.core.pool.duties import DutySource
 from gd2raft.core.pool_file import Section
 from gd2raft.core.volumes.known_damage import DamageSource
+from gd2raft.core.volumes.options import Option
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import AnyController
 from gd2raft.extension.rule import Rule
@@ -44,6 +45,8 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     """Changes to the plans of other commands, by command name."""
     follow_ups: Mapping[str, FollowUps] = {}
     """Further commands that run in the transaction of another command, by its name."""
+    options: Sequence[Option] = ()
+    """Its volume options, whose names start with `user.`. A rule on `OptionsChanged` guards one."""
     health: Sequence[HealthCheck] = ()
     damage: Sequence[DamageSource] = ()
     """The damage that it knows of. A damaged brick does not count as a complete copy."""

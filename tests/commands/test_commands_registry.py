@@ -23,6 +23,7 @@ from gd2raft.core.plan import (
     StepKind,
     View,
 )
+from gd2raft.core.volumes.options import Option
 from gd2raft.daemon import registry
 from gd2raft.extension.feature import Feature
 from gd2raft.gluster.services import Volfiles
@@ -231,6 +232,8 @@ def test_the_description_of_a_step_may_name_only_its_own_arguments() -> None:
         ({"volfiles": [Volfiles(prefix="v", render=print)]}, "would hide other volfiles"),
         ({"volfiles": [Volfiles(prefix="shd/v", render=print)]}, "would hide other volfiles"),
         ({"health": [HealthCheck(catalog()["NO_QUORUM"], list)]}, "NO_QUORUM is defined twice"),
+        ({"options": [Option(name="features.theirs")]}, "needs a name such as user.NAME"),
+        ({"options": [Option(name="user.accept")]}, "user.accept is defined twice"),
         ({"gluster_cli": {8: registry.registry().procedures[9]}}, "procedure 8 is defined twice"),
     ],
 )

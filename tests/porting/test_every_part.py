@@ -2,6 +2,7 @@
 
 import errno
 import os
+import shlex
 import struct
 import sys
 from pathlib import Path
@@ -51,6 +52,7 @@ def test_every_part_of_a_feature_works(
         pool.made("born", peers=(0,), started=False, metadata={"label": "new"})
         assert label_of(pool[0], "born") == b"new"
         a_brick_that_is_labelled_as_damaged_is_no_good_copy(pool)
+        the_option_is_checked_and_the_remedy_ends_the_finding(pool)
         pool[0].must("POST", "/v1/volumes/born/label", {"label": "pinned"})
         assert "volume born is pinned" in str(pool[0].get(f"/v1/peers/{pool[0].id}/ok-to-stop"))
 
@@ -163,6 +165,23 @@ def a_brick_that_is_labelled_as_damaged_is_no_good_copy(pool: Pool) -> None:
     assert refused.code == 1 and f"{bad} is labelled as damaged" in refused.prose, refused
     pool[0].must("POST", "/v1/volumes/pair/label", {"label": "repaired"})
     pool[0].gd2_done(*remove)
+
+
+def the_option_is_checked_and_the_remedy_ends_the_finding(pool: Pool) -> None:
+    peer = pool[1]
+    pool.made("vault", peers=(0, 1), replica=2, started=False)
+    assert "off" in peer.gd2_done("volume", "get", "vault", "user.sealed").out
+    assert "user.sealed" in peer.gd2("volume", "set", "vault", "user.seald", "on").err
+    assert peer.gd2("volume", "set", "vault", "user.sealed", "of").code == 1
+    assert "only one copy" in peer.gd2("volume", "set", "born", "user.sealed", "on").prose
+    peer.gd2_done("volume", "set", "vault", "user.sealed", "on")
+    remove = "-y", "volume", "remove-brick", "vault", "replica", "1", peer.brick("vault"), "force"
+    assert "only one copy" in peer.gd2(*remove).prose
+
+    (found,) = (f for f in peer.get("/v1/health")["findings"] if f["code"] == "SEALED_WRITABLE")
+    assert "to volume vault," in found["do"]
+    peer.gd2_done(*shlex.split(found["command"])[1:])
+    assert "SEALED_WRITABLE" not in codes(peer)
 
 
 @pytest.mark.real

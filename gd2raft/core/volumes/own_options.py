@@ -1,14 +1,15 @@
 """The table of the volume options that gd2raft has in addition to GlusterFS's.
 
 They are named `user.*`, which glusterd stores without reading, so a volume that has them can return
-to glusterd.
+to glusterd. A feature adds its own through its manifest.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from gd2raft.core.guards import consent
+from gd2raft.core.plan import BadExtension
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.options import Option, OptionRefused, validate
+from gd2raft.core.volumes.options import Option, OptionRefused, is_user_option, validate
 from gd2raft.core.volumes.protections import DETECT_OVERWRITES, SYNC_NAMES
 from gd2raft.core.wording import closest
 
@@ -102,6 +103,18 @@ _ACCESS = (
     "server.anon",
 )
 _SAFER_OFF = ("user.automatic-repair", "user.isolate-hung-bricks")
+
+
+def register(options: Iterable[Option]) -> None:
+    """Add the options of features while the daemon starts. Raises BadExtension."""
+    for option in options:
+        if not is_user_option(option.name) or option.name.startswith(f"{PREFIX}xlator."):
+            raise BadExtension(f"the volume option {option.name} needs a name such as {PREFIX}NAME")
+        if OWN_OPTIONS.setdefault(option.name, option) is not option:
+            raise BadExtension(
+                f"the volume option {option.name} is defined twice; rename one, or uninstall its "
+                "package"
+            )
 
 
 def checked(name: str, value: str) -> str:

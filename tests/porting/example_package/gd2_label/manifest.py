@@ -1,6 +1,6 @@
 """Lists what volume labels add to the daemon."""
 
-from gd2_label import api, background, command, guard, operating, records, step
+from gd2_label import api, background, command, finding, guard, operating, option, records, step
 from gd2raft.extension.feature import Feature
 
 FEATURE = Feature(
@@ -10,11 +10,12 @@ FEATURE = Feature(
     commands=[command.COMMAND],
     amend={"volume-delete": command.delete_label},
     follow_ups={"volume-create": command.label_from_metadata},
-    health=[records.UNLABELLED],
+    options=[option.SEALED],
+    health=[records.UNLABELLED, finding.CHECK],
     damage=[records.MARKED_AS_DAMAGED],
     duties=[records.find_pinned],
     holdings=[guard.NOTES],
-    rules=[guard.ARCHIVES],
+    rules=[guard.ARCHIVES, *option.RULES],
     pool_file=[operating.SECTION],
     admission=[api.WARN_OF_DUPLICATES],
     routes=api.ROUTES,
