@@ -113,7 +113,7 @@ def write_docs(
         f"{', and the daemons at a raised scheduling priority' if first else ''}.",
         f"{outcome.minutes:g} minutes, {outcome.faults.total()} faults, {outcome.acknowledged} acknowledged writes{_with_keys(outcome)}: "
         f"**{outcome.lost} lost, {len(outcome.violations)} violations**; {_recoveries(outcome)}all peers had the same state at the end.",
-        "[The design note](../docs/design/chaos.md) describes the faults and the checks.",
+        "[The method](chaos/README.md) describes the faults and the checks.",
         f"Repeat: `./dev bench chaos {repeat} --write-docs`.",
     ]
     table = ["", report.markdown(restart_rows(outcome.restarts))] if outcome.restarts else []

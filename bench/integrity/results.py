@@ -153,7 +153,7 @@ def section(attempts: Sequence[Attempt]) -> str:
     """Count the attempts at each cell's latest commit, and apart from them all others."""
     facts = [
         *records.origin("integrity", attempts),
-        "[The method](../docs/reference/details/integrity.md) explains the operations and the "
+        "[The method](integrity/README.md) explains the operations and the "
         "outcomes. The table shows passes and attempts on up to eight volume types. A cell that "
         "met only a limit of GlusterFS counts as a pass.",
         "Repeat: `./dev bench integrity --write-docs`.",

@@ -136,7 +136,7 @@ def _durations(attempts: Sequence[Attempt]) -> list[str]:
 def section(attempts: Sequence[Attempt]) -> str:
     facts = [
         *records.origin("moves", attempts),
-        "[The method](../docs/design/migration.md#the-judge) explains the rows.",
+        "[The method](moves/README.md) explains the rows.",
         "The table shows passes and attempts at all commits. An attempt has passed if it had none "
         "of the harms that its mover promises to prevent. "
         "Until release 1.2, whose default was GlusterFS's process, nothing was promised in "

@@ -1,7 +1,7 @@
 """`bench openapi`: fails if REST differs from /openapi.json or /openapi-heketi.json.
 
 schemathesis is not a dependency, so the user installs it and passes its path (see
-docs/design/heketi.md). The daemon gets generated requests, so it runs in its own network, with a
+docs/design/compatibility-tests.md). The daemon gets generated requests, so it runs in its own network, with a
 file system that is read-only except for its own directory.
 """
 

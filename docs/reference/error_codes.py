@@ -8,10 +8,35 @@ from pathlib import Path
 PACKAGE = Path(__file__).parents[2] / "gd2raft"
 SYMBOL = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")
 GAP = "…"
+MEANINGS = {
+    "already-so": "The state is already as requested, so there is nothing to do.",
+    "bad-setting": "No snapshot setting was given, or one for the whole pool was given for a volume.",
+    "bricks-down": "A snapshot needs bricks that are offline or not yet healed.",
+    "conflict": "The request does not fit the current state, and no more specific code applies.",
+    "copies-first": "Going from one copy to three or more in one step would break the open files of a mounted volume.",
+    "does-not-fit": "The files would not fit on the bricks that are to receive them.",
+    "method-not-allowed": "The path exists, but does not accept this HTTP method.",
+    "no-certificate": "The daemon could not issue a client's certificate.",
+    "not-mounted": "The daemon could not mount the secondary volume to check that it is empty.",
+    "not-recoverable": "The pool cannot be recovered on this peer. The message says why, and nothing was changed.",
+    "open-files": "The command would harm files that programs have open.",
+    "open-files-protected": "The command would harm open files of a volume with `user.protect-open-files on`.",
+    "option-not-found": "No volume option has this name.",
+    "peer-not-ready": "A peer could not do its part of setting up geo-replication.",
+    "read-only": "heketi's endpoints are in read-only mode.",
+    "secondary-refused": "The secondary site answered with an error.",
+    "secondary-unreachable": "The secondary site cannot be reached over ssh, or did not accept the login.",
+    "too-often": "Too many logins to the dashboard have failed from this address.",
+    "too-slow": "The request's body did not arrive in time.",
+    "wrong-media-type": "The request's body is not uncompressed JSON in UTF-8.",
+}
+"""What the codes mean whose messages are not written out beside them in the source."""
 
 
 def current() -> dict[str, str]:
-    return find(path.read_text() for path in sorted(PACKAGE.rglob("*.py")))
+    """Map each code to one of its messages, or else to its meaning."""
+    found = find(path.read_text() for path in sorted(PACKAGE.rglob("*.py")))
+    return {code: message or MEANINGS.get(code, "") for code, message in found.items()}
 
 
 def find(sources: Iterable[str]) -> dict[str, str]:

@@ -138,8 +138,12 @@ def errors() -> str:
             "# Error codes",
             "An error of the [REST API](../rest.md) has a symbolic code in `fields.code`. Codes are stable, so"
             " programs should branch on them and not on messages, which may change. One code can have"
-            " several messages. The table shows one of them, with … for names and numbers.",
-            _table(("code", "example"), [(f"`{code}`", text) for code, text in found.items()]),
+            " several messages. The table shows one of them, with … for names and numbers, or a"
+            " sentence that explains the code.",
+            _table(
+                ("code", "example or meaning"),
+                [(f"`{code}`", text) for code, text in found.items()],
+            ),
         )
     )
 

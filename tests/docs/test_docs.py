@@ -36,12 +36,12 @@ PAGES = [
     *sorted(DOCS.glob("operate/*.md")),
     *sorted(DOCS.glob("reference/details/*.md")),
 ]
-LINKED = [*ROOT.glob("*.md"), *ROOT.glob("bench/*.md"), *DOCS.rglob("*.md")]
+LINKED = [*ROOT.glob("*.md"), *ROOT.glob("bench/**/*.md"), *DOCS.rglob("*.md")]
 RUN = (
     "pool",
     "pool-file",
     "volumes",
-    "locks",
+    "troubleshooting",
     "devices",
     "options",
     "backup",
@@ -56,6 +56,13 @@ def test_the_reference_matches_the_generated_one() -> None:
     generate = DOCS / "reference" / "generate.py"
     output = subprocess.run([sys.executable, generate, "--check"], capture_output=True, text=True)
     assert output.returncode == 0, output.stdout + output.stderr
+
+
+@pytest.mark.fast
+def test_every_error_code_is_explained() -> None:
+    page = (DOCS / "reference" / "errors.md").read_text()
+    unexplained = re.findall(r"^\| `(\S+)` \| +\|$", page, re.M)
+    assert unexplained == [], "add them to MEANINGS in docs/reference/error_codes.py"
 
 
 def gd2_lines(path: Path) -> list[str]:

@@ -1,6 +1,6 @@
 """The real heketi-cli against three daemons with loop devices.
 
-docs/design/heketi.md explains how to build it. GD2_HEKETI_CLI names the program, which is otherwise
+docs/design/compatibility-tests.md explains how to build it. GD2_HEKETI_CLI names the program, which is otherwise
 looked up in PATH. heketi is no longer packaged, so this is a long test, whose skips are recorded.
 """
 
@@ -23,7 +23,7 @@ pytestmark = [
     pytest.mark.timeout(300),
     pytest.mark.skipif(
         not CLI,
-        reason="heketi-cli is not there: docs/design/heketi.md says how to build it (GD2_HEKETI_CLI names it)",
+        reason="heketi-cli is not there: docs/design/compatibility-tests.md says how to build it (GD2_HEKETI_CLI names it)",
     ),
 ]
 UNKNOWN = "0123456789abcdef" * 2

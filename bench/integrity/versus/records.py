@@ -172,7 +172,7 @@ def _count_earlier(cells: Sequence[Cell]) -> str:
 def section(attempts: Sequence[Attempt]) -> str:
     facts = [
         *records.origin("versus", attempts),
-        "[The method](../docs/reference/details/versus.md) explains the faults and the verdicts.",
+        "[The method](integrity/versus/README.md) explains the faults and the verdicts.",
         "Repeat: `./dev bench integrity --versus glusterd --write-docs`.",
     ]
     parts = []

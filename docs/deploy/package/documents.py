@@ -12,7 +12,7 @@ ROOT = Path(__file__).resolve().parents[3]
 INSTALLED = "usr/share/doc/gd2raft"
 """Messages name this directory, so the packages and the bundle all use it."""
 PATTERNS = (
-    *("README.md", "CHANGELOG.md", "LICENSE", "Vagrantfile", "bench/RESULTS*.md"),
+    *("README.md", "CHANGELOG.md", "LICENSE", "Vagrantfile", "bench/**/*.md"),
     *(f"docs/**/*.{suffix}" for suffix in ("md", "png", "svg", "json", "cddl", "yaml", "yml")),
     *(f"docs/deploy/**/*.{suffix}" for suffix in ("conf", "j2", "service", "toml")),
     *("docs/*.txt", "docs/deploy/Containerfile", "docs/deploy/package/logrotate/*"),

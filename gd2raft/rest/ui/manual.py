@@ -20,7 +20,8 @@ ROOTS = (
 INDEX = str(Path("docs", "README.md"))
 TYPES = {".md": "text/markdown; charset=utf-8", ".png": "image/png", ".svg": "image/svg+xml"}
 NAMES = re.compile(
-    r"(README|CHANGELOG|bench/RESULTS[\w-]{0,99})\.md|docs(/\w[\w-]{0,99}){1,6}\.(md|png|svg)"
+    r"(README|CHANGELOG|bench/RESULTS[\w-]{0,99}|bench(/\w{1,99}){1,2}/README)\.md"
+    r"|docs(/\w[\w-]{0,99}){1,6}\.(md|png|svg)"
 )
 """The files that may be read. No part of such a name can be `..`."""
 HEADERS = {
