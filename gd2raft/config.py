@@ -110,7 +110,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
 
 HELP = {
     "localstatedir": "directory for the Raft log, log snapshots, identity and secrets",
-    "rundir": "directory for the pid files and sockets of bricks and services",
+    "rundir": "directory for the pid files and sockets of bricks and services, and for the API's socket",
     "logdir": "directory for log files",
     "logfile": "the daemon's log file, relative to logdir; '-' means stderr",
     "loglevel": "one of " + ", ".join(LEVELS),

@@ -8,17 +8,17 @@ Each context is a directory below ~/.config/gd2/contexts that only its owner can
 import json
 import os
 import re
-from pathlib import Path
 from typing import NamedTuple
 lazy import shutil
 lazy import tempfile
+lazy from pathlib import Path
 
 from gd2cli.problems import NOT_FOUND, Problem
 from gd2cli.words import WordError
 
 LOCAL = "local"
 """The built-in context, which is the daemon on this machine with the pool's secret."""
-NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
+NAME = r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}"
 
 
 class Context(NamedTuple):
@@ -37,11 +37,15 @@ class Context(NamedTuple):
 
 
 def home() -> Path:
-    return Path(os.environ.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config")) / "gd2"
+    return Path(_home())
+
+
+def _home() -> str:
+    return os.path.join(os.environ.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config"), "gd2")
 
 
 def check_name(name: str) -> None:
-    if not NAME.fullmatch(name):
+    if not re.fullmatch(NAME, name):
         raise WordError(
             f"{name!r} is not a valid context name; use up to 64 letters, digits, dots, hyphens "
             "and underscores"
@@ -55,12 +59,13 @@ def _directory(name: str) -> Path:
 
 def names() -> list[str]:
     found = (path.parent.name for path in home().glob("contexts/*/context.json"))
-    return sorted(name for name in found if NAME.fullmatch(name))
+    return sorted(name for name in found if re.fullmatch(NAME, name))
 
 
 def current() -> str:
-    try:
-        return (home() / "current").read_text("utf-8-sig", errors="replace").strip() or LOCAL
+    try:  # Every command reads this, so it avoids the import of pathlib.
+        with open(f"{_home()}/current", encoding="utf-8-sig", errors="replace") as file:
+            return file.read().strip() or LOCAL
     except OSError:
         return LOCAL
 

@@ -5,6 +5,7 @@ imports only click and a few small modules until the command is known.
 """
 
 import contextlib
+import gc
 import itertools
 import os
 import sys
@@ -45,7 +46,7 @@ OPTIONS: list[click.Parameter] = [
         envvar="GD2_ENDPOINTS",
         show_envvar=True,
         help="Peers to contact, tried in order. A plain HOST uses HTTPS if --cacert is given or "
-        "when run on a peer. [127.0.0.1:24007]",
+        "when run on a peer. [the daemon's socket for root on a peer, otherwise 127.0.0.1:24007]",
     ),
     click.Option(
         ["--context"],
@@ -142,13 +143,19 @@ def settings_of(given: dict[str, Any]) -> Settings:
     if given["timeout"] != given["timeout"]:
         raise click.UsageError("--timeout is not a number; give the time in seconds")
     tls = Tls(given["cacert"] or "", given["insecure"], settings.pool_ca())
+    tried = settings.schemes(tls)
     try:
-        endpoints = settings.read_endpoints(
-            given["endpoints"] or settings.DEFAULT_ENDPOINT, settings.schemes(tls)
-        )
+        if given["endpoints"]:
+            endpoints = settings.read_endpoints(given["endpoints"], tried)
+        else:
+            endpoints = settings.own_endpoints(tried)
     except BadEndpoint as error:
         raise click.UsageError(str(error)) from None
     secret, source = settings.find_secret(given["secret"], given["secret_file"], os.environ)
+    # Anyone who names a peer, a CA or credentials expects them to be used.
+    is_implicit = not os.environ.get("GD2_AUTH_SECRET") and not any(
+        given[name] for name in ("endpoints", "cacert", "user", "secret", "secret_file")
+    )
     return settings.Settings(
         endpoints=endpoints,
         user=given["user"] or "gd2",
@@ -164,6 +171,7 @@ def settings_of(given: dict[str, Any]) -> Settings:
         dry_run=given["dry_run"],
         previews_dialog=given["dry_run"] and not given["yes"] and given["mode"] != "script",
         context=given["context"],
+        socket=settings.own_socket() if is_implicit else "",
     )
 
 
@@ -185,7 +193,9 @@ def main(line: list[str] | None = None) -> int:
         if stream is not None and hasattr(stream, "reconfigure"):
             # Escape characters that the terminal's encoding cannot represent.
             stream.reconfigure(errors="backslashreplace")
-    line = sys.argv[1:] if line is None else line
+    if line is None:
+        line = sys.argv[1:]
+        gc.freeze()  # Collections, including the one at exit, can skip what is loaded so far.
     try:
         with contextlib.nullcontext() if wants_json(line) else fitting("stderr"):
             code = run(line)

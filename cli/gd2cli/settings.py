@@ -7,14 +7,16 @@ import codecs
 import contextlib
 import os
 from collections.abc import Mapping
-from pathlib import Path
 from typing import NamedTuple
 
 from gd2cli.problems import Problem
-from gd2cli.transport.token import API_TOKEN
-from gd2cli.transport.wire import BadEndpoint, Endpoint, Tls, parse_endpoint
+from gd2cli.transport.wire import PORT, BadEndpoint, Endpoint, Tls, is_listening, parse_endpoint
+lazy from gd2cli.transport.token import API_TOKEN
 
-DEFAULT_ENDPOINT = "127.0.0.1:24007"
+OWN_HOST = "127.0.0.1"
+DEFAULT_ENDPOINT = f"{OWN_HOST}:{PORT}"
+API_SOCKET = "/run/gd2raft/api.socket"
+"""Where the daemon serves root on a peer, without TLS or a token."""
 DEFAULT_SECRET_FILE = "/var/lib/gd2raft/auth"
 POOL_CA = "/var/lib/gd2raft/tls/services/ca.pem"
 """The pool's CA certificate on a peer, for users who can read the state directory."""
@@ -45,6 +47,8 @@ class Settings(NamedTuple):
     dry_run: bool = False
     previews_dialog: bool = False
     """`script` is set only because of `dry_run`."""
+    socket: str = ""
+    """The path of the daemon's socket, if requests go there instead of to the endpoints."""
 
     @property
     def api_token(self) -> str:
@@ -64,6 +68,16 @@ class Settings(NamedTuple):
 
 def pool_ca() -> str:
     return POOL_CA if os.access(POOL_CA, os.R_OK) else PUBLIC_CA
+
+
+def own_socket() -> str:
+    """Return the path of the socket if this is root on a peer whose daemon listens there, or ""."""
+    return API_SOCKET if os.geteuid() == 0 and is_listening(API_SOCKET) else ""
+
+
+def own_endpoints(tried: tuple[str, ...]) -> tuple[Endpoint, ...]:
+    """Return the endpoints of the daemon on this machine. `tried` is the result of `schemes`."""
+    return tuple(Endpoint(scheme, OWN_HOST, PORT, fallback=scheme != tried[0]) for scheme in tried)
 
 
 def schemes(tls: Tls) -> tuple[str, ...]:
@@ -114,7 +128,7 @@ def find_secret(
 
 def _read(path: str) -> bytes:
     try:
-        with Path(path).open("rb") as file:
+        with open(path, "rb") as file:
             return file.read(SECRET_BYTES_MAX + 1)
     except (OSError, ValueError) as error:
         reason = getattr(error, "strerror", None) or str(error)

@@ -19,7 +19,7 @@ from gd2raft.certificates.own_certificate import OwnCertificate
 from gd2raft.config import Config
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.plan import BadExtension
-from gd2raft.daemon import glusterd_socket, safe_decoding
+from gd2raft.daemon import api_socket, glusterd_socket, safe_decoding
 from gd2raft.daemon.parts import Parts
 from gd2raft.daemon.start import CantStart, allow_enough_files, listen, make_directories
 from gd2raft.daemon.systemd import Supervisor
@@ -123,14 +123,8 @@ class Daemon:
         for listener in listeners:
             self._spawn(self._accept(listener, parts))
         self._supervise("HTTPS certificate renewal", parts.service_tls.run)
-        self._spawn(
-            glusterd_socket.serve(
-                self.config,
-                parts.local.context,
-                http=parts.rest.adopt,
-                sunrpc=parts.sunrpc.adopt,
-            )
-        )
+        self._spawn(api_socket.serve(Path(self.config.rundir), parts.rest.adopt_from_root))
+        self._spawn(glusterd_socket.serve(self.config, parts.local.context, parts.sunrpc.adopt))
         await asyncio.to_thread(warm_up)
         await parts.link.mover.where()
         await self.pool.history_checked()  # A peer that was detached must not start its bricks.

@@ -24,7 +24,7 @@ CHECK_S = 1.0
 log = structlog.get_logger("glusterd-socket")
 
 
-async def serve(config: Config, context: FeatureContext, *, http: Handoff, sunrpc: Handoff) -> None:
+async def serve(config: Config, context: FeatureContext, sunrpc: Handoff) -> None:
     """Serve the socket until cancelled. If another process owns it, continue without it."""
     path = config.glusterdsocket
     if not path or (listener := listen(Path(path))) is None:
@@ -33,21 +33,16 @@ async def serve(config: Config, context: FeatureContext, *, http: Handoff, sunrp
     if context.has_glusterd_socket:
         process_name.add_glusterd()
 
-    def for_root(handoff: Handoff) -> Handoff:
-        async def checked(sock: socket.socket) -> None:
-            if (user := user_of(sock)) not in (0, os.geteuid()):
-                log.warning(
-                    "refused a `gluster` command: only root may use its socket",
-                    path=path,
-                    user=user,
-                )
-                sock.close()
-                return
-            await handoff(sock)
+    async def checked(sock: socket.socket) -> None:
+        if (user := user_of(sock)) not in (0, os.geteuid()):
+            log.warning(
+                "refused a `gluster` command: only root may use its socket", path=path, user=user
+            )
+            sock.close()
+            return
+        await sunrpc(sock)
 
-        return checked
-
-    handoffs = {"http": for_root(http), "sunrpc": for_root(sunrpc)}
+    handoffs = {"sunrpc": checked}
     while listener is not None:
         await _serve_until_lost(PortMux(listener, handoffs, log=log, decide_s=QUIET_S), Path(path))
         log.info("another program removed the `gluster` command's socket; recreating it", path=path)

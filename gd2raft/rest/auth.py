@@ -29,7 +29,9 @@ from gd2raft.core.plan import CommandError
 lazy from gd2raft.rest import user_keys
 
 ALGORITHMS = ("HS256", "HS384", "HS512")
-USERS = ("gd2", "glustercli")
+ROOT = "gd2"
+"""The user name of root on a peer, whether it signs with the pool's secret or uses the API's socket."""
+USERS = (ROOT, "glustercli")
 ANYBODY = "anonymous"
 """The user name of every request when authentication is disabled."""
 LEEWAY_S = 10

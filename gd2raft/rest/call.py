@@ -198,7 +198,7 @@ class Call(ApiSender):
 
     @property
     def address(self) -> str:
-        """The client's address for the audit trail, or "" for a request from within the daemon."""
+        """The client's address for the audit trail, or "" for the daemon itself or a Unix socket."""
         return (self.remote or "")[:ADDRESS_CHARS_MAX]
 
     @property

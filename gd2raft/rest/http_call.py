@@ -45,6 +45,11 @@ class HttpCall(Call):
     def forwarded(self) -> bool:
         return self._sender.forwarded
 
+    @property
+    def is_of_root(self) -> bool:
+        """Whether root on this peer sent the request. A proxy that runs as root lends no rights."""
+        return cast(Protocol, self.request.protocol).is_of_root and not self.forwarded
+
     def note_user(self) -> None:
         if self.user:
             cast(Protocol, self.request.protocol).trust()
@@ -128,5 +133,7 @@ def _sender(request: web.BaseRequest) -> Sender:
     here = request.get_extra_info("sockname")
     own = here[0] if isinstance(here, tuple) else ""
     local = request.remote == own or is_loopback(request.remote or "")
-    hop = Sender(request.remote, encrypted=request.secure, private=request.secure or local)
+    # The API's socket is as safe as TLS, so it is not affected by rest.plain-http.
+    encrypted = request.secure or cast(Protocol, request.protocol).is_of_root
+    hop = Sender(request.remote, encrypted=encrypted, private=encrypted or local)
     return sender_of(hop, request.headers, local=local, http_1_0=request.version == HttpVersion10)

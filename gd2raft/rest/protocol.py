@@ -52,6 +52,8 @@ class Protocol(RequestHandler):
         """Set when the connection is lost."""
         self.streaming = False
         """Whether an endless reply is being streamed. If so, EOF from the client ends the reply."""
+        self.is_of_root = False
+        """Whether the kernel has confirmed that root on this peer made the connection."""
 
     @property
     def idle(self) -> bool:
@@ -221,7 +223,7 @@ class HttpServer(Server):
         self._turned_away = turned_away
         self.count: Callable[[], int] = self._connections.__len__
 
-    def __call__(self) -> RequestHandler:
+    def __call__(self) -> Protocol:
         limits = self._limits
         return Protocol(
             self,
@@ -236,6 +238,11 @@ class HttpServer(Server):
             auto_decompress=False,
             access_log=None,
         )
+
+    def for_root(self) -> Protocol:
+        protocol = self()
+        protocol.is_of_root = True
+        return protocol
 
     def make_room(self) -> bool:
         """Make room for a new connection, which may have credentials, if the limit is reached.

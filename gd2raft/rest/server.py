@@ -163,6 +163,13 @@ class RestServer:
 
     async def adopt(self, sock: socket.socket) -> None:
         """Take over a connected, non-blocking stream socket from which nothing has been read."""
+        await self._adopt(sock, self._http)
+
+    async def adopt_from_root(self, sock: socket.socket) -> None:
+        """Take over a socket of root on this peer, whose requests need no token."""
+        await self._adopt(sock, self._http.for_root)
+
+    async def _adopt(self, sock: socket.socket, protocol: Callable[[], Protocol]) -> None:
         if refusal := self._refusal():
             with contextlib.suppress(OSError):
                 sock.send(refusal)
@@ -173,7 +180,7 @@ class RestServer:
                 socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(self.limits.unread_s * 1000)
             )
         try:
-            await asyncio.get_running_loop().connect_accepted_socket(self._http, sock)
+            await asyncio.get_running_loop().connect_accepted_socket(protocol, sock)
         except OSError:
             sock.close()
 
@@ -321,6 +328,9 @@ class RestServer:
             return
         if not self.auth_required:
             call.user = auth.ANYBODY
+            return
+        if isinstance(call, HttpCall) and call.is_of_root and "Authorization" not in call.headers:
+            call.user = auth.ROOT
             return
         with contextlib.suppress(NotFound, NotAllowed):
             if accounts.is_public(call, self._router.find(call.method, call.raw_path)[0]):

@@ -11,6 +11,7 @@ def own_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep the user's environment from affecting the tests."""
     for name in ("GD2_ENDPOINTS", "GD2_AUTH_SECRET", "NO_COLOR"):
         monkeypatch.delenv(name, raising=False)
+    monkeypatch.setattr("gd2cli.settings.API_SOCKET", "/nonexistent/api.socket")
 
 
 @pytest.fixture

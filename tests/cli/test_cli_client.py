@@ -17,9 +17,11 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from gd2cli.commands import waiting
+from gd2cli.problems import NoPeerAnswered
 from gd2cli.settings import Settings
 from gd2cli.transport import wire
 from gd2cli.transport.client import READ_S, WRITE_S, Client
+from gd2cli.transport.messages import RawAnswer
 from gd2raft.rest.backend import Limits
 from gd2raft.rest.server import HANDLER_GRACE_S
 
@@ -507,18 +509,47 @@ def test_falling_back_to_clear_text_after_a_bad_certificate_prints_a_warning(
         assert ("reverse proxy" in " ".join(result.err.split())) == (code != 9)
 
 
-def test_no_thread_outlives_its_exchange(peer, monkeypatch):
-    asking, threads = threading.Event(), []
+@pytest.mark.usefixtures("impatient")
+def test_a_response_that_arrives_during_a_failing_liveness_check_is_used(gd2, peer):
+    def answers_only_this(seen):
+        peer.frozen = True
+        while not peer.ignored and not peer.released.wait(0.01):
+            pass
+        return 200, [volume_info()]
 
-    def slow_look(*_):
-        threads.append(threading.current_thread())
-        asking.set()
-        threading.Event().wait(0.1)
+    peer.answers["GET /v1/volumes"] = answers_only_this
+    assert gd2("volume", "list", peers=peer) == (0, "v1\n", "")
+    assert peer.ignored == 1
 
-    monkeypatch.setattr(wire, "look_alive", slow_look)
-    peer.answers["GET /v1/volumes"] = lambda seen: (200, [volume_info()] * asking.wait(30))
-    Client(Settings((wire.parse_endpoint(peer.url),), secret=SECRET.encode())).get("volumes")
-    assert threads and not threads[0].is_alive()
+
+@pytest.mark.parametrize("size", [1, 7, 1000])
+def test_a_response_is_parsed_however_a_proxy_frames_it(size):
+    data = (
+        b"HTTP/1.1 103 Early Hints\r\nX-Gluster-Warning: early\r\n\r\n"
+        b"HTTP/1.1 200 OK\r\nx-gluster-warning: one\r\nX-Gluster-Warning: two\r\n"
+        b"Transfer-Encoding: chunked\r\n\r\n2\r\n[1\r\n1\r\n]\r\n0\r\n\r\n"
+    )
+    answer = RawAnswer()
+    for start in range(0, len(data), size):
+        assert not answer.is_complete
+        answer.feed(data[start : start + size])
+    assert (answer.is_complete, answer.status, answer.body) == (True, 200, b"[1]")
+    assert answer.headers("X-Gluster-Warning") == ["one", "two"]
+
+
+def test_a_header_with_a_line_break_is_not_sent(peer):
+    client = Client(Settings((wire.parse_endpoint(peer.url),), secret=SECRET.encode()))
+    with pytest.raises(NoPeerAnswered) as raised:
+        client.write("POST", "volumes", if_match="1\r\nX-Gluster-Accept: loss")
+    assert "If-Match" in raised.value.text()
+    assert peer.seen == []
+
+
+def test_a_large_request_and_a_large_response_arrive_whole(peer):
+    body = {"text": "x" * (3 << 20)}
+    peer.answers["POST /v1/echo"] = lambda seen: (200, seen.body)
+    client = Client(Settings((wire.parse_endpoint(peer.url),), secret=SECRET.encode()))
+    assert client.inquire("echo", body=body).data == body
 
 
 def test_the_client_waits_for_the_servers_own_timeout_response() -> None:

@@ -207,7 +207,7 @@ def test_an_invalid_response_is_a_clear_failure(gd2, peer, data):
 
 
 def test_a_response_larger_than_the_limit_is_rejected(gd2, peer, monkeypatch):
-    monkeypatch.setattr("gd2cli.transport.wire.ANSWER_BYTES_MAX", 100)
+    monkeypatch.setattr("gd2cli.transport.messages.ANSWER_BYTES_MAX", 100)
     peer.answers["GET /v1/volumes"] = (200, [volume_info()])
     result = gd2("volume", "list", peers=peer)
     assert result.code == 1

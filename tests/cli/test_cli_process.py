@@ -33,7 +33,7 @@ HEAVY = {
     "asyncio",
     "msgspec",
     "gd2raft",
-    "http.client",
+    "httptools",
     "ssl",
     "importlib.metadata",
 }
@@ -63,11 +63,11 @@ def test_help_imports_nothing_heavy():
 
 def test_a_request_imports_nothing_heavy():
     loaded = modules_after("--endpoints http://127.17.0.9:1 --secret x volume list")
-    assert "http.client" in loaded
+    assert "httptools" in loaded
     assert (
         loaded & {"rich", "yaml", "aiohttp", "jwt", "cryptography", "asyncio", "msgspec"} == set()
     )
-    assert {name for name in loaded if name.startswith("gd2raft.")} == {"gd2raft.tls_clients"}
+    assert {name for name in loaded if name.startswith("gd2raft.")} == set()
 
 
 def test_the_version_is_that_of_the_package():

@@ -26,7 +26,7 @@ def test_a_deleted_or_abandoned_socket_is_recreated(
 
     async def body() -> None:
         config = Config(glusterdsocket=str(path))
-        task = asyncio.create_task(glusterd_socket.serve(config, context, http=close, sunrpc=close))
+        task = asyncio.create_task(glusterd_socket.serve(config, context, close))
         for _ in range(2):
             await until(path.exists)
             path.unlink()

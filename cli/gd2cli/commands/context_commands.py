@@ -49,7 +49,7 @@ def _completed(settings: Settings) -> Settings:
         each if each.typed else each._replace(scheme="https", fallback=False)
         for each in settings.endpoints
     )
-    settings = settings._replace(endpoints=tuple(dict.fromkeys(endpoints)))
+    settings = settings._replace(endpoints=tuple(dict.fromkeys(endpoints)), socket="")
     of_the_pool = settings.secret_source == DEFAULT_SECRET_FILE
     if settings.secret and not (of_the_pool and settings.user != "gd2"):
         return settings

@@ -4,7 +4,6 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from gd2cli.commands.repair_commands import brick_of
 from gd2cli.commands.waiting import WAIT, check_waitable, until_answered, until_healed
 from gd2cli.output.tables import Cell, Paint, table
 from gd2cli.output.volume_text import begun_text, brick_name
@@ -12,6 +11,7 @@ from gd2cli.output.wrapping import clean_lines
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, WordError, check_word
+lazy from gd2cli.commands.repair_commands import brick_of
 lazy from gd2cli.session import Session
 
 USAGE = (

@@ -1,16 +1,17 @@
 """gd2 status: the pool's health, peers, volumes, space and jobs on one screen."""
 
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any
 
 from gd2cli.commands.waiting import UNFINISHED, refills_of
 from gd2cli.output.health_text import brief_lines, entries_of, tally
-from gd2cli.output.refill_text import refill_text
 from gd2cli.output.tables import Cell, Paint, counted, size, table
 from gd2cli.output.wrapping import wrapped
+from gd2cli.parallel import in_parallel
 from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed
+lazy from gd2cli.output.refill_text import refill_text
 lazy from gd2cli.session import Session
 
 PARTS = {
@@ -40,10 +41,8 @@ def status(session: Session, words: Parsed) -> None:
         warnings.extend(answer.warnings)
         return answer.data
 
-    with ThreadPoolExecutor() as threads:
-        refills = threads.submit(refills_of, session)
-        found = dict(zip(PARTS, threads.map(part, PARTS.values()), strict=True))
-        found["refills"] = refills.result()
+    reads = {name: partial(part, path) for name, path in PARTS.items()}
+    found = in_parallel({**reads, "refills": partial(refills_of, session)})
     session.warn(tuple(dict.fromkeys(warnings)))
     session.show_data(found, lambda data: status_text(data, session.paint))
 

@@ -3,18 +3,18 @@
 The work runs in the daemons and in GlusterFS, so interrupting the wait does not affect it.
 """
 
-import math
 import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
+lazy import math
 
-from gd2cli.output.check_text import progress_text
 from gd2cli.output.progress import Bar
-from gd2cli.output.refill_text import refill_text
 from gd2cli.output.tables import counted, size
 from gd2cli.problems import INTERRUPTED, NOT_FOUND, Problem
 from gd2cli.transport.client import PATIENCE_S, Response
 from gd2cli.words import Parsed, Word, WordError
+lazy from gd2cli.output.check_text import progress_text
+lazy from gd2cli.output.refill_text import refill_text
 lazy from gd2cli.session import Session
 
 WAIT = Word(

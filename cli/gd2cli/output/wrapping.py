@@ -5,12 +5,13 @@ from collections.abc import Iterator
 lazy from unicodedata import combining, east_asian_width
 
 COLUMNS = 100
+# Most commands wrap nothing, so the patterns are compiled at their first use.
 _PROGRAM = r"(?:gd2|gluster|^ssh|rm|wipefs|lvremove|vgremove|chmod|mkdir|mount(?= -))"
 _COMMAND = rf"{_PROGRAM} (?:'[^']*'|[^;])*"
-_UNBROKEN = re.compile(rf"(\s*)((?:`[^`]*`|(?:^|(?<=[:;\]] )){_COMMAND}|\S)+)")
+_UNBROKEN = rf"(\s*)((?:`[^`]*`|(?:^|(?<=[:;\]] )){_COMMAND}|\S)+)"
 """A word, text in backticks, or a command that begins the line or follows a colon or a semicolon."""
-_ARGUMENT = re.compile(r"""(\s*)((?:'[^']*'|"[^"]*"|\\.|\S)+)""")
-_COLOUR = re.compile(r"\x1b\[[0-9;]*m")
+_ARGUMENT = r"""(\s*)((?:'[^']*'|"[^"]*"|\\.|\S)+)"""
+_COLOUR = r"\x1b\[[0-9;]*m"
 
 
 def clean(text: str) -> str:
@@ -19,6 +20,8 @@ def clean(text: str) -> str:
     >>> clean("a\\x1b[31mb")
     'a?[31mb'
     """
+    if text.isprintable():
+        return text
     return "".join(c if c.isprintable() else " " if c in "\n\t\r" else "?" for c in text)
 
 
@@ -28,7 +31,8 @@ def clean_lines(text: str) -> str:
 
 def width(text: str) -> int:
     """Return the number of terminal columns that the text occupies."""
-    text = _COLOUR.sub("", text)
+    if "\x1b" in text:
+        text = re.sub(_COLOUR, "", text)
     if text.isascii():
         return len(text)
     return sum(0 if combining(c) else 2 if east_asian_width(c) in "WF" else 1 for c in text)
@@ -40,7 +44,7 @@ def wrapped(text: str, first: str = "", rest: str = "", columns: int = COLUMNS) 
     >>> wrapped("Then run `gd2 volume list` again.", "- ", "  ", 22)
     ['- Then run', '  `gd2 volume list`', '  again.']
     """
-    return _filled(_UNBROKEN.findall(clean(text).strip()), first, rest, columns)
+    return _filled(re.findall(_UNBROKEN, clean(text).strip()), first, rest, columns)
 
 
 def fitted(line: str, columns: int, rest: str | None = None) -> list[str]:
@@ -54,7 +58,7 @@ def fitted(line: str, columns: int, rest: str | None = None) -> list[str]:
         return [line]
     indent = line[: len(line) - len(text)]
     rest = indent + ("  " if indent else "    ") if rest is None else rest
-    lines = _filled(_UNBROKEN.findall(text), indent, rest, columns)
+    lines = _filled(re.findall(_UNBROKEN, text), indent, rest, columns)
     return [part for each in lines for part in _continued(each, columns)]
 
 
@@ -76,6 +80,6 @@ def _continued(line: str, columns: int) -> Iterator[str]:
         yield line
         return
     indent = line[: len(line) - len(text)]
-    *begun, last = _filled(_ARGUMENT.findall(text), indent, indent + "  ", columns - 2)
+    *begun, last = _filled(re.findall(_ARGUMENT, text), indent, indent + "  ", columns - 2)
     yield from (f"{each} \\" for each in begun)
     yield last

@@ -11,7 +11,7 @@ import time
 import uuid
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
-from urllib.parse import quote, urlencode
+lazy from urllib.parse import quote
 
 from gd2cli.problems import (
     NO_QUORUM,
@@ -22,25 +22,27 @@ from gd2cli.problems import (
     of_answer,
 )
 from gd2cli.settings import Settings
-from gd2cli.transport import to_https, token
-from gd2cli.transport.tls_problems import OLD_AUTHORITY, WHICH_CA
+from gd2cli.transport import to_https
+from gd2cli.transport.messages import RawAnswer, Request
 from gd2cli.transport.wire import (
     CLOSED,
     HANGS,
     RESET,
+    UNIX,
     Endpoint,
     Lost,
     NeedsCacert,
     NoAnswer,
     NotSent,
-    RawAnswer,
-    Request,
     Untrusted,
     exchange,
     look_alive,
 )
+lazy from gd2cli.transport import token
+lazy from gd2cli.transport.tls_problems import OLD_AUTHORITY, WHICH_CA
 
 PREFIX = "/v1"
+UNRESERVED = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~")
 NOBODY = "no peer answered"
 ACCEPTED = "the command was accepted, but the peers then stopped answering"
 IN_CLEAR = "sent without TLS"
@@ -100,6 +102,8 @@ class Client:
 
     def endpoints(self) -> list[Endpoint]:
         """Return the endpoints to try, with those that timed out earlier in this run last."""
+        if self.settings.socket:
+            return [Endpoint(UNIX, self.settings.socket, 0)]
         first = (endpoint for endpoint in self.settings.endpoints if not endpoint.fallback)
         return sorted(first, key=lambda endpoint: endpoint in self.silent)
 
@@ -195,7 +199,7 @@ class _Attempt:
         self.client = client
         self.settings = client.settings
         self.method = method
-        self.path = prefix + "".join(f"/{quote(p, safe='')}" for p in path)
+        self.path = prefix + "".join(f"/{_quoted(segment)}" for segment in path)
         self.body = None if body is None else json.dumps(body).encode()
         self.protected_as = to_https.protected_as(self.path, body)
         self.has_secret = to_https.has_secret(self.protected_as, body)
@@ -299,28 +303,26 @@ class _Attempt:
         if error.timed_out:
             self.client.silent.add(endpoint)
 
+    def _credentials(self, way: to_https.Way) -> str:
+        """Return the bearer token. On its socket, the daemon asks the kernel who we are."""
+        if way.endpoint.scheme == UNIX or not self.settings.secret:
+            return ""
+        return self.settings.api_token or token.bearer(
+            self.settings.user,
+            self.settings.secret_now(),
+            self.method,
+            self.path,
+            int(time.time()),
+            rsh=token.request_hash(
+                self._query()[1:], self.key if self.write else "", self.body or b""
+            ),
+            plain=way.may_be_overheard,
+        )
+
     def _request(self, way: to_https.Way) -> Request:
-        headers = {
-            "Accept": "application/json",
-            "X-Request-Id": self.client.request_id,
-            "User-Agent": "gd2",
-            "Connection": "close",
-        }
-        if self.settings.api_token:
-            headers["Authorization"] = f"Bearer {self.settings.api_token}"
-        elif self.settings.secret:
-            signed = token.bearer(
-                self.settings.user,
-                self.settings.secret_now(),
-                self.method,
-                self.path,
-                int(time.time()),
-                rsh=token.request_hash(
-                    self._query()[1:], self.key if self.write else "", self.body or b""
-                ),
-                plain=way.may_be_overheard,
-            )
-            headers["Authorization"] = f"Bearer {signed}"
+        headers = {"Accept": "application/json", "X-Request-Id": self.client.request_id}
+        if credentials := self._credentials(way):
+            headers["Authorization"] = f"Bearer {credentials}"
         if self.body is not None:
             headers["Content-Type"] = "application/json"
         if self.if_match:
@@ -339,14 +341,15 @@ class _Attempt:
         query = dict(self.query)
         if self.write and self.settings.timeout_s:
             query["timeout"] = f"{max(1, min(SERVER_LIMIT_S, int(self.settings.timeout_s - 0.5)))}s"
-        return f"?{urlencode(query)}" if query else ""
+        pairs = "&".join(f"{name}={_quoted(str(value))}" for name, value in query.items())
+        return pairs and f"?{pairs}"
 
     def run(self) -> Response:
         endpoint, raw = self.heard()
-        self.is_walking = raw.status == 202 and bool(raw.headers.get(PROGRESS))
-        warnings, stale = self.warnings(endpoint, raw), bool(raw.headers.get("X-Gluster-Stale"))
+        self.is_walking = raw.status == 202 and bool(raw.header(PROGRESS))
+        warnings, stale = self.warnings(endpoint, raw), bool(raw.header("X-Gluster-Stale"))
         if stale:
-            revision = raw.headers.get("X-Gluster-Revision")
+            revision = raw.header("X-Gluster-Revision")
             at = f" at revision {revision}" if revision else ""
             warnings += (
                 f"this is the state of {endpoint.url}{at} and may be out of date, because that "
@@ -361,12 +364,12 @@ class _Attempt:
                 hint="check that the endpoint is a gd2raft daemon",
                 trail=[("request id", self.client.request_id)],
             )
-        cursor = raw.headers.get("X-Gluster-Next-Cursor") or ""
+        cursor = raw.header("X-Gluster-Next-Cursor")
         return Response(raw.status, text, data, warnings, stale, cursor)
 
     def warnings(self, endpoint: Endpoint, raw: RawAnswer) -> tuple[str, ...]:
         """Return the daemon's warnings and any warnings about the connection's security."""
-        received_warnings = tuple(raw.headers.get_all("X-Gluster-Warning") or ())
+        received_warnings = tuple(raw.headers("X-Gluster-Warning"))
         if endpoint in self.in_clear:
             return (*received_warnings, f"{IN_CLEAR}: {self.in_clear[endpoint]}")
         return (*received_warnings, OLD_AUTHORITY) if raw.old_authority else received_warnings
@@ -378,7 +381,7 @@ class _Attempt:
                 hint="check that the endpoint is a gd2raft daemon",
             )
         _, data, _ = read_json(raw.body)
-        request_id = raw.headers.get("X-Request-Id") or self.client.request_id
+        request_id = raw.header("X-Request-Id") or self.client.request_id
         source = self.settings.secret_source
         problem = of_answer(
             raw.status,
@@ -428,6 +431,15 @@ class _Attempt:
         problem = NoPeerAnswered(message, hint=hint, lines=lines, trail=trail)
         problem.untrusted = any(untrusted)
         return problem
+
+
+def _quoted(text: str) -> str:
+    """Percent-encode text. Most needs no change, which saves the import of urllib.
+
+    >>> _quoted("cache-size"), _quoted("a/b c")
+    ('cache-size', 'a%2Fb%20c')
+    """
+    return text if UNRESERVED.issuperset(text) else quote(text, safe="")
 
 
 def read_json(body: bytes) -> tuple[str, Any, str]:

@@ -6,25 +6,24 @@ pool, with the pool's secret or with the user's public key. A detached peer stil
 keys, so only the pool's secret proves enough for requests that carry secrets.
 """
 
-import hmac
 import json
 import time
 from typing import NamedTuple
+lazy import hmac
 
 from gd2cli.settings import Settings
-from gd2cli.transport import token
+from gd2cli.transport.messages import RawAnswer, Request
 from gd2cli.transport.wire import (
     HANGS,
     PING,
     Endpoint,
     NoAnswer,
     NotSent,
-    RawAnswer,
-    Request,
     Tls,
     connect,
     exchange,
 )
+lazy from gd2cli.transport import token
 
 PATH = "/v1/cluster/authority"
 ALERTS, WEBHOOKS, SHARE_USERS = "/v1/alerts", "/v1/events/webhook", "/v1/smb/users"
@@ -147,7 +146,7 @@ def proved_authority(endpoint: Endpoint, settings: Settings) -> str:
     endpoint = endpoint._replace(scheme="https")
     secret, deadline = settings.secret_now(), time.monotonic() + ASK_S
     signed = token.bearer(settings.user, secret, "GET", PATH, int(time.time()), plain=True)
-    headers = {"Authorization": f"Bearer {signed}", "User-Agent": "gd2", "Connection": "close"}
+    headers = {"Authorization": f"Bearer {signed}"}
     try:
         # The certificate cannot be verified yet. The token is good for this request only.
         request = Request("GET", PATH, headers, None)

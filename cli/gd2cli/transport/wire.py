@@ -6,33 +6,33 @@ A hung daemon (suspended, or with a stuck disk) accepts connections and sends no
 daemon that is busy with a long request. A silent peer therefore gets a liveness check on a second
 connection, which a busy daemon answers.
 
-http.client is used because it imports quickly and ignores proxies. A proxy configured in the
-environment must not see the pool's secret. This module must not know what a request means or
-whether it can be retried.
+Proxies are ignored, because one that is configured in the environment must not see the pool's
+secret. This module must not know what a request means or whether it can be retried.
 """
 
 import contextlib
 import functools
-import http.client
-import math
 import os
 import socket
-import ssl
-import threading
 import time
-from collections.abc import Mapping
-from typing import Any, NamedTuple
-from urllib.parse import urlsplit
+from collections.abc import Callable
+from typing import NamedTuple
+lazy import ssl
+lazy from urllib.parse import urlsplit
 
-from gd2cli.transport import tls_problems
-from gd2raft import tls_clients
+from gd2cli.transport.messages import BadAnswer, NotHttp, RawAnswer, Request
+lazy from gd2cli.transport import tls_problems
+lazy from gd2raft import tls_clients
 
 PORT = 24007
 CONNECT_S = 5.0
 QUIET_S, ASK_AGAIN_S = 1.0, 3.0
 """How long a peer may be silent before the first liveness check, and between later checks."""
-ANSWER_BYTES_MAX = 64 << 20
+LAST_LOOK_S = 0.05
+CHUNK_BYTES = 64 << 10
 SCHEMES = ("http", "https")
+UNIX = "unix"
+"""The scheme of the daemon's socket on a peer. The host of such an endpoint is the socket's path."""
 
 
 class NoAnswer(Exception):
@@ -82,8 +82,20 @@ class Endpoint(NamedTuple):
 
     @property
     def url(self) -> str:
+        if self.scheme == UNIX:
+            return f"{UNIX}:{self.host}"
         host = f"[{self.host}]" if ":" in self.host else self.host
         return f"{self.scheme}://{host}:{self.port}"
+
+    @property
+    def host_header(self) -> str:
+        if self.scheme == UNIX:
+            return "localhost"
+        host = self.host.encode("idna").decode()
+        if ":" in host:
+            host = f"[{host.partition('%')[0]}]"
+        is_implied = (self.scheme, self.port) in (("http", 80), ("https", 443))
+        return host if is_implied else f"{host}:{self.port}"
 
 
 class Tls(NamedTuple):
@@ -98,28 +110,6 @@ class Tls(NamedTuple):
     insecure: bool = False
     pool_ca: str = ""
     proved_ca: str = ""
-
-
-class Request(NamedTuple):
-    method: str
-    target: str
-    headers: Mapping[str, str]
-    body: bytes | None
-
-
-class RawAnswer(NamedTuple):
-    status: int
-    headers: http.client.HTTPMessage
-    body: bytes
-    old_authority: bool = False
-
-    @property
-    def gateway_error(self) -> str:
-        """Describe the error if a reverse proxy got no answer from the daemon, or return ""."""
-        if self.status not in (502, 504) or self.headers.get_content_type() == "application/json":
-            return ""
-        ours = "X-Gluster-Peer-Id" in self.headers
-        return "" if ours else f"a proxy got no answer from the daemon (HTTP {self.status})"
 
 
 def parse_endpoint(text: str, scheme: str = "http") -> Endpoint:
@@ -165,25 +155,23 @@ def exchange(
     check within `patience_s`. With 0, no liveness checks are made.
     """
     # A busy daemon is slow in the TLS handshake too, so a liveness check may use all of its time.
-    usual_s = math.inf if request is PING else CONNECT_S
-    connection = connect(endpoint, tls, deadline, patience_s + QUIET_S if patience_s else usual_s)
-    watch = _Watch(connection.sock, endpoint, tls, deadline, patience_s)
-    old = tls_problems.by_old_authority(connection.sock)
-    try:
-        with watch:
-            return _converse(connection, request, deadline)._replace(old_authority=old)
-    except NoAnswer:
-        if watch.hangs:
-            raise Lost(HANGS, timed_out=True) from None
-        raise
-    finally:
-        connection.close()
+    usual_s = float("inf") if request is PING else CONNECT_S
+    with connect(endpoint, tls, deadline, patience_s + QUIET_S if patience_s else usual_s) as sock:
+        try:
+            data = request.encoded(endpoint.host_header)
+        except ValueError as error:
+            raise NotSent(str(error)) from None
+        old_authority = endpoint.scheme == "https" and tls_problems.by_old_authority(sock)
+        answer = _Exchange(sock, endpoint, tls, deadline, patience_s).run(data)
+    answer.old_authority = old_authority
+    return answer
 
 
 RESET = "the connection was reset"
 CLOSED = "the connection was closed without an answer"
+TRUNCATED = "the connection was lost before the whole answer had arrived"
 HANGS = "it accepts connections but does not answer, not even a liveness check"
-PING = Request("GET", "/ping", {"User-Agent": "gd2", "Connection": "close"}, None)
+PING = Request("GET", "/ping", {}, None)
 
 
 def look_alive(endpoint: Endpoint, tls: Tls, deadline: float) -> str:
@@ -199,44 +187,55 @@ def look_alive(endpoint: Endpoint, tls: Tls, deadline: float) -> str:
     return ""
 
 
-class _Response(http.client.HTTPResponse):
-    # If Ctrl-C interrupts the constructor, the destructor would miss this and print a traceback.
-    fp: Any = None
-
-
-class _Connection(http.client.HTTPConnection):
-    response_class = _Response
+def is_listening(path: str) -> bool:
+    """Return whether this process can connect to a Unix socket. A killed daemon leaves its file."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.setblocking(False)
+        return probe.connect_ex(path) == 0
 
 
 def connect(
     endpoint: Endpoint, tls: Tls, deadline: float, limit_s: float = CONNECT_S
-) -> http.client.HTTPConnection:
+) -> socket.socket:
+    """Connect to a peer, with TLS if its scheme is https. Raises NotSent."""
     left_s = deadline - time.monotonic()
     if left_s <= 0:
         raise NotSent(
             "this endpoint was not tried, because the time limit (--timeout) had already passed"
         )
     timeout_s = min(limit_s, left_s)
-    # The kernel accepts a connection however busy the daemon is. Only the handshake can be slow.
-    connection = _Connection(endpoint.host, endpoint.port, timeout=min(CONNECT_S, timeout_s))
     context = None
     if endpoint.scheme == "https":
-        connection.default_port = http.client.HTTPS_PORT
         context = _context(tls, tuple(map(_changed_at, (tls.cacert, tls.pool_ca))))
     try:
-        connection.connect()
-        connection.sock.settimeout(timeout_s)
-        if context:
+        # The kernel accepts a connection however busy the daemon is. Only the handshake can be slow.
+        sock = _dial(endpoint, min(CONNECT_S, timeout_s))
+        if context is None:
+            return sock
+        with sock:  # The TLS socket takes over its descriptor.
+            sock.settimeout(timeout_s)
             # "localhost" requests the pool's certificate, even if the peer has another one too.
             name = "localhost" if tls.proved_ca else endpoint.host
-            connection.sock = context.wrap_socket(connection.sock, server_hostname=name)
+            return context.wrap_socket(sock, server_hostname=name)
     except ssl.SSLCertVerificationError as error:
-        connection.close()
         raise Untrusted(tls_problems.untrusted(error, endpoint.host)) from None
-    except (OSError, UnicodeError, ValueError) as error:
-        connection.close()
+    except (OSError, ValueError) as error:
         raise NotSent(reason_of(error), isinstance(error, TimeoutError)) from None
-    return connection
+
+
+def _dial(endpoint: Endpoint, timeout_s: float) -> socket.socket:
+    if endpoint.scheme != UNIX:
+        sock = socket.create_connection((endpoint.host, endpoint.port), timeout_s)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return sock
+    sock = socket.socket(socket.AF_UNIX)
+    try:
+        sock.settimeout(timeout_s)
+        sock.connect(endpoint.host)
+    except OSError:
+        sock.close()
+        raise
+    return sock
 
 
 @functools.cache
@@ -268,108 +267,61 @@ def _changed_at(path: str) -> int:
         return 0
 
 
-def _converse(
-    connection: http.client.HTTPConnection, request: Request, deadline: float
-) -> RawAnswer:
-    try:
-        connection.sock.settimeout(max(0.01, deadline - time.monotonic()))
-        connection.request(
-            request.method, request.target, body=request.body, headers=dict(request.headers)
-        )
-        answer = connection.getresponse()
-        # Our daemons never respond like this, but http.client reports truncated headers this way.
-        if answer.length is None and not answer.chunked:
-            raise Lost("the connection was lost before the whole answer had arrived")
-        if (answer.length or 0) > ANSWER_BYTES_MAX:
-            raise Lost(
-                f"the answer has {answer.length} bytes, but this client accepts at most "
-                f"{ANSWER_BYTES_MAX}; request less at once, such as a single volume"
-            )
-        body = answer.read(ANSWER_BYTES_MAX + 1)
-        # read(n) does not raise an error if the connection breaks off.
-        if answer.length and len(body) <= ANSWER_BYTES_MAX:
-            raise Lost("the connection was lost before the whole answer had arrived")
-    except http.client.RemoteDisconnected:
-        raise _lost(CLOSED, deadline) from None
-    except http.client.BadStatusLine as error:
-        line = str(error.args[0])
-        if not line.startswith("HTTP/"[: len(line)]):
-            raise NotSent(
-                "the server at that address does not speak HTTP, so it is not the REST API of "
-                "gd2raft (port 24007 by default)"
-            ) from None
-        raise _lost(
-            "the connection was lost before the whole answer had arrived", deadline
-        ) from None
-    except (OSError, http.client.HTTPException, ValueError, AttributeError) as error:
-        # http.client raises AttributeError when the watchdog closes its socket.
-        raise _lost(reason_of(error), deadline) from None
-    if len(body) > ANSWER_BYTES_MAX:
-        raise Lost(
-            f"the answer has more than {ANSWER_BYTES_MAX} bytes, which is the most that this "
-            "client accepts; request less at once, such as a single volume"
-        )
-    return RawAnswer(answer.status, answer.headers, body)
-
-
-def _lost(reason: str, deadline: float) -> Lost:
-    timed_out = time.monotonic() >= deadline - 0.02
-    return Lost("no answer in time" if timed_out else reason, timed_out)
-
-
-class _Watch:
-    """A watchdog that ends the exchange on `sock` at the deadline, or when the peer hangs.
-
-    A socket timeout applies to a single read, so a peer that sends an occasional byte could
-    otherwise block the command forever.
-    """
+class _Exchange:
+    """Sends a request and reads its response, until the deadline or until the peer hangs."""
 
     def __init__(
         self, sock: socket.socket, endpoint: Endpoint, tls: Tls, deadline: float, patience_s: float
     ) -> None:
-        self._sock = sock  # http.client drops its reference when the peer wants to close.
+        self._sock = sock
         self._endpoint = endpoint
         self._tls = tls
         self._deadline = deadline
         self._patience_s = patience_s
-        self._over = threading.Event()
-        self._thread = threading.Thread(target=self._run, daemon=True)
-        self.hangs = False
 
-    def __enter__(self) -> None:
-        self._thread.start()
-
-    def __exit__(self, *_: object) -> None:
-        self._over.set()
-        # OpenSSL frees its memory at exit, which would crash a thread that is still using it.
-        self._thread.join(QUIET_S)
-
-    def _run(self) -> None:
-        pause_s = QUIET_S
-        while not self._over.wait(
-            max(
-                0.0,
-                min(
-                    self._deadline - time.monotonic(),
-                    pause_s if self._patience_s else threading.TIMEOUT_MAX,
-                ),
-            )
-        ):
-            if time.monotonic() >= self._deadline or self._asked_in_vain():
-                break
-            pause_s = ASK_AGAIN_S
-        if not self._over.is_set():
-            with contextlib.suppress(OSError):
-                self._sock.shutdown(socket.SHUT_RDWR)
-
-    def _asked_in_vain(self) -> bool:
+    def run(self, request: bytes) -> RawAnswer:
+        answer = RawAnswer()
+        unsent = memoryview(request)
         try:
-            look_alive(
-                self._endpoint, self._tls, min(self._deadline, time.monotonic() + self._patience_s)
-            )
+            while unsent:
+                unsent = unsent[self._patiently(self._sock.send, unsent[:CHUNK_BYTES]) :]
+            while not answer.is_complete:
+                if not (data := self._patiently(self._sock.recv, CHUNK_BYTES)):
+                    raise Lost(TRUNCATED if answer.has_begun else CLOSED)
+                answer.feed(data)
+        except NotHttp as error:
+            raise NotSent(str(error)) from None
+        except (BadAnswer, OSError) as error:
+            raise Lost(reason_of(error), isinstance(error, TimeoutError)) from None
+        return answer
+
+    def _patiently[A, R](self, operation: Callable[[A], R], argument: A) -> R:
+        """Wait for an operation on the socket, with a liveness check after each silence."""
+        quiet_s = QUIET_S if self._patience_s else float("inf")
+        hangs = False
+        while (left_s := self._deadline - time.monotonic()) > 0:
+            self._sock.settimeout(min(left_s, quiet_s))
+            try:
+                return operation(argument)
+            except TimeoutError as error:
+                if error.errno:  # The kernel has given up on the connection.
+                    raise
+            if hangs:
+                break
+            if quiet_s < left_s:
+                hangs = self._hangs()
+            # The response may have arrived during a check that has failed.
+            quiet_s = LAST_LOOK_S if hangs else ASK_AGAIN_S
+        raise Lost(HANGS if hangs else "no answer in time", timed_out=True)
+
+    def _hangs(self) -> bool:
+        # The check ends early enough for a last look at the socket.
+        deadline = min(self._deadline - LAST_LOOK_S, time.monotonic() + self._patience_s)
+        try:
+            look_alive(self._endpoint, self._tls, deadline)
         except NotSent:
-            self.hangs = not self._over.is_set()
-        return self.hangs
+            return True
+        return False
 
 
 def reason_of(error: BaseException) -> str:
