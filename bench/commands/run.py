@@ -1,7 +1,7 @@
 """`bench commands`: times commands side by side with the real glusterd.
 
 This file covers create, start, set, info, stop and delete of a replica 3 volume. The other commands
-are in every_command.py.
+are in every_command.py. With --processes, processes.py times whole processes instead.
 
 Each side has three peers in separate network namespaces, with all bricks on the same disk. Each is
 driven by its own protocol over a persistent connection: glusterd by its RPC on the Unix socket,
@@ -22,7 +22,7 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from bench.commands import every_command
+from bench.commands import every_command, process_report, processes
 from bench.commands.rounds import GONE, PEERS, SERVING, Round
 from bench.common import arguments, report
 from bench.common.report import Comparison, Samples
@@ -41,7 +41,7 @@ IN_THE_MANUAL = (
     "heal V info summary, by gluster", "quota enable", "quota limit, after a pause",
 )  # fmt: skip
 """The commands that bench/RESULTS.md shows. The benchmark itself prints all of them."""
-ROUNDS, ROUNDS_ALL = 20, 3
+ROUNDS, ROUNDS_ALL, ROUNDS_PROCESSES = 20, 3, 11
 REPEATS = 2
 # Pause before a side's turn, while the kernel cleans up the other side's processes, sockets and
 # directories.
@@ -92,10 +92,16 @@ def parser() -> argparse.ArgumentParser:
         help=f"every command that both sides have; --no-all: {', '.join(OPERATIONS)}",
     )
     options.add_argument(
+        "--processes",
+        action="store_true",
+        help="time whole processes of gd2, gluster and curl, instead of requests",
+    )
+    options.add_argument(
         "--rounds",
         type=int,
         default=None,
-        help=f"alternating rounds [{ROUNDS_ALL}; with --no-all {ROUNDS}]",
+        help=f"alternating rounds [{ROUNDS_ALL}; with --no-all {ROUNDS}; "
+        f"with --processes {ROUNDS_PROCESSES}]",
     )
     arguments.output(options, "put table and plot into docs/")
     options.add_argument(
@@ -116,11 +122,14 @@ def parser() -> argparse.ArgumentParser:
 def main(words: list[str]) -> int:
     options = parser().parse_args(words)
     if options.rounds is None:
-        options.rounds = ROUNDS_ALL if options.all else ROUNDS
+        of_requests = ROUNDS_ALL if options.all else ROUNDS
+        options.rounds = ROUNDS_PROCESSES if options.processes else of_requests
     if options.rounds < 1:
         return _refuse("--rounds must be 1 or more")
-    if options.only and (options.json or options.write_docs):
-        return _refuse("--only compares nothing: it goes without --json and --write-docs")
+    if options.only and (options.json or options.write_docs or options.processes):
+        return _refuse(
+            "--only compares nothing: it goes without --json, --write-docs and --processes"
+        )
     wanted = [name for name in ("ours", "theirs") if options.only in (None, name)]
     reasons = [
         why_no_rig(),
@@ -133,7 +142,7 @@ def main(words: list[str]) -> int:
     if blocked := [reason for reason in reasons if reason]:
         return _refuse("; ".join(blocked))
     try:
-        return _run(options, wanted)
+        return _run_processes(options) if options.processes else _run(options, wanted)
     except (RuntimeError, OSError, http.client.HTTPException) as error:
         print(f"bench commands: failed: {type(error).__name__}: {error}", file=sys.stderr)
         return 1
@@ -148,12 +157,7 @@ def _run(options: argparse.Namespace, wanted: list[str]) -> int:
         if "theirs" in wanted:
             sides.append(stack.enter_context(theirs.RealGlusterd(PEERS, options.directory)))
         kind, names = _plan(options)
-        samples = measure(
-            sides,
-            options.rounds,
-            lambda line: print(f"  {line}", file=sys.stderr, flush=True),
-            kind,
-        )
+        samples = measure(sides, options.rounds, _progress, kind)
     measured = Comparison(samples, [side.label for side in sides], [*names, SERVING, GONE], GOALS)
     report.show(measured.table())
     if options.only:
@@ -164,6 +168,28 @@ def _run(options: argparse.Namespace, wanted: list[str]) -> int:
     if options.json:
         print(json.dumps(result(measured, names)))
     return 0
+
+
+def _run_processes(options: argparse.Namespace) -> int:
+    began, load = time.monotonic(), os.getloadavg()[0]
+    # Otherwise each `gluster` first starts gsyncd in Python, which hides the daemons' difference.
+    os.environ["GD2_WITHOUT_GSYNCD"] = "1"
+    with (
+        ours.Gd2raft(PEERS, options.directory) as mine,
+        theirs.RealGlusterd(PEERS, options.directory) as other,
+    ):
+        samples = processes.measure(mine, other, options.rounds, _progress)
+    process_report.show(samples)
+    if options.write_docs:
+        facts = _setting(options, time.monotonic() - began, load)
+        process_report.write_docs(samples, other.label, facts)
+    if options.json:
+        print(json.dumps(process_report.result(samples)))
+    return 0
+
+
+def _progress(line: str) -> None:
+    print(f"  {line}", file=sys.stderr, flush=True)
 
 
 def _plan(options: argparse.Namespace) -> tuple[type[Round], Sequence[str]]:
@@ -204,11 +230,17 @@ SPECIAL_ROWS = (
 )
 
 
-def _facts(options: argparse.Namespace, took_s: float, load: float) -> list[str]:
+def _setting(options: argparse.Namespace, took_s: float, load: float) -> list[str]:
     disk = report.file_system(options.directory)
     return [
         f"Each side has {PEERS} peers in network namespaces on this machine, with all files on one {disk} file system.",
         f"The sides alternate for {options.rounds} rounds after a warm-up round. The run took {took_s:.0f} s, and the load average before it was {load:.2f}.",
+    ]
+
+
+def _facts(options: argparse.Namespace, took_s: float, load: float) -> list[str]:
+    return [
+        *_setting(options, took_s, load),
         "A time runs from the request to its acknowledgement, over an open connection. glusterd is called by its RPC on the unix socket, and gd2raft by REST with a token.",
         "glusterd runs with its package's hook scripts, and its built-in sleeps are included. Both sides are idle before each command.",
         *([SPECIAL_ROWS] if options.all else []),
