@@ -1,5 +1,6 @@
 """Lists mounts from the kernel's mount table, because accessing a file system could hang."""
 
+import functools
 import os
 import re
 from collections.abc import Sequence
@@ -28,13 +29,19 @@ class Mount(msgspec.Struct, frozen=True):
 
 def mounts() -> list[Mount]:
     """Return all mounts, with later ones after those that they cover."""
+    return list(_parsed(TABLE.read_bytes()))
+
+
+@functools.lru_cache(maxsize=1)
+def _parsed(table: bytes) -> tuple[Mount, ...]:
+    """Parse the table only when it has changed, because each brick's status needs it."""
     found = []
-    for fields in _lines():
+    for fields in _lines(table):
         fstype, source, options = map(_decoded, fields[fields.index(b"-", 6) + 1 :][:3])
         device, root, point, own = map(_decoded, fields[2:6])
         merged = ",".join(dict.fromkeys(f"{own},{options}".split(",")))
         found.append(Mount(device, root, point, fstype, source, merged))
-    return found
+    return tuple(found)
 
 
 def holding(table: Sequence[Mount], path: str) -> Mount:
@@ -47,11 +54,11 @@ def holding(table: Sequence[Mount], path: str) -> Mount:
 
 def mount_points() -> list[str]:
     """Return the real paths of all mount points."""
-    return [_decoded(fields[4]) for fields in _lines()]
+    return [_decoded(fields[4]) for fields in _lines(TABLE.read_bytes())]
 
 
-def _lines() -> list[list[bytes]]:
-    return [line.split(b" ") for line in TABLE.read_bytes().split(b"\n") if line]
+def _lines(table: bytes) -> list[list[bytes]]:
+    return [line.split(b" ") for line in table.split(b"\n") if line]
 
 
 def _decoded(field: bytes) -> str:

@@ -322,8 +322,14 @@ class Reconciler(Worker):
 
     async def notify(self, volume: str) -> None:
         """Apply the volume's state now, and notify the processes whose volfile has changed."""
-        await self.follow()
-        await self._refresh({volume}, False)
+        self._dirty.discard(volume)  # The next pass need not generate the same volfiles again.
+        try:
+            await self.follow()
+            await self._refresh({volume}, False)
+        except BaseException:  # The query that waits for this may have been cancelled.
+            self._dirty.add(volume)
+            self._wake.set()
+            raise
 
     async def start_early(self, volume: str, transaction: str, timeout_s: float) -> list[str]:
         """Run the bricks of a volume that a transaction is about to start.

@@ -132,9 +132,10 @@ class GlusterdFiles:
 
         A query can report a process that has just started, so it waits for the pid files too.
         """
-        update = self._update if changes else self._update_processes
-        with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(asyncio.shield(update(at_once=True)), SETTLE_S)
+        if changes or self._processes_changed or self._linking.locked():
+            update = self._update if changes else self._update_processes
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(asyncio.shield(update(at_once=True)), SETTLE_S)
         if command and (directory := self._logdir()) is not None:
             line = logs.history_line(datetime.datetime.now(datetime.UTC), command, failure)
             with contextlib.suppress(TimeoutError):
