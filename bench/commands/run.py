@@ -41,7 +41,7 @@ IN_THE_MANUAL = (
     "heal V info summary, by gluster", "quota enable", "quota limit, after a pause",
 )  # fmt: skip
 """The commands that bench/RESULTS.md shows. The benchmark itself prints all of them."""
-ROUNDS, ROUNDS_ALL, ROUNDS_PROCESSES = 20, 3, 11
+ROUNDS, ROUNDS_ALL, ROUNDS_PROCESSES = 20, 3, 9
 REPEATS = 2
 # Pause before a side's turn, while the kernel cleans up the other side's processes, sockets and
 # directories.
