@@ -58,7 +58,7 @@ def _built_in_entries() -> list[Admission]:
     """No hook is called, so the parts of a running daemon are not needed."""
     unused = Mock()
     peer_lookup = PeerLookup(unused, unused, unused, unused, unused, "")
-    return built_in.entries(unused, peer_lookup, unused, unused)
+    return built_in.entries(unused, peer_lookup, unused)
 
 
 def rules_by_effect() -> dict[type, list[tuple[str, str]]]:

@@ -21,7 +21,7 @@ from gd2raft.core.transactions import effects
 from gd2raft.core.transactions.simulation import SimulatedState, view_after
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.daemon.admission.guards import all_effects
-from gd2raft.daemon.admission.runner import AdmissionRunner
+from gd2raft.daemon.admission.runner import AdmissionRunner, MissingFact
 from gd2raft.daemon.registry import Registry
 from gd2raft.extension.rule import Caller
 from gd2raft.feature_context import FeatureContext
@@ -82,10 +82,19 @@ class DaemonSimulation:
         self, name: str, request: Request, consent: Consent, will_ask: bool
     ) -> _Examined:
         command = self._registry.commands[name]
-        view = self.view
         request.check_body()
         request, resolved = await self._admission.preview(self._context, request)
-        view.resolved = {**view.resolved, **resolved}
+        self.view.resolved = {**self.view.resolved, **resolved}
+        while True:
+            try:
+                return await self._plan_and_check(command, request, consent, will_ask)
+            except MissingFact as missing:
+                request = missing.added_to(request)
+
+    async def _plan_and_check(
+        self, command: Command[Any], request: Request, consent: Consent, will_ask: bool
+    ) -> _Examined:
+        view = self.view
         ids = Ids(lambda: str(uuid.uuid4()), time.time())
         with broken_plans(command, "dry run"):
             plan = checked_plan(view, command, request, ids, self._registry.step_kinds)

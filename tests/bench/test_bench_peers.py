@@ -414,15 +414,14 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     assert (found["name"], found["peers"]) == ("peers", size)
     assert all(found[name] > 0 for name in figures)
     assert found["load"]["create"]["hosts_cpu_ms"] > 0 and "unplanned_elections" in found
-    # Because of `force`, eight of the messages ask the two other peers what their bricks hold. That
-    # is done once to complete the request, and once by the rule that checks its plan.
-    assert found["messages_per_create"] <= 20, "only the peers of the bricks are asked"
+    # Four of the messages ask the two other peers what their bricks hold, because of `force`.
+    assert found["messages_per_create"] <= 16, "only the peers of the bricks are asked"
     on_leader = [
         found[f"messages_per_{what}_on_leader"] for what in ("create", "start", "set", "delete")
     ]
     # The option changes the clients' graph, so the hosts are first asked for open files.
     # After a create, they are asked for the mount options of the bricks.
-    assert on_leader == [20, 12, 8, 8], (
+    assert on_leader == [16, 12, 8, 8], (
         "as among three peers: the leader talks to the two other hosts"
     )
     for name in ("messages_per_join", "bytes_per_join", "messages_per_delete", "bytes_per_delete"):

@@ -1,8 +1,6 @@
 """A command is refused if it would make the files on a volume's bricks unreadable."""
 
-import asyncio
 from typing import Any
-from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import asdict, replace
@@ -14,6 +12,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Plan, Refused, put
 from gd2raft.core.volumes.stored_format import StoredFile, Traces
 from gd2raft.daemon.admission import data_fit
+from gd2raft.daemon.admission.runner import MissingFact
 
 pytestmark = pytest.mark.fast
 SHARD = "features.shard"
@@ -42,8 +41,10 @@ def create(initiator: Examiner, **fields: Any) -> list[str]:
     request = VolumeCreate(
         name="v", bricks=[f"node{n}:/b{n}" for n in (1, 2, 3)], replica=3, **fields
     )
-    prepare = data_fit.shard_detection(AsyncMock(return_value={})).prepare
-    request = asyncio.run(prepare(initiator, request)) or request
+    try:
+        return initiator.check(initiator.pool.plan("volume-create", **asdict(request)))
+    except MissingFact as missing:
+        request = missing.added_to(request)
     return initiator.check(initiator.pool.plan("volume-create", **asdict(request)))
 
 
@@ -62,6 +63,19 @@ def test_bricks_that_cannot_be_used_ones_are_not_read():
 def test_empty_bricks_cause_no_warning():
     assert create(peer(Traces(), Traces(), Traces()), flags=REUSE) == []
     assert create(peer(), force=True) == []
+
+
+def test_a_forced_create_reads_each_brick_once():
+    initiator = peer(Traces(), Traces(has_names=True), Traces())
+    create(initiator, force=True)
+    assert sorted(query["path"] for query in initiator.asked) == ["/b1", "/b2", "/b3"]
+
+
+def test_a_fact_that_the_request_already_states_is_a_refusal():
+    missing = MissingFact("has_shards", "why", hint="", code="format-mismatch")
+    completed = missing.added_to(VolumeCreate(name="v"))
+    with pytest.raises(Refused, match="why"):
+        missing.added_to(completed)
 
 
 def test_reused_bricks_that_cannot_be_read_are_named():

@@ -37,14 +37,12 @@ from gd2raft.peers.peer_client import PeerClient
 def entries(
     config: Config,
     peer_lookup: PeerLookup,
-    names: Names,
     network: NetworkChecks,
 ) -> list[Admission]:
     return [
         *peer_lookup.entries(),
         Admission(requests=(VolumeCreate,), host_names=_brick_hosts),
         *volume_options.group_expansion(config.hooksdir),  # The checks below need all options.
-        data_fit.shard_detection(names.addresses),
         unmounted.ENTRY,
         free_space.ENTRY,
         *applied_options.ENTRIES,

@@ -38,6 +38,24 @@ class Outdated(Exception):
         self.locks = locks
 
 
+class MissingFact(Refused):
+    """A rule has found something on the peers that the plan must know.
+
+    `field` is the FOUND flag of a request that states it. The command is planned again with that
+    flag, so only the rare command that needs the fact queries the peers twice.
+    """
+
+    def __init__(self, field: str, message: str, *, hint: str, code: str) -> None:
+        super().__init__(message, hint=hint, code=code)
+        self.field = field
+
+    def added_to(self, request: Request) -> Request:
+        """Return the request with the fact. Raises this refusal if that would change nothing."""
+        if getattr(request, self.field, True):
+            raise self
+        return msgspec.structs.replace(request, **{self.field: True})
+
+
 class AdmissionRunner:
     def __init__(
         self,
@@ -80,6 +98,8 @@ class AdmissionRunner:
                 done = await execute(request, resolved)
             except Outdated:
                 request = await self._prepare_again(entries, request)
+            except MissingFact as missing:
+                request = missing.added_to(request)
             except (Failed, Refused) as error:
                 for entry in entries:
                     if entry.failed:

@@ -319,7 +319,7 @@ class Parts:
             self.own_info.instance,
         )
         new_copies = NewCopies(config, self.local.queries, self.link.names)
-        own = built_in.entries(config, peer_lookup, self.link.names, self.network)
+        own = built_in.entries(config, peer_lookup, self.network)
         rules = built_in.rules(
             new_copies, self.link.peers, self.link.names, self.network, self.registry.rules
         )
