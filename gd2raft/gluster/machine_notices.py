@@ -1,7 +1,7 @@
 """Produces a peer's `gd2 health` notices about its own machine.
 
 They cover unwritable directories, lost sockets, unusable options, broken hook scripts, mounts and
-outdated processes. These functions block on file access and run in a thread.
+outdated processes. `look` blocks on file access and runs in a thread.
 """
 
 import errno
@@ -46,19 +46,38 @@ class Serving(NamedTuple):
     socket: str
 
 
+class Stored(NamedTuple):
+    """What the notices need from the state, which only the event loop may read.
+
+    `volumes` holds the started volumes with a brick on the peer.
+    """
+
+    peer: model.Peer | None = None
+    volumes: Sequence[model.Volume] = ()
+    client_issuers: Sequence[str] | None = None
+
+
+def stored_about(view: model.View, peer_id: str) -> Stored:
+    if (peer := view.peer(peer_id)) is None:
+        return Stored()
+    volumes = [
+        volume
+        for name in sorted(view.bricks_of(peer_id).volumes)
+        if (volume := view.volume(name)) and volume.state is model.VolumeState.STARTED
+    ]
+    uses_authority = any(volume.tls for volume in volumes)
+    return Stored(peer, volumes, tls_files.client_issuers(view) if uses_authority else None)
+
+
 def look(
-    view: model.View,
-    peer: model.Peer | None,
+    stored: Stored,
     directories: Mapping[str, str],
     processes: Sequence[Serving],
     hooksdir: Path,
 ) -> list[Notice]:
     """Return at most one notice per code. `directories` maps each directory's purpose to its path."""
-    volumes = [
-        volume
-        for name in sorted(view.bricks_of(peer.id).volumes if peer else ())
-        if (volume := view.volume(name)) and volume.state is model.VolumeState.STARTED
-    ]
+    peer = stored.peer
+    volumes = stored.volumes
     names = _process_names(processes)
     read_only = _read_only_bricks(volumes, peer.id if peer else "")
     found = {
@@ -79,7 +98,7 @@ def look(
         HOOK_UNUSABLE: list(hooks.troubles(hooksdir)),
         NAMES_NOT_DURABLE: _undurable(volumes, processes),
         MOUNT_SHOWS_PASSWORD: sorted(set(exposed_mounts.troubles())),
-        TLS_UNUSABLE: list(_tls(view, volumes)),
+        TLS_UNUSABLE: list(_tls(volumes, stored.client_issuers)),
         OPTIONS_UNUSABLE: list(_options(volumes, peer)) if peer else [],
     }
     return [
@@ -179,10 +198,8 @@ def _options(volumes: Sequence[model.Volume], peer: model.Peer) -> Iterator[str]
             )
 
 
-def _tls(view: model.View, volumes: Sequence[model.Volume]) -> Iterator[str]:
-    if (trouble := tls_files.secure_access_trouble()) or (
-        any(v.tls for v in volumes) and (trouble := tls_files.secure_access_outdated(view))
-    ):
+def _tls(volumes: Sequence[model.Volume], issuers: Sequence[str] | None) -> Iterator[str]:
+    if trouble := tls_files.secure_access_trouble() or tls_files.secure_access_outdated(issuers):
         yield trouble
     for volume in volumes:
         bricks, clients = (

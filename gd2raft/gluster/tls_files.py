@@ -6,7 +6,7 @@ GlusterFS starts a brick even without usable certificates, and the brick then re
 import functools
 import re
 import ssl
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -59,21 +59,27 @@ def secure_access_trouble() -> str:
     return ""
 
 
-def secure_access_outdated(view: model.View) -> str:
+def client_issuers(view: model.View) -> list[str] | None:
+    """Return the certificates that have issued those of valid clients, or None if unknown."""
+    if (authority := volume_authority.find(view)) is None:
+        return []
+    if not authority.root:
+        return None  # Version 0.2.0 did not record clients.
+    return [client.issuer for client in volume_authority.valid_clients(view, authority)]
+
+
+def secure_access_outdated(valid_issuers: Sequence[str] | None) -> str:
     """Return a problem if the secure-access files come from an earlier authority of the pool.
 
     Local self-heal and mounts would then fail on volumes that use the pool's certificates.
     """
-    if not SECURE_ACCESS.exists():
+    if valid_issuers is None or not SECURE_ACCESS.exists():
         return ""
-    if (authority := volume_authority.find(view)) is not None and not authority.root:
-        return ""  # Version 0.2.0 did not record clients.
     try:
         shown = _certificates(Path(path := _default("pem")).read_text())
     except OSError, ValueError:
         return ""  # secure_access_trouble reports this.
-    clients = volume_authority.valid_clients(view, authority) if authority else []
-    issuers = {key_digest(der) for client in clients for der in _certificates(client.issuer)}
+    issuers = {key_digest(der) for issuer in valid_issuers for der in _certificates(issuer)}
     if not any(OF_A_POOL in der for der in shown) or issuers & set(map(key_digest, shown)):
         return ""
     return (

@@ -9,8 +9,6 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from gd2raft.core import model
-from gd2raft.core.kv import Items
 from gd2raft.gluster import machine_notices, tls_files
 
 NOW = datetime.datetime.now(datetime.UTC)
@@ -79,7 +77,7 @@ def test_a_directory_that_does_not_exist_yet_is_judged_by_its_disk(tmp_path: Pat
 def test_a_shared_process_is_reported_once_with_everything_that_it_serves(tmp_path: Path) -> None:
     pids = {"/b/1": 5_000_001, "/b/2": 5_000_002, "/b/3": 5_000_001}
     lost = [machine_notices.Serving(key, pid, f"{tmp_path}/gone") for key, pid in pids.items()]
-    (notice,) = machine_notices.look(model.View(Items({})), None, {}, lost, tmp_path)
+    (notice,) = machine_notices.look(machine_notices.Stored(), {}, lost, tmp_path)
     assert notice.what == (
         "peer (local): the shared process of /b/1, /b/3 (pid 5000001) has lost its socket; "
         "/b/2 (pid 5000002) has lost its socket"

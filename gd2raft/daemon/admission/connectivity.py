@@ -49,7 +49,9 @@ class Connectivity:
         if request.force or (volume := view.volume(request.volume)) is None:
             return
         of_pool = request.tls == "on" and not has_own_certificates(volume)
-        if of_pool and (outdated := tls_files.secure_access_outdated(view)):
+        if of_pool and (
+            outdated := tls_files.secure_access_outdated(tls_files.client_issuers(view))
+        ):
             raise Refused(
                 f"TLS cannot be used on this peer: {outdated}",
                 hint="fix that, then repeat the command",

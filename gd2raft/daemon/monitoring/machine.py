@@ -144,13 +144,10 @@ class Machine:
         return None if hangs else self._on_disks
 
     async def _look(self) -> list[Notice]:
-        view = self._pool.view()
-        peer = view.peer(self._pool.peer_id)
         looking = DISKS.run(
             self._state_dir,
             machine.look,
-            view,
-            peer,
+            machine.stored_about(self._pool.view(), self._pool.peer_id),
             self._directories,
             self._serving(),
             self._hooksdir,

@@ -1,12 +1,12 @@
 """The routes that show checks and their schedules, and the replies of the commands."""
 
-import asyncio
 import time
 from collections.abc import Sequence
 from datetime import datetime
 
 from msgspec.structs import replace
 
+from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Request
@@ -167,7 +167,7 @@ async def get_plan(call: Call) -> Reply:
     check = run.as_earlier()
     findings = await problem_lists.fetch(call, view, volume, check)
     wish = plans.wish(volume, check, paths, source, proven_only=False)
-    shown = await asyncio.to_thread(plans.shown, view, volume, check.id, findings, wish)
+    shown = await beside_loop(plans.shown, call.frozen_view(), volume, check.id, findings, wish)
     current = plans.is_current(view, volume, check, findings)
     return Reply(body=replace(shown, current=current, recheck=plans.recheck(check)))
 

@@ -78,7 +78,7 @@ async def _check_peer(context: StepContext, arguments: CheckPeer) -> Facts:
             hint="remove glusterdsocket from its configuration",
         )
     view = context.view()
-    await in_thread(_check_accounts, view)
+    await in_thread(_check_accounts, records.users(view), records.groups(view))
     links = await _links()
     old = records.setup(view)
     floating = {each.partition("/")[0] for each in old.addresses} if old else set()
@@ -125,12 +125,12 @@ async def locate(view: model.View, peer_id: str) -> records.Node:
     return records.Node(address=address, interfaces=interfaces)
 
 
-def _check_accounts(view: model.View) -> None:
+def _check_accounts(users: list[records.User], groups: list[records.Group]) -> None:
     check_machine()
     programs.check_group()
-    for user in records.users(view):
+    for user in users:
         programs.check_account(user.name, user.uid)
-    for group in records.groups(view):
+    for group in groups:
         programs.check_group(group.unix_name, group.gid)
 
 
