@@ -110,7 +110,8 @@ class Crowd:
     """`size` daemons, as a context manager that stops all of them by pid.
 
     None runs before start(). After the first ALONE daemons, `per_process` share each process.
-    With `own_machines`, each has its own processes, mounts and disk (own_machine.py).
+    With `own_machines`, each has its own processes, mounts and disk (own_machine.py). `sources`
+    is the unpacked tree of another commit, whose zygote and daemons then run.
     """
 
     def __init__(
@@ -121,7 +122,9 @@ class Crowd:
         *,
         own_machines: bool = False,
         timeout_multiplier: int = 1,
+        sources: Path | None = None,
     ) -> None:
+        self._sources = sources
         self.timeout_multiplier = timeout_multiplier
         self._flags = ["--own-machines"] if own_machines else []
         self.size = size
@@ -158,12 +161,20 @@ class Crowd:
         self._zygote = subprocess.Popen(
             [sys.executable, "-m", "bench.crowd.zygote", str(self._board_file), self._network, str(self.directory / "warm"), *self._flags],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=(self.directory / "zygote.log").open("ab"), start_new_session=True,
+            cwd=self._sources, env=self.environment(),
         )  # fmt: skip
         threading.Thread(target=self._listen, name="zygote", daemon=True).start()
         if not self._ready.wait(LOAD_S):
             raise NotDone(
                 "the zygote does not load: " + (self.directory / "zygote.log").read_text()[-500:]
             )
+
+    def environment(self) -> dict[str, str]:
+        """Return the environment in which `gd2` has the same version as the daemons."""
+        if self._sources is None:
+            return dict(os.environ)
+        packages = (self._sources, self._sources / "cli", self._sources / "volgen")
+        return os.environ | {"PYTHONPATH": os.pathsep.join(map(str, packages))}
 
     def __exit__(self, *_: object) -> None:
         if self._zygote is not None:

@@ -2,7 +2,6 @@
 
 import contextlib
 import itertools
-import os
 import subprocess
 import sys
 import threading
@@ -45,7 +44,7 @@ def usual_commands(pool: FleetPool, name: str) -> list[list[str]]:
 
 def run_gd2(pool: FleetPool, number: int, arguments: list[str]) -> None:
     """Run a command against a voter. Raises NotDone if it fails."""
-    environment = os.environ | {
+    environment = pool.crowd.environment() | {
         "GD2_ENDPOINTS": f"http://{pool.crowd.address(number)}:{CLIENT_PORT}",
         "GD2_AUTH_SECRET": pool.crowd.secret(),
     }

@@ -30,8 +30,7 @@ class FleetPool:
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        """Form the pool, store the fleet, and wait until all peers are online."""
-        self._form()
+        """Store the fleet in the formed pool, and wait until all peers are online."""
         network = self.crowd.address(0).rsplit(".", 2)[0]
         stand_ins = StandIns(self._first_record(), self.crowd.place(0) / "state", network)
         with contextlib.closing(stand_ins):
@@ -84,7 +83,7 @@ class FleetPool:
         lines = self.download(number, "/metrics").decode().splitlines()
         return next(float(line.split()[1]) for line in lines if line.startswith(f"{name} "))
 
-    def _form(self) -> None:
+    def form(self) -> None:
         crowd = self.crowd
         crowd.start(range(VOTERS))
         for number in range(VOTERS):
