@@ -16,6 +16,7 @@ from typing import Any
 
 from gd2raft.core import model
 from gd2raft.core.kv import Items
+from gd2raft.core.transactions.simulation import SimulatedState
 
 _UNREAD = object()
 _COPY = "frozen copy"
@@ -52,6 +53,8 @@ def frozen(view: model.View, revision: int) -> model.View:
     Values are immutable, so only the index is copied. Both views share their decoded records, which
     are cached with their revisions.
     """
+    if isinstance(view.reader, SimulatedState):
+        return view  # It rests on a frozen view, and changes only between two commands.
     items = _copy(view, revision)
     view.cache[_COPY] = revision, items
     return _FrozenView(items, view)

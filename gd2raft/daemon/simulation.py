@@ -2,6 +2,8 @@
 
 A simulation runs the admission checks and the plan of each command, and keeps the results in
 memory. Nothing is sent to the leader, so a leader that runs an older version cannot execute it.
+
+It starts from a frozen view, so a plan that reads all devices can be made beside the event loop.
 """
 
 import asyncio
@@ -12,6 +14,7 @@ from typing import Any, NamedTuple, NoReturn, cast
 
 import msgspec
 
+from gd2raft.beside_loop import beside_loop, frozen
 from gd2raft.commands.plan_effects import effects_of
 from gd2raft.core import model
 from gd2raft.core.guards.consent import Consent, Verdict, judge, kinds_of, settle, tokens_of
@@ -49,9 +52,17 @@ class DaemonSimulation:
         self._admission = admission
         self._registry = registry
         self.sections = registry.sections
-        self.state = SimulatedState(real.store)
-        self.view = View(self.state, online=real.online(), options=options, initiator=real.peer_id)
-        self._context = cast(FeatureContext, _SimulatedContext(real, self.view))
+        self._start = frozen(real.view(), real.store.revision)
+        self.state = SimulatedState(self._start.reader)
+        self.view = View(
+            self.state,
+            dict(self._start.cache),  # Every simulation uses the same revisions for its changes.
+            online=real.online(),
+            options=options,
+            initiator=real.peer_id,
+            changed_keys=self.state.changed_keys,
+        )
+        self._context = cast(FeatureContext, _SimulatedContext(real, self.state, self.view))
 
     def command_of(self, request: Request) -> Command[Any]:
         return next(c for c in self._registry.commands.values() if c.request is type(request))
@@ -94,24 +105,30 @@ class DaemonSimulation:
     async def _plan_and_check(
         self, command: Command[Any], request: Request, consent: Consent, will_ask: bool
     ) -> _Examined:
-        view = self.view
-        ids = Ids(lambda: str(uuid.uuid4()), time.time())
-        with broken_plans(command, "dry run"):
-            plan = checked_plan(view, command, request, ids, self._registry.step_kinds)
-        facts = await self._check_on_peers(plan)
         before = self._context.view()
-        later = view_after(before, plan)
+        plan, later, caused = await beside_loop(self._plan, command, request)
+        facts = await self._check_on_peers(plan)
         caller = Caller(later=later, consent=consent, began=loop_time(), is_preview=True)
-        real = list(filter(self._has_real_bricks, all_effects(before, plan)))
+        real = list(filter(self._has_real_bricks, caused))
         found = await self._admission.guards.examine(self._context, plan, real, caller)
         if will_ask:
             return _Examined(plan, facts, judge(later, found, consent))
         return _Examined(plan, facts, settle(before, found, consent, later))
 
+    def _plan(
+        self, command: Command[Any], request: Request
+    ) -> tuple[Plan, model.View, list[Effect]]:
+        """Return the command's plan, the state after it, and its effects."""
+        ids = Ids(lambda: str(uuid.uuid4()), time.time())
+        with broken_plans(command, "dry run"):
+            plan = checked_plan(self.view, command, request, ids, self._registry.step_kinds)
+        before = self._context.view()
+        return plan, view_after(before, plan), all_effects(before, plan)
+
     def _has_real_bricks(self, effect: Effect) -> bool:
         """Return False for a volume that only an earlier simulated command has created."""
         key = model.volume_key(volume_name(effect))
-        return self.state.get(key) is None or self._context.store.get(key) is not None
+        return self.state.get(key) is None or self._start.reader.get(key) is not None
 
     async def _check_on_peers(self, plan: Plan) -> list[Facts]:
         """Check the steps before the commit, and return the facts that each would supply."""
@@ -141,15 +158,21 @@ class DaemonSimulation:
 class _SimulatedContext:
     """The daemon's FeatureContext with the simulated state as its view."""
 
-    def __init__(self, real: FeatureContext, view: View) -> None:
+    def __init__(self, real: FeatureContext, state: SimulatedState, view: View) -> None:
         self._real = real
+        self._state = state
         self._view = view
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._real, name)
 
     def view(self) -> model.View:
-        return model.View(self._view.glance.reader, here=self._real.peer_id)
+        return model.View(
+            self._state,
+            self._view.cache,
+            here=self._real.peer_id,
+            changed_keys=self._state.changed_keys,
+        )
 
     def online(self) -> frozenset[str]:
         return self._view.online

@@ -1,18 +1,23 @@
 """A private copy of the state on which plans are carried out without running their steps."""
 
+from bisect import bisect_left, insort
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.kv import ABSENT, Versioned
+from gd2raft.core.kv import ABSENT, Versioned, past
 from gd2raft.core.plan import Change, Plan, make_commit
 
 FIRST_REVISION = 1 << 62
 """Simulated revisions are higher than all real ones, so cached records are never confused."""
 ASSUMED_DEVICE_BYTES = 1 << 49
 """The size of a device whose peer cannot be queried, for example because it has not joined yet."""
+
+_Keys = list[str]  # Inside the class, `list` is the name of a method.
+_History = list[tuple[int, str]]
+"""The revision and the key of each change, oldest first."""
 
 
 class SimulatedState:
@@ -21,6 +26,9 @@ class SimulatedState:
     def __init__(self, real: model.Reader) -> None:
         self._real = real
         self._changed: dict[str, Versioned | None] = {}
+        self._changed_keys: _Keys = []
+        """Sorted, so that a listing does not visit the changes of all earlier plans."""
+        self._history: _History = []
         self._revision = FIRST_REVISION
         self.replaced: dict[str, int] = {}
         """The real revision of each existing record that a simulated plan has changed."""
@@ -31,12 +39,22 @@ class SimulatedState:
     def list(
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]:
-        own = {k: v for k, v in self._changed.items() if k.startswith(prefix) and k > after}
+        keys = self._changed_keys
+        start = bisect_left(keys, max(prefix, after + "\0"))
+        stop = bisect_left(keys, past(prefix), start) if prefix else len(keys)
+        own = {key: self._changed[key] for key in keys[start:stop]}
         if not own:
             return self._real.list(prefix, after=after, limit=limit)
         enough = None if limit is None else limit + len(own)
         merged = dict(self._real.list(prefix, after=after, limit=enough)) | own
         return [(key, item) for key in sorted(merged) if (item := merged[key])][:limit]
+
+    def changed_keys(self, prefix: str, revision: int) -> set[str] | None:
+        """Implement model.ChangedKeys. Only the changes after a simulated revision are known."""
+        if revision < FIRST_REVISION:
+            return None
+        later = self._history[bisect_left(self._history, (revision + 1, "")) :]
+        return {key for _, key in later if key.startswith(prefix)}
 
     def real_revision(self, key: str) -> int:
         """Return the revision of a real record, or ABSENT if the simulation has changed it."""
@@ -53,8 +71,15 @@ class SimulatedState:
         self.replaced |= {c.key: at for c in changes if (at := self.real_revision(c.key)) != ABSENT}
         commit = make_commit(self, (), changes)
         for put in commit.put:
-            self._changed[put.key] = Versioned(put.value, self._revision, self._revision)
-        self._changed |= dict.fromkeys(commit.delete)
+            self._change(put.key, Versioned(put.value, self._revision, self._revision))
+        for key in commit.delete:
+            self._change(key, None)
+
+    def _change(self, key: str, item: Versioned | None) -> None:
+        if key not in self._changed:
+            insort(self._changed_keys, key)
+        self._changed[key] = item
+        self._history.append((self._revision, key))
 
 
 def _with_facts(change: Change, facts: Sequence[Mapping[str, Any]]) -> Change:

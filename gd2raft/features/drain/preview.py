@@ -24,7 +24,7 @@ EXAMINED_AT_ONCE = 8
 EXAMINE_S = 20.0
 """A preview tries this many moves, within this time."""
 DEVICES_READ_MAX = 4000
-"""Each try reads all devices of the pool on the event loop, so a large pool gets fewer tries."""
+"""Each try reads all devices of the pool, so a large pool gets fewer tries."""
 WAITS = ("not-filled", "no-space")
 """The forecast has already judged these refusals, and knows which of them pass."""
 
@@ -52,7 +52,7 @@ async def examined(call: Call, order: PeerDrain, predicted: Forecast) -> tuple[F
         async with few:
             outcomes[move.brick.id] = await _outcome(call, simulation, move)
 
-    count = tries_among(len(devices.all_devices(call.view())))
+    count = tries_among(len(devices.all_devices(simulation.view)))
     with contextlib.suppress(TimeoutError):
         tries = asyncio.gather(*map(examine, predicted.moves[:count]))
         await asyncio.wait_for(tries, EXAMINE_S)

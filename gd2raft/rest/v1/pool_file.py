@@ -11,7 +11,7 @@ import msgspec
 
 from gd2raft import late_imports
 from gd2raft.beside_loop import beside_loop
-from gd2raft.core.plan import Command, CommandError, Request, View
+from gd2raft.core.plan import Command, CommandError, Request
 from gd2raft.core.pool_file import Action, Drift, Invalid, Location
 from gd2raft.core.transactions import requests
 from gd2raft.rest import consent
@@ -86,16 +86,9 @@ async def _document(simulation: Simulation) -> Document:
 async def export(call: Call) -> Reply:
     """Describe the pool as a pool file, without secrets."""
     simulation = call.api.simulation()
+    call.view()  # The reply is labelled with the revision at which the simulation starts.
     document = await _document(simulation)
-    live, state = simulation.view, call.frozen_view()
-    view = View(
-        state.reader,
-        state.cache,
-        online=live.online,
-        options=live.options,
-        initiator=live.initiator,
-    )
-    return Reply(body=await beside_loop(document.export, view, call.access))
+    return Reply(body=await beside_loop(document.export, simulation.view, call.access))
 
 
 @ROUTES.read("GET /v1/pool-file/schema", "pool-file-schema", dict[str, Any], scope="any")
@@ -127,7 +120,8 @@ async def plan(call: Call) -> Reply:
     try:
         wanted = await beside_loop(document.parse, request.file)
         await simulation.look_up(document.hosts(wanted))
-        for each in document.actions(simulation.view, wanted, call.access):
+        planned = document.actions(simulation.view, wanted, call.access)
+        while (each := await beside_loop(next, planned, None)) is not None:
             if isinstance(each, Drift):
                 drifts.append(PlanDrift(at=list(each.at), message=each.message, hint=each.hint))
             else:
