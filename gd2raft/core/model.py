@@ -211,7 +211,7 @@ class View:
     cleared when it reaches `CACHE_MAX` entries.
     """
 
-    CACHE_MAX = 20_000
+    CACHE_MAX = 50_000
     FEW_BRICKS = 64
     """Up to this many bricks of a peer are simply listed again after a change."""
 

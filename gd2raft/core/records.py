@@ -51,7 +51,11 @@ class BrickType(enum.Enum):
 
 
 class Record(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The base class of stored records. Fields may only be added, and must have a default."""
+    """The base class of stored records. Fields may only be added, and must have a default.
+
+    The records of which a pool has thousands use gc=False. They cannot be part of a cycle, and a
+    collection that visits them all would stop the event loop.
+    """
 
 
 class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -125,7 +129,7 @@ class Drain(Record, frozen=True, kw_only=True, omit_defaults=True):
     mount_points: tuple[str, ...] = ()
 
 
-class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
+class Peer(Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
     """A machine that runs the daemon. It is identified by its UUID, and its addresses may change.
 
     addresses: HOST:PORT of the peer RPC. The first address is the one in use.
@@ -187,7 +191,7 @@ class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
             msgspec.structs.force_setattr(self, name, shared(getattr(self, name)))
 
 
-class Brick(Record, frozen=True, kw_only=True, omit_defaults=True):
+class Brick(Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
     """A directory on a peer that stores part of a volume.
 
     index: The number in <volume>-client-<index>. It never changes.
@@ -222,7 +226,7 @@ class Brick(Record, frozen=True, kw_only=True, omit_defaults=True):
         return self.alias or self.path
 
 
-class Sizing(Record, frozen=True, kw_only=True, omit_defaults=True):
+class Sizing(Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
     """The placement rules of a volume that was created by size. Later bricks follow them too.
 
     See core.storage.placement.PlacementRequest.
@@ -243,7 +247,7 @@ class ThinArbiter(Record, frozen=True, kw_only=True, omit_defaults=True):
     peer_id: str = ""
 
 
-class Subvolume(Record, frozen=True, kw_only=True, omit_defaults=True):
+class Subvolume(Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
     type: SubvolumeType
     bricks: tuple[Brick, ...]
     replica_count: int = 0
@@ -258,7 +262,7 @@ class Subvolume(Record, frozen=True, kw_only=True, omit_defaults=True):
         return max(1, self.disperse_count - self.redundancy_count)
 
 
-class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
+class Volume(Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
     """A volume with its bricks and options.
 
     options: The options that the user set, plus those stored when the volume was created.
@@ -374,7 +378,7 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True):
         return kind if kind == "Distribute" or len(self.subvols) == 1 else f"Dist-{kind}"
 
 
-class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True):
+class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
     """Reserves a path on a peer for one brick.
 
     `fsid` identifies the file system (from statvfs) and is used for shared-brick-count. `inode` is

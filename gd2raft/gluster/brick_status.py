@@ -84,14 +84,18 @@ def shares_of(
             claim = index.bricks.claims[path]
             if claim.fsid and not claim.leaving:
                 disks[claim.brick] = peer_id, claim.file_system
-    sharing, shares = Counter(disks.values()), {}
+    sharing = Counter(disks.values())
+    reserve = volume.options.get(RESERVE, DEFAULT_RESERVE)
+    shares = {}
     for brick, fact in facts.items():
-        size = for_clients(fact.size, volume.options.get(RESERVE, DEFAULT_RESERVE))
-        count = sharing[disks[brick]] if brick in disks else 1
-        if size.capacity:
-            shares[brick] = SizeInfo(
+        if not fact.size.capacity:
+            continue
+        size = for_clients(fact.size, reserve)
+        if brick in disks and (count := sharing[disks[brick]]) > 1:
+            size = SizeInfo(
                 capacity=size.capacity // count, used=size.used // count, free=size.free // count
             )
+        shares[brick] = size
     return shares
 
 
@@ -118,20 +122,22 @@ def copy_sets(volume: model.Volume) -> Iterator[tuple[Sequence[model.Brick], int
 def set_size(bricks: Sequence[model.Brick], data: int, shares: dict[str, SizeInfo]) -> SizeInfo:
     """Return the size of a set, which is that of its smallest brick times its data bricks."""
     sizes = [shares[b.id] for b in bricks if b.type is model.BrickType.BRICK and b.id in shares]
+    if not sizes:
+        return SizeInfo()
     return SizeInfo(
-        capacity=data * min((size.capacity for size in sizes), default=0),
-        used=data * max((size.used for size in sizes), default=0),
-        free=data * min((size.free for size in sizes), default=0),
+        capacity=data * min([size.capacity for size in sizes]),
+        used=data * max([size.used for size in sizes]),
+        free=data * min([size.free for size in sizes]),
     )
 
 
 def total_size(sizes: Iterable[SizeInfo]) -> SizeInfo:
-    listed = list(sizes)
-    return SizeInfo(
-        capacity=sum(size.capacity for size in listed),
-        used=sum(size.used for size in listed),
-        free=sum(size.free for size in listed),
-    )
+    capacity = used = free = 0
+    for size in sizes:
+        capacity += size.capacity
+        used += size.used
+        free += size.free
+    return SizeInfo(capacity=capacity, used=used, free=free)
 
 
 def volume_size(view: model.View, volume: model.Volume, facts: dict[str, BrickFacts]) -> SizeInfo:

@@ -77,7 +77,7 @@ class Done(Protocol):
     def warnings(self) -> Sequence[str]: ...
 
 
-class SizeInfo(msgspec.Struct, frozen=True, kw_only=True):
+class SizeInfo(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """Sizes in bytes."""
 
     capacity: int = 0
@@ -85,7 +85,7 @@ class SizeInfo(msgspec.Struct, frozen=True, kw_only=True):
     free: int = 0
 
 
-class BrickFacts(msgspec.Struct, frozen=True, kw_only=True):
+class BrickFacts(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The status of a brick, as reported by its peer.
 
     The defaults describe a brick whose peer is unreachable, which is treated as offline. `error`

@@ -21,7 +21,7 @@ from gd2raft.rest.backend import BrickFacts, SizeInfo
 VolumeTypeName = Literal["Distribute", "Replicate", "Disperse", "Dist-Replicate", "Dist-Disperse"]
 
 
-class Shape(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
+class Shape(msgspec.Struct, frozen=True, kw_only=True, rename="kebab", gc=False):
     """Base class of response bodies."""
 
 

@@ -62,7 +62,7 @@ class Crashes(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     is_proven: bool = False
 
 
-class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
     """One problem that a peer has detected.
 
     `code` is the name of a health code. `name` identifies the affected object, such as a peer's

@@ -39,7 +39,7 @@ class State(enum.Enum):
     FAILED = "failed"
 
 
-class Device(Record, frozen=True, kw_only=True, omit_defaults=True):
+class Device(Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
     """A device on one peer. Sizes are in bytes.
 
     id: 32 hexadecimal digits.
@@ -89,7 +89,7 @@ class Hold(Record, frozen=True, kw_only=True, omit_defaults=True):
     ordered: float = 0.0
 
 
-class Space(Record, frozen=True, kw_only=True, omit_defaults=True):
+class Space(Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
     """The space that one brick occupies on a device. Sizes are in bytes.
 
     brick, path: The brick's id, and its directory within the file system.
@@ -172,7 +172,8 @@ def of_peer(view: model.View, peer_id: str) -> list[Device]:
 
 
 def spaces(view: model.View, device_id: str) -> list[Space]:
-    return model.read_all(view.reader, space_prefix(device_id), Space)
+    prefix = space_prefix(device_id)
+    return list(view.index(prefix, lambda: tuple(model.read_all(view.reader, prefix, Space))))
 
 
 def is_filling(view: model.View, brick: model.Brick) -> bool:

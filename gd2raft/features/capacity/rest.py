@@ -151,9 +151,8 @@ def _all_devices(view: model.View, peers: list[model.Peer]) -> DeviceCapacity:
     """Add up the records, so that a peer counts even if it has not reported."""
     capacity = allocated = available = 0
     for device in (each for peer in peers for each in devices.of_peer(view, peer.id)):
-        spaces = devices.spaces(view, device.id)
         capacity += device.size
-        allocated += devices.used(spaces)
+        allocated += devices.used(devices.spaces(view, device.id))
         if device.state is devices.State.ONLINE:
             available += devices.available(view, device)
     return DeviceCapacity(capacity=capacity, allocated=allocated, available=available)

@@ -25,19 +25,21 @@ def usable_space(
                 of_disk |= {
                     disks.get(each, each): for_clients(sizes[each], reserve) for each in ids
                 }
-    capacity = _fill(sets, {disk: size.capacity for disk, size in of_disk.items()})
-    free = _fill(sets, {disk: size.free for disk, size in of_disk.items()})
+    sets.sort(key=lambda each: each[1] / len(each[0]))  # The most redundant ones are filled first.
+    counted = [(Counter(on_disks), data) for on_disks, data in sets]
+    capacity = _fill(counted, {disk: size.capacity for disk, size in of_disk.items()})
+    free = _fill(counted, {disk: size.free for disk, size in of_disk.items()})
     # As in df, the blocks that a file system reserves for root are neither used nor free.
-    fillable = _fill(sets, {disk: size.used + size.free for disk, size in of_disk.items()})
+    fillable = _fill(counted, {disk: size.used + size.free for disk, size in of_disk.items()})
     return SizeInfo(capacity=capacity, used=max(0, fillable - free), free=free)
 
 
-def _fill(sets: Sequence[tuple[list[Hashable], int]], room: dict[Hashable, int]) -> int:
-    """Return the bytes that fit if the sets with the most redundancy are filled first."""
+def _fill(sets: Sequence[tuple[Counter[Hashable], int]], room: dict[Hashable, int]) -> int:
+    """Return the bytes that fit into the sets, each with its bricks per disk and its data bricks."""
     total = 0
-    for disks, data in sorted(sets, key=lambda each: each[1] / len(each[0])):
-        share = min(room[disk] // bricks for disk, bricks in Counter(disks).items())
-        for disk in disks:
-            room[disk] -= share
+    for disks, data in sets:
+        share = min([room[disk] // bricks for disk, bricks in disks.items()])
+        for disk, bricks in disks.items():
+            room[disk] -= share * bricks
         total += share * data
     return total
