@@ -54,9 +54,11 @@ class Session:
                 trail=[("request id", self.client.request_id)],
             ) from None
 
-    def get(self, *path: str, query: Mapping[str, str] | None = None) -> Response:
+    def get(
+        self, *path: str, query: Mapping[str, str] | None = None, brief: bool = False
+    ) -> Response:
         with progress(self.what):
-            return self._heard(self.client.get(*path, query=query))
+            return self._heard(self.client.get(*path, query=query, brief=brief))
 
     def write(
         self,

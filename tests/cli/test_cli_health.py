@@ -149,3 +149,21 @@ def test_health_with_a_code_explains_it_and_suggests_one_for_a_typo(gd2, peer):
     assert json.loads(gd2("health", "PLAIN_HTTP", "--json", peers=peer).out) == code
     typo = gd2("health", "PLAIN_HTP", peers=peer)
     assert typo.code == 2 and "did you mean 'PLAIN_HTTP'?" in typo.err
+
+
+@pytest.mark.parametrize("severity", ["warning", "info"])
+def test_a_brief_answer_gives_the_same_text_as_the_whole_one(gd2, peer, severity):
+    def about(code, number, **more):
+        volume = {"kind": "volume", "name": f"v{number}"}
+        return finding(code, f"volume v{number} is so", about=volume, severity=severity, **more)
+
+    def text(shown):
+        found = [finding("ZONE_OFFLINE", "zone z", id="z")]
+        for code, cause in (("VOLUME_DEGRADED", "z"), ("NEVER_CHECKED", "")):
+            found += [about(code, number, cause=cause) for number in range(shown)]
+            found[-1]["omitted"] = 40 - shown
+        peer.answers["GET /v1/health"] = (200, health_of(*found))
+        return gd2("health", peers=peer).out
+
+    assert text(25) == text(40)
+    assert "and 37 more" in text(25)

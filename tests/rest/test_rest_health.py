@@ -6,6 +6,7 @@ from rest_kit import OTHER, PEER, Rest
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, catalog
 from gd2raft.core.monitoring.conditions import MACHINE, POOL, Condition, Conditions, key_of
+from gd2raft.core.monitoring.report.brief import EXAMPLES_MAX
 from gd2raft.core.pool import new_pool
 from gd2raft.rest.backend import BrickFacts, PeerReports
 
@@ -196,3 +197,19 @@ def test_no_peer_is_given_up_after_the_test_of_links_has_raised(rest: Rest, monk
     monkeypatch.setattr(rest.api, "survey_links", broken)
     (found,) = (each for each in health(rest)["findings"] if each["code"] == "PEER_OFFLINE")
     assert "gd2 peer detach" not in found["do"]
+
+
+def test_a_brief_answer_counts_the_similar_findings_that_it_omits(rest: Rest):
+    found = tuple(
+        Condition(code="HEAL_PENDING", name=f"/b{number}", volume="v1", brick=f"b{number}")
+        for number in range(EXAMPLES_MAX + 5)
+    )
+    offline(rest)
+    rest.do(lambda: rest.api.put(key_of(OTHER), Conditions(found=found)))
+    whole = rest.get("/v1/health").json
+    brief = rest.ask("GET", "/v1/health", headers={"X-Gluster-Brief": "true"}).json
+    assert not any("omitted" in each for each in whole["findings"])
+    omitted = [each.pop("omitted") for each in brief["findings"] if "omitted" in each]
+    assert omitted == [5] == [len(whole["findings"]) - len(brief["findings"])]
+    assert all(each in whole["findings"] for each in brief["findings"])
+    assert brief | {"findings": []} == whole | {"findings": []}

@@ -28,7 +28,7 @@ def health(session: Session, words: Parsed) -> None:
     if words.name(0):
         explain(session, words.name(0))
         return
-    answer = session.get("health")
+    answer = session.get("health", brief=session.settings.output == "table")
     session.show(answer, lambda shown: whole_text(shown, session.paint))
     quiet = words.flag("check") or session.settings.output in ("json", "yaml")
     if answer.data["healthy"] and not quiet:  # cron sends mail for any output on stderr.

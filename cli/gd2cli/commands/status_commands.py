@@ -4,7 +4,7 @@ from functools import partial
 from typing import Any
 
 from gd2cli.commands.waiting import UNFINISHED, refills_of
-from gd2cli.output.health_text import brief_lines, entries_of, tally
+from gd2cli.output.health_text import brief_lines, count_of, entries_of, tally
 from gd2cli.output.tables import Cell, Paint, counted, size, table
 from gd2cli.output.wrapping import wrapped
 from gd2cli.parallel import in_parallel
@@ -31,7 +31,7 @@ def status(session: Session, words: Parsed) -> None:
 
     def part(path: tuple[str, ...]) -> Any:
         try:
-            answer = session.client.get(*path)
+            answer = session.client.get(*path, brief=session.settings.output == "table")
         except Problem as problem:
             if path == PARTS["health"]:
                 raise
@@ -119,8 +119,8 @@ def _kept(health: Json, paint: Paint) -> list[str]:
     if not found:
         return []
     texts = [finding["what"] for finding in found[:ENTRIES_MAX]]
-    if len(found) > len(texts):
-        texts.append(f"... and {len(found) - len(texts)} more volumes")
+    if count_of(found) > len(texts):
+        texts.append(f"... and {count_of(found) - len(texts)} more volumes")
     volume = found[0]["about"]["name"] if len(found) == 1 else "VOLUME"
     texts.append(f"`gd2 volume kept {volume} purge --all` frees the space")
     return _labelled("Kept:    ", texts, paint)
@@ -151,7 +151,7 @@ def _jobs(jobs: list[Json] | None, health: Json, paint: Paint) -> list[str]:
     walks = [f for f in (*health["findings"], *health["muted"]) if f["code"] == "BRICK_WALK"]
     running += [clean(finding["what"]) for finding in walks[:ENTRIES_MAX]]
     if len(walks) > ENTRIES_MAX:
-        running.append(f"... and {len(walks) - ENTRIES_MAX} more")
+        running.append(f"... and {count_of(walks) - ENTRIES_MAX} more")
     return [] if jobs is None else _labelled("Jobs:    ", running or ["none running"], paint)
 
 

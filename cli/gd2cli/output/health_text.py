@@ -41,10 +41,15 @@ def _purpose(finding: Finding) -> str:
     return str(finding["do"].removesuffix(finding.get("command") or "").rstrip())
 
 
+def count_of(findings: Sequence[Finding]) -> int:
+    """Count the findings, including the similar ones that a brief answer omits."""
+    return sum(1 + int(finding.get("omitted", 0)) for finding in findings)
+
+
 def tally(entries: Sequence[Entry]) -> str:
     """Count the causes. Notices are counted apart, because they do not make the pool unhealthy."""
-    notices = sum(len(entry.causes) for entry in entries if entry.is_notice)
-    problems = counted(sum(len(entry.causes) for entry in entries) - notices, "problem")
+    notices = sum(count_of(entry.causes) for entry in entries if entry.is_notice)
+    problems = counted(sum(count_of(entry.causes) for entry in entries) - notices, "problem")
     return f"{problems} and {counted(notices, 'notice')}" if notices else problems
 
 
@@ -55,9 +60,10 @@ def full_lines(entry: Entry, paint: Paint) -> Iterator[str]:
     causes = entry.causes[:1] if others else entry.causes
     for cause in causes[:CAUSES_MAX]:
         yield from _finding_lines(cause, paint, label, "" if label else _age(cause))
-    yield from more(len(causes) - CAUSES_MAX, "  ")
+    yield from more(0 if others else count_of(causes) - CAUSES_MAX, "  ")
     if others:
-        rest = f" and {len(others) - VOLUMES_MAX} more" if len(others) > VOLUMES_MAX else ""
+        unnamed = count_of(entry.causes) - 1 - VOLUMES_MAX
+        rest = f" and {unnamed} more" if unnamed > 0 else ""
         text = f"The same applies to {', '.join(others[:VOLUMES_MAX])}{rest}."
         yield from wrapped(text, "  ", "  ", paint.prose_columns)
     if entry.consequences:
@@ -65,7 +71,7 @@ def full_lines(entry: Entry, paint: Paint) -> Iterator[str]:
     for same in _by_code(entry.consequences):
         for finding in same[:CONSEQUENCES_MAX]:
             yield from _finding_lines(finding, paint, "    ")
-        yield from more(len(same) - CONSEQUENCES_MAX, "    ")
+        yield from more(count_of(same) - CONSEQUENCES_MAX, "    ")
     before = "  " if label else "  What to do: "
     yield from wrapped(_purpose(entry.causes[0]), before, "  ", paint.prose_columns)
     commands = dict.fromkeys(cause.get("command", "") for cause in causes[:CAUSES_MAX])
@@ -85,7 +91,7 @@ def _volumes_alike(entry: Entry) -> list[str]:
 
 def brief_lines(entry: Entry, paint: Paint) -> Iterator[str]:
     """Yield an entry as `gd2 status` shows it."""
-    others = len(entry.causes) - 1
+    others = count_of(entry.causes) - 1
     suffix = f" (and {others} more)" if others else ""
     yield from _finding_lines(entry.causes[0], paint, "  ", suffix)
     if entry.consequences:

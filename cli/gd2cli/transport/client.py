@@ -107,12 +107,17 @@ class Client:
         first = (endpoint for endpoint in self.settings.endpoints if not endpoint.fallback)
         return sorted(first, key=lambda endpoint: endpoint in self.silent)
 
-    def get(self, *path: str, query: Mapping[str, str] | None = None) -> Response:
-        """Send a GET request, or raise Problem. `path` holds unencoded path segments."""
+    def get(
+        self, *path: str, query: Mapping[str, str] | None = None, brief: bool = False
+    ) -> Response:
+        """Send a GET request, or raise Problem. `path` holds unencoded path segments.
+
+        `brief` lets the daemon omit what a text for people would not show.
+        """
         deadline = time.monotonic() + min(PATIENCE_S, self.settings.timeout_s or PATIENCE_S)
         while True:
             try:
-                return _Attempt(self, "GET", path, None, query).run()
+                return _Attempt(self, "GET", path, None, query, brief=brief).run()
             except NoPeerAnswered as problem:
                 if not self.has_heard or problem.untrusted or time.monotonic() >= deadline:
                     raise
@@ -193,8 +198,10 @@ class _Attempt:
         query: Mapping[str, str] | None = None,
         prefix: str = PREFIX,
         if_match: str = "",
+        brief: bool = False,
     ) -> None:
         self.if_match = if_match
+        self.brief = brief
         self.query = dict(query or {})
         self.client = client
         self.settings = client.settings
@@ -325,6 +332,8 @@ class _Attempt:
             headers["Authorization"] = f"Bearer {credentials}"
         if self.body is not None:
             headers["Content-Type"] = "application/json"
+        if self.brief:
+            headers["X-Gluster-Brief"] = "true"
         if self.if_match:
             headers["If-Match"] = self.if_match
         if self.write:

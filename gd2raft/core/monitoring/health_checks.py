@@ -70,7 +70,7 @@ def _dated(view: ObservedView, finding: Finding) -> Finding:
 
 
 def _ordered(found: list[Finding]) -> list[Finding]:
-    severities = list(Severity)
+    rank = {severity: number for number, severity in enumerate(Severity)}
     position = {code: number for number, code in enumerate(catalog().values())}
     position[PEER_UNREACHABLE] = -1  # A broken link explains the other findings.
-    return sorted(found, key=lambda each: (severities.index(each.severity), position[each.code]))
+    return sorted(found, key=lambda each: (rank[each.severity], position[each.code]))

@@ -84,6 +84,22 @@ class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     failures: Sequence[Finding] = ()
 
 
+class BrickObservation(msgspec.Struct, frozen=True, gc=False):
+    """What is known about one brick. `pending_heals` is None unless its peer was asked."""
+
+    conditions: tuple[Condition, ...] = ()
+    is_down: bool = False
+    pending_heals: int | None = None
+    is_new_source: bool = False
+    is_interrupted: bool = False
+
+    def has(self, code: str) -> bool:
+        return any(condition.code == code for condition in self.conditions)
+
+
+_NOTHING_OBSERVED = BrickObservation()
+
+
 class ObservedView(model.View):
     """What every check receives: the state, and in `seen` what this peer has observed.
 
@@ -131,6 +147,41 @@ class ObservedView(model.View):
     def started(self) -> Sequence[model.Volume]:
         return [volume for volume in self.volumes() if volume.state is model.VolumeState.STARTED]
 
+    def is_online(self, peer_id: str) -> bool:
+        return peer_id in self.seen.online
+
+    def observation(self, brick_id: str) -> BrickObservation:
+        return self._observations.get(brick_id, _NOTHING_OBSERVED)
+
+    def conditions_of(self, volume_name: str) -> Sequence[tuple[str, Condition]]:
+        return self.by_volume.get(volume_name, ())
+
+    @cached_property
+    def by_volume(self) -> Mapping[str, Sequence[tuple[str, Condition]]]:
+        """The conditions by their volume's name, each after the id of the peer that has stored it."""
+        found: dict[str, list[tuple[str, Condition]]] = {}
+        for (_, whose, _), condition in self.conditions.items():
+            found.setdefault(condition.volume, []).append((whose, condition))
+        return found
+
+    @cached_property
+    def _observations(self) -> Mapping[str, BrickObservation]:
+        seen = self.seen
+        stored: dict[str, list[Condition]] = {}
+        for condition in self.conditions.values():
+            stored.setdefault(condition.brick, []).append(condition)
+        ids = {*stored, *self.down, *seen.pending_heals, *seen.new_sources, *seen.interrupted}
+        return {
+            brick_id: BrickObservation(
+                conditions=tuple(stored.get(brick_id, ())),
+                is_down=brick_id in self.down,
+                pending_heals=seen.pending_heals.get(brick_id),
+                is_new_source=brick_id in seen.new_sources,
+                is_interrupted=brick_id in seen.interrupted,
+            )
+            for brick_id in ids
+        }
+
     def absent(self, volume: model.Volume) -> set[str]:
         """Return the ids of the volume's bricks that are offline or on offline peers."""
         online = self.seen.online
@@ -141,6 +192,8 @@ class ObservedView(model.View):
 
     def with_owners(self, code: Code) -> list[tuple[str, Condition]]:
         """Return the conditions with this code, each after the id of the peer that has stored it."""
+        if not self.with_code(code.name):
+            return []
         return [(key[1], each) for key, each in self.conditions.items() if key[0] == code.name]
 
     def of_brick(self, code: str, brick_id: str) -> Condition | None:

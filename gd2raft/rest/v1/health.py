@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence, Set
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
+from msgspec import UNSET, UnsetType
 from msgspec.structs import replace
 
 from gd2raft.beside_loop import beside_loop
@@ -20,7 +21,7 @@ from gd2raft.core.monitoring.feature_checks import failure
 from gd2raft.core.monitoring.network.reachability import Probes
 from gd2raft.core.monitoring.observations import FailingPart, Notice, PoolObservation
 from gd2raft.core.monitoring.operations.codes import HEALTH_CHECK_FAILED
-from gd2raft.core.monitoring.report import causes, mutes
+from gd2raft.core.monitoring.report import brief, causes, mutes
 from gd2raft.core.monitoring.volumes import heal_questions
 from gd2raft.core.pool.links import Survey
 from gd2raft.core.volumes import jobs
@@ -37,6 +38,7 @@ from gd2raft.rest.v1.jobs import all_jobs
 HEALING_ASKED_MAX, COUNT_S = 20, 2.0
 """Heal progress is shown for this many volumes, if their peers answer within this time."""
 RETURNED_PATIENCE_S, ASK_AGAIN_S = 4.0, 0.1
+BRIEF = "X-Gluster-Brief"
 ROUTES = Routes()
 
 
@@ -65,6 +67,9 @@ class FindingInfo(Shape, frozen=True, kw_only=True):
     `id` identifies the finding for as long as it lasts. If the finding follows from another one in
     the same list, `cause` is the id of that finding, whose advice comes first. `volumes` names the
     volumes that the finding affects.
+
+    With the request header `X-Gluster-Brief: true`, only 25 of many similar findings are listed.
+    `omitted` of the last one counts the others.
     """
 
     code: str
@@ -78,6 +83,7 @@ class FindingInfo(Shape, frozen=True, kw_only=True):
     id: str = ""
     cause: str = ""
     volumes: tuple[str, ...] = ()
+    omitted: int | UnsetType = UNSET
 
 
 class VolumeStateInfo(Shape, frozen=True, kw_only=True):
@@ -171,23 +177,30 @@ class HealthRoutes:
         now = time.time()
         volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
         found, explained = health_checks.examine(view, seen)
-        keys = [finding.key for finding in found]
+        keys = [finding.key for finding in found if not finding.since]
         self._first_seen = {key: self._first_seen.get(key, now) for key in keys}
         states = causes.volume_states(found)
         if call.access.volume:
             found = _concerning(found, {volume.name for volume in volumes})
-        page, headers = paged_in_groups(call, found, place_of)
         muted = mutes.holding(view, now)
         quiet = {mute.code for mute in muted}
         accepted = mutes.acknowledged(view, found, now)
         excused = explained | accepted
         silent = excused | {f for f in found if f.code.name in quiet}
+        loud = [f for f in found if f not in silent] if silent else found
+        others = [f for f in found if f in silent] if silent else []
         # A muted cause must not hide its consequences, so each list is related on its own.
-        roots = causes.root_causes([f for f in found if f not in silent])
-        roots |= causes.root_causes([f for f in found if f in silent])
+        roots = causes.root_causes(loud) | causes.root_causes(others)
+        omitted: dict[Finding, int] = {}
+        listed = found
+        if call.headers.get(BRIEF) == "true":
+            omitted = brief.examples(loud, roots) | brief.examples(others, roots)
+            listed = list(omitted)
+        page, headers = paged_in_groups(call, listed, place_of)
         loud_infos, muted_infos, accepted_infos = [], [], []
         for finding in page:
-            info = finding_info(finding, self._first_seen[finding.key], roots.get(finding))
+            first_seen = self._first_seen.get(finding.key, now)
+            info = finding_info(finding, first_seen, roots.get(finding), omitted.get(finding, 0))
             if finding not in silent:
                 loud_infos.append(info)
             elif finding in accepted:
@@ -401,7 +414,9 @@ async def failing_parts(call: Call) -> list[FailingPart]:
     ]
 
 
-def finding_info(finding: Finding, first_seen: float, cause: Finding | None) -> FindingInfo:
+def finding_info(
+    finding: Finding, first_seen: float, cause: Finding | None, omitted: int = 0
+) -> FindingInfo:
     return FindingInfo(
         code=finding.code.name,
         severity=finding.severity,
@@ -416,6 +431,7 @@ def finding_info(finding: Finding, first_seen: float, cause: Finding | None) -> 
         id=id_of(finding),
         cause=_id_of_cause(cause) if cause else "",
         volumes=finding.affected_volumes,
+        omitted=omitted or UNSET,
     )
 
 

@@ -30,6 +30,7 @@ from gd2raft.core.monitoring.conditions import COPY_BEHIND, Condition, Reason
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.monitoring.observations import ObservedView
 from gd2raft.core.monitoring.operations.checks import advice_for_running
+from gd2raft.core.monitoring.per_volume import VolumeView, for_each
 from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.monitoring.storage.codes import BRICK_NOT_MOUNTED, DEVICE_FAILED, DEVICE_MISPLACED
 from gd2raft.core.monitoring.volumes import redundancy
@@ -79,11 +80,15 @@ class _Reported(NamedTuple):
 
 def _reported(view: ObservedView, code: Code) -> Iterator[_Reported]:
     for peer_id, condition in view.with_owners(code):
-        volume = view.volume(condition.volume)
-        members = _set_with(volume, condition.brick)
-        brick = members.get(condition.brick)
-        name = brick_name(view, brick) if brick else f"{view.host(peer_id)}:{condition.name}"
-        yield _Reported(code, condition, peer_id, name, volume, members)
+        yield _located(view, code, peer_id, condition)
+
+
+def _located(view: model.View, code: Code, peer_id: str, condition: Condition) -> _Reported:
+    volume = view.volume(condition.volume)
+    members = _set_with(volume, condition.brick)
+    brick = members.get(condition.brick)
+    name = brick_name(view, brick) if brick else f"{view.host(peer_id)}:{condition.name}"
+    return _Reported(code, condition, peer_id, name, volume, members)
 
 
 def _of_hangs(view: ObservedView) -> Iterator[Finding]:
@@ -98,9 +103,17 @@ def _of_broken_links(view: ObservedView) -> Iterator[Finding]:
 
 
 def _of_pending_heals(view: ObservedView) -> Iterator[Finding]:
-    for brick in _reported(view, HEAL_PENDING):
-        behind = _behind(view, brick.condition, brick.members)
-        yield brick.finding(behind or f"{brick.name} has files that need healing")
+    """The conditions of a deleted volume are left out, because nothing can heal it."""
+    volumes = (volume for volume in view.volumes() if volume.name in view.by_volume)
+    return for_each(view, _pending_heals_of, volumes)
+
+
+def _pending_heals_of(view: VolumeView, volume: model.Volume) -> Iterator[Finding]:
+    for peer_id, condition in view.conditions_of(volume):
+        if condition.code == HEAL_PENDING.name:
+            brick = _located(view, HEAL_PENDING, peer_id, condition)
+            behind = _behind(view, condition, brick.members)
+            yield brick.finding(behind or f"{brick.name} has files that need healing")
 
 
 def _of_full_bricks(view: ObservedView) -> Iterator[Finding]:
@@ -154,14 +167,14 @@ def _set_with(volume: model.Volume | None, brick_id: str) -> dict[str, model.Bri
     return {}
 
 
-def _behind(view: ObservedView, source: Condition, bricks: dict[str, model.Brick]) -> str:
+def _behind(view: VolumeView, source: Condition, bricks: dict[str, model.Brick]) -> str:
     """Name the brick that lacks what `source` lists, or return "" if that is not one known brick.
 
     The brick that lists pending heals is a good copy, and the brick that is behind lists nothing.
     """
-    others = [b for b in bricks.values() if not view.of_brick(HEAL_PENDING.name, b.id)]
-    absent = [b for b in others if b.id in view.down or b.peer_id not in view.seen.online]
-    accused = [b for b in bricks.values() if view.of_brick(COPY_BEHIND, b.id)]
+    others = [b for b in bricks.values() if not view.observation(b).has(HEAL_PENDING.name)]
+    absent = [b for b in others if view.observation(b).is_down or not view.is_online(b.peer_id)]
+    accused = [b for b in bricks.values() if view.observation(b).has(COPY_BEHIND)]
     if len(behind := accused or absent or others) != 1:
         return ""
     if behind[0].id == source.brick:

@@ -23,8 +23,12 @@ class VolumeHealth(NamedTuple):
 
 def root_causes(found: Sequence[Finding]) -> dict[Finding, Finding]:
     """Map each finding that follows from another one to the first finding of that chain."""
+    named = {(finding.code, finding.caused_by) for finding in found}
+    possible_causes = {cause for code, more in named for cause in (*code.caused_by, *more)}
     explaining: _Explaining = {}
     for finding in found:
+        if finding.code not in possible_causes:
+            continue
         by_place = explaining.setdefault(finding.code, {})
         for place in _explains(finding):
             by_place.setdefault(place, finding)

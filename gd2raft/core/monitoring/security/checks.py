@@ -9,6 +9,7 @@ from gd2raft.core.findings import (
 )
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.monitoring.observations import ObservedView
+from gd2raft.core.monitoring.per_volume import for_each
 from gd2raft.core.monitoring.security.codes import (
     CERTIFICATE_ENDS,
     CLIENT_KEYS_OLD,
@@ -63,11 +64,14 @@ def _of_keys(view: model.View) -> Iterator[Finding]:
 
 
 def _of_volume_tls(view: ObservedView) -> Iterator[Finding]:
-    for volume in view.started:
-        if what := exposure.overheard(volume):
-            yield Finding(PASSWORD_IN_CLEAR, what, About.VOLUME, volume.name, volume=volume.name)
-        if what := volume_tls.pending(volume):
-            yield Finding(TLS_PENDING, what, About.VOLUME, volume.name, volume=volume.name)
+    return for_each(view, _tls_of, view.started)
+
+
+def _tls_of(_: model.View, volume: model.Volume) -> Iterator[Finding]:
+    if what := exposure.overheard(volume):
+        yield Finding(PASSWORD_IN_CLEAR, what, About.VOLUME, volume.name, volume=volume.name)
+    if what := volume_tls.pending(volume):
+        yield Finding(TLS_PENDING, what, About.VOLUME, volume.name, volume=volume.name)
 
 
 CHECKS = (

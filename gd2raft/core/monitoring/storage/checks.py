@@ -12,6 +12,7 @@ from gd2raft.core.guards import consent
 from gd2raft.core.guards.harms import Kind
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.monitoring.observations import ObservedView
+from gd2raft.core.monitoring.per_volume import for_each
 from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.monitoring.pool.codes import PEER_OFFLINE
 from gd2raft.core.monitoring.storage.codes import (
@@ -26,18 +27,21 @@ from gd2raft.core.volumes import open_files
 from gd2raft.core.wording import counted
 
 
-def _find_zone_overlaps(view: model.View) -> Iterator[Finding]:
+def _find_zone_overlaps(view: ObservedView) -> Iterator[Finding]:
     if not (named := zones.named_zones(view)):
         return
-    has_enough_zones = len(set(named.values())) >= zones.ZONES_MIN
-    for volume in view.volumes():
-        is_strict = zones.is_strict(volume)
-        if not (has_enough_zones or is_strict):
-            continue
-        if overlap := next(zones.overlaps(volume, named), None):
-            what, name = overlap.describe(view), volume.name
-            found = Finding(ZONE_OVERLAP, what, About.VOLUME, name, volume=name)
-            yield found._replace(raised_to=Severity.WARNING) if is_strict else found
+    volumes = view.volumes()
+    if len(set(named.values())) < zones.ZONES_MIN:
+        volumes = list(filter(zones.is_strict, volumes))
+    yield from for_each(view, _zone_overlap_of, volumes)
+
+
+def _zone_overlap_of(view: model.View, volume: model.Volume) -> Iterator[Finding]:
+    peers = filter(None, map(view.peer, volume.peer_ids()))
+    if overlap := next(zones.overlaps(volume, {peer.id: peer.named_zone for peer in peers}), None):
+        what, name = overlap.describe(view), volume.name
+        found = Finding(ZONE_OVERLAP, what, About.VOLUME, name, volume=name)
+        yield found._replace(raised_to=Severity.WARNING) if zones.is_strict(volume) else found
 
 
 def _advise_on_open_files(view: model.View, name: str) -> str:

@@ -1,6 +1,6 @@
 """Whether clients can use each started volume and read all of its files."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace
 
@@ -11,9 +11,10 @@ from gd2raft.core.findings import (
     Finding,
 )
 from gd2raft.core.monitoring.bricks.codes import BRICK_FULL, BRICK_OFFLINE
-from gd2raft.core.monitoring.conditions import FILES_BUSY, POOL, WRITES_INTERRUPTED, of_peers
+from gd2raft.core.monitoring.conditions import FILES_BUSY, POOL, WRITES_INTERRUPTED, of_brick
 from gd2raft.core.monitoring.feature_checks import HealthCheck
-from gd2raft.core.monitoring.observations import ObservedView
+from gd2raft.core.monitoring.observations import BrickObservation, ObservedView
+from gd2raft.core.monitoring.per_volume import VolumeView, for_each
 from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.monitoring.pool.codes import NO_QUORUM, PEER_OFFLINE
 from gd2raft.core.monitoring.volumes import redundancy
@@ -50,38 +51,44 @@ NAMED_MAX = 10
 
 
 def _of_copies(view: ObservedView) -> Iterator[Finding]:
-    """Rate each started volume's copies, and report what that means for clients and self-heal."""
-    sources = {condition.brick for condition in view.with_code(HEAL_PENDING.name)}
-    sources |= view.seen.new_sources
-    interrupted = {c.brick for c in view.with_code(WRITES_INTERRUPTED)} | view.seen.interrupted
-    codes = stored_evidence.codes_of(view.conditions.values())
-    blocked = _full_or_stuck_bricks(view)
-    for volume in view.started:
-        if view.down and not usable(volume, view.down.keys()):
-            yield _unavailable(view, volume)
-        else:
-            yield from _of_unknown_bricks(view, volume)
-        # The feature that knows of damage reports it under its own code.
-        known = stored_evidence.of_volume(view, volume, codes, with_damage=False)
-        absent = view.absent(volume)
-        stopped = list(stopped_heals.find(view, volume, absent))
-        if stopped and usable(volume, absent):
-            yield _of_stopped_heal(view, volume, stopped[0])
-        known |= {b.id: replace(known[b.id], accused=True) for s in stopped for b in s.behind}
-        evidence = redundancy.evidence_of(
-            volume, view.down.keys(), view.seen.online, sources, interrupted, known
-        )
-        faults = rating.rate_volume(volume, evidence)
-        copies = rating.copies_of(faults)
-        brick_ids = set(evidence)
-        own_sources = brick_ids & sources
-        counts = view.seen.pending_heals
-        if not own_sources <= counts.keys():
-            counts = {}  # The other bricks' counts would understate what is left.
-        yield from redundancy.degraded(view, volume, copies, counts, faults)
-        is_healing = own_sources or brick_ids & interrupted
-        if is_healing and brick_ids & blocked:
-            yield from _of_stuck_heals(view, volume)
+    return for_each(view, _rate_copies, view.started)
+
+
+def _rate_copies(view: VolumeView, volume: model.Volume) -> Iterator[Finding]:
+    """Rate a started volume's copies, and report what that means for clients and self-heal."""
+    observed = {brick.id: view.observation(brick) for brick in volume.bricks()}
+    online = set(filter(view.is_online, volume.peer_ids()))
+    down = {brick_id for brick_id, each in observed.items() if each.is_down}
+    absent = {b.id for b in volume.bricks() if b.id in down or b.peer_id not in online}
+    is_usable = not absent or usable(volume, absent)
+    if down and not usable(volume, down):
+        yield _unavailable(volume, observed.values())
+    elif not is_usable:
+        yield _of_unknown_bricks(view.whole_pool(), volume)
+    codes = stored_evidence.codes_of(c for each in observed.values() for c in each.conditions)
+    # The feature that knows of damage reports it under its own code.
+    known = stored_evidence.of_volume(view, volume, codes, with_damage=False)
+    stopped = list(stopped_heals.find(view, volume, absent))
+    if stopped and is_usable:
+        yield _of_stopped_heal(view.whole_pool(), volume, stopped[0])
+    known |= {b.id: replace(known[b.id], accused=True) for s in stopped for b in s.behind}
+    sources = set()
+    interrupted = set()
+    counts = {}
+    for brick_id, each in observed.items():
+        if each.is_new_source or each.has(HEAL_PENDING.name):
+            sources.add(brick_id)
+        if each.is_interrupted or each.has(WRITES_INTERRUPTED):
+            interrupted.add(brick_id)
+        if each.pending_heals is not None:
+            counts[brick_id] = each.pending_heals
+    if not sources <= counts.keys():
+        counts = {}  # The other bricks' counts would understate what is left.
+    evidence = redundancy.evidence_of(volume, down, online, sources, interrupted, known)
+    faults = rating.rate_volume(volume, evidence)
+    yield from redundancy.degraded(view, volume, rating.copies_of(faults), counts, faults)
+    if (sources or interrupted) and _has_full_or_stuck_brick(view, volume):
+        yield from _of_stuck_heals(view, volume)
 
 
 def _of_shards(view: ObservedView) -> Iterator[Finding]:
@@ -92,12 +99,16 @@ def _of_shards(view: ObservedView) -> Iterator[Finding]:
             yield Finding(SHARD_WRITES_UNORDERED, what, About.VOLUME, name, volume=name)
 
 
-def _of_old_defaults(view: model.View) -> Iterator[Finding]:
+def _of_old_defaults(view: ObservedView) -> Iterator[Finding]:
     if not feature_levels.enabled(view, protections.FEATURE):
         return  # No volume can be upgraded yet.
-    if names := [volume.name for volume in view.volumes() if protections.missing(volume)]:
+    if names := list(for_each(view, _name_if_old, view.volumes())):
         what = f"these volumes lack the safe defaults of a new volume: {listed(names, NAMED_MAX)}"
         yield Finding(OLD_DEFAULTS, what, About.POOL)
+
+
+def _name_if_old(_: model.View, volume: model.Volume) -> list[str]:
+    return [volume.name] if protections.missing(volume) else []
 
 
 def _of_stopped_heal(
@@ -136,24 +147,20 @@ def _of_timeouts(view: ObservedView) -> Iterator[Finding]:
             yield found._replace(do=TIMEOUTS_UNSAFE.do, run=tcp_timeouts.reset_command(volume))
 
 
-def _unavailable(view: ObservedView, volume: model.Volume) -> Finding:
+def _unavailable(volume: model.Volume, observed: Iterable[BrickObservation]) -> Finding:
     """Report the volume as offline since the last of its bricks went offline."""
-    offline = (view.of_brick(BRICK_OFFLINE.name, brick.id) for brick in volume.bricks())
-    lost = (each.since for each in offline if each is not None)
+    lost = (c.since for each in observed for c in each.conditions if c.code == BRICK_OFFLINE.name)
     name, what = volume.name, f"volume {volume.name}: some of its files are inaccessible"
     return Finding(VOLUME_OFFLINE, what, About.VOLUME, name, "", name, max(lost, default=0.0))
 
 
-def _of_unknown_bricks(view: ObservedView, volume: model.Volume) -> Iterator[Finding]:
+def _of_unknown_bricks(view: ObservedView, volume: model.Volume) -> Finding:
     seen = view.seen
-    away = {b.id: b.peer_id for b in volume.bricks() if b.peer_id not in seen.online}
-    if away and not usable(volume, view.absent(volume)):
-        went = [
-            view.conditions.get((PEER_OFFLINE.name, POOL, peer_id)) for peer_id in away.values()
-        ]
-        since = max(condition.since if condition else seen.quorum_lost_at for condition in went)
-        what = f"volume {volume.name} has {counted(len(away), 'brick')} on offline peers"
-        yield Finding(VOLUME_UNKNOWN, what, About.VOLUME, volume.name, "", volume.name, since)
+    away = [brick.peer_id for brick in volume.bricks() if brick.peer_id not in seen.online]
+    went = [view.conditions.get((PEER_OFFLINE.name, POOL, peer_id)) for peer_id in away]
+    since = max(condition.since if condition else seen.quorum_lost_at for condition in went)
+    what = f"volume {volume.name} has {counted(len(away), 'brick')} on offline peers"
+    return Finding(VOLUME_UNKNOWN, what, About.VOLUME, volume.name, "", volume.name, since)
 
 
 def _of_split_brains(view: ObservedView) -> Iterator[Finding]:
@@ -166,12 +173,10 @@ def _of_split_brains(view: ObservedView) -> Iterator[Finding]:
         yield Finding(SPLIT_BRAIN, what, About.VOLUME, volume, volume=volume, since=at)
 
 
-def _full_or_stuck_bricks(view: model.View) -> set[str]:
-    """Return the ids of the bricks that can cause a finding of `_of_stuck_heals`."""
-    stored = (each for peer in of_peers(view).values() for each in peer.found)
-    return {
-        each.brick for each in stored if each.code in (BRICK_FULL.name, HEAL_STUCK.name, FILES_BUSY)
-    }
+def _has_full_or_stuck_brick(view: model.View, volume: model.Volume) -> bool:
+    """Return whether a brick has a condition that can cause a finding of `_of_stuck_heals`."""
+    stored = (each for brick in volume.bricks() for each in of_brick(view, brick))
+    return any(each.code in (BRICK_FULL.name, HEAL_STUCK.name, FILES_BUSY) for each in stored)
 
 
 def _of_stuck_heals(view: model.View, volume: model.Volume) -> Iterator[Finding]:
