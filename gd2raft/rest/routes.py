@@ -114,6 +114,7 @@ class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
     etag         True if the response has an ETag
     if_match     the path field that names the object of If-Match
     command      name of the command through which the route changes the state
+    slow         True if the route gets the time of a command, although it is none
     errors       error statuses in addition to those that every route has
     changes      whether a request writes, starts or resets anything, or None if not declared
     changes_if   for a route that otherwise only reads: says what a request would change, or ""
@@ -140,6 +141,7 @@ class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
     etag: bool = False
     if_match: str = ""
     command: str = ""
+    slow: bool = False
     public: bool = False
     changes: bool | None = None
     changes_if: Callable[[Call], str] | None = None

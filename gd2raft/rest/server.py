@@ -299,7 +299,8 @@ class RestServer:
         call.endpoint = endpoint
         call.read_query(endpoint)
         await permissions.authorize(call, endpoint)
-        is_timed = endpoint.command or (TIMEOUT in endpoint.parameters and "timeout" in call.query)
+        has_timeout = TIMEOUT in endpoint.parameters and "timeout" in call.query
+        is_timed = endpoint.command or endpoint.slow or has_timeout
         limit_s = (
             (call.timeout_s() if is_timed else self.limits.read_s) + call.wait_s() + HANDLER_GRACE_S
         )

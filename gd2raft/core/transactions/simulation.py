@@ -42,7 +42,13 @@ class SimulatedState:
         keys = self._changed_keys
         start = bisect_left(keys, max(prefix, after + "\0"))
         stop = bisect_left(keys, past(prefix), start) if prefix else len(keys)
-        own = {key: self._changed[key] for key in keys[start:stop]}
+        own: dict[str, Versioned | None] = {}
+        existing = 0
+        for key in keys[start:stop]:
+            own[key] = self._changed[key]
+            existing += own[key] is not None
+            if existing == limit:
+                break
         if not own:
             return self._real.list(prefix, after=after, limit=limit)
         enough = None if limit is None else limit + len(own)

@@ -104,6 +104,7 @@ async def schema(call: Call) -> Reply:
     PoolPlan,
     role="operator",
     request=PlanRequest,
+    slow=True,
     errors=(400, 403, 404, 409, 422, 500, 503),
 )
 async def plan(call: Call) -> Reply:
